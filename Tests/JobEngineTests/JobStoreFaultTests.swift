@@ -89,7 +89,9 @@ import Testing
             for place in (0..<25).map({ _ in Int.random(in: 0..<log.count, using: &random) }).sorted() + [log.count] {
                 let copy = folder + "/copy-\(place)"
                 var damaged = log.prefix(place)
-                if !isCut, place < log.count { damaged += [log[place] ^ 0x10] + log.suffix(from: place + 1) }
+                if !isCut, place < log.count {
+                    damaged += [log[place] ^ 0x10] + log.suffix(from: place + 1).prefix(4_096)
+                }
                 try file.write(to: URL(filePath: copy))
                 try damaged.write(to: URL(filePath: copy + "-wal"))
                 let kept = try Self.jobs(in: copy)
@@ -97,6 +99,26 @@ import Testing
                 before = kept.count
             }
             #expect(before == ids.count, "all that was acknowledged is in the whole log")
+        }
+    }
+
+    @Test func logWithAnEarlyBadBitIsSetAsideUnchangedAndASalvageSaysSo() throws {
+        try withTemporaryFolder { folder in
+            let store = try TestJobStore(folder + "/jobs")
+            for _ in 0..<10 { _ = store.enqueue(.make()) }
+            let path = folder + "/copy"
+            try Data(contentsOf: URL(filePath: folder + "/jobs")).write(to: URL(filePath: path))
+            var log = try Data(contentsOf: URL(filePath: folder + "/jobs-wal"))
+            store.close()
+            log[log.count / 2] ^= 1
+            try log.write(to: URL(filePath: path + "-wal"))
+
+            #expect(throws: JobStoreFault.setAside(path + ".damaged", cause: "its -wal file fails a checksum")) {
+                try TestJobStore(path, JobStoreSettings(), .resume)
+            }
+            let salvage = try JobSalvage(JobFile(path: path), TestJobStore.partition)
+            #expect(salvage.lacksLatest && (1..<10).contains(salvage.jobs))
+            #expect(try Data(contentsOf: URL(filePath: path + ".damaged-wal")) == log)
         }
     }
 

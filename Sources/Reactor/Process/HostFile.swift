@@ -241,6 +241,14 @@ package enum HostFile {
         else { throw fault(path) }
     }
 
+    /// Cuts a file to `count` bytes and syncs it.
+    package static func truncate(_ path: String, to count: Int) throws(Fault) {
+        let descriptor = unsafe Glibc.open(path, O_WRONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw fault(path) }
+        defer { Glibc.close(descriptor) }
+        guard ftruncate(descriptor, off_t(count)) == 0, fsync(descriptor) == 0 else { throw fault(path) }
+    }
+
     /// Syncs a folder's entries to disk.
     package static func sync(folder: String) throws(Fault) {
         let descriptor = unsafe Glibc.open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

@@ -12,12 +12,10 @@ package struct JobFile: Sendable {
         case diverged
     }
 
-    private static let copyStep = 1 << 20
-
     package init(path: String) { self.path = path }
 
     /// Where SQLite keeps what it has not written into the database yet.
-    private var log: String { path + "-wal" }
+    var log: String { path + "-wal" }
 
     /// See `RedoCore`. It counts only while the database has a mark.
     var ring: String { path + "-redo" }
@@ -41,30 +39,6 @@ package struct JobFile: Sendable {
 
     /// Bytes that the write-ahead log takes on the disk.
     var logBytes: Int { (try? StoredFile(log).count) ?? 0 }
-
-    /// Makes the file if there is none, for its owner alone.
-    ///
-    /// The write-ahead log is copied, synced and renamed: after a failed sync Linux takes pages for written that are
-    /// not on the disk, and all that is written behind them would be lost with them (Job rule 16). Without room
-    /// for a copy it is written over itself.
-    func prepare() throws(HostFile.Fault) {
-        guard exists else {
-            if HostFile.status(of: log) != nil { _ = setAside(as: .givenUp) }
-            try HostFile.makeFolder(HostFile.folder(of: path))
-            return try HostFile.replace(path, with: [])
-        }
-        guard try hasLog else { return }
-        let old = try StoredFile(log)
-        let copy = DiskSpace.free(at: path) ?? .max > old.count + Self.copyStep ? try DraftFile(of: log) : nil
-        for offset in stride(from: 0, to: old.count, by: Self.copyStep) {
-            let piece = old.bytes(at: offset, Self.copyStep)
-            guard piece.count == min(Self.copyStep, old.count - offset) else {
-                throw HostFile.Fault(path: log, reason: "it can't be read to its end")
-            }
-            if let copy { try copy.append(piece.span) } else { try HostFile.overwrite(log, at: offset, with: piece) }
-        }
-        try copy?.commit()
-    }
 
     /// Empty if there is no such file. Any other error is no damage, and is worth another try.
     func readRing() throws(HostFile.Fault) -> [UInt8] {
@@ -117,7 +91,8 @@ package struct JobFile: Sendable {
     }
 
     func setAsideIfDamaged(_ fault: JobStoreFault) -> JobStoreFault {
-        fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
+        if case .damaged(let cause) = fault { return .setAside(setAside(as: .damaged), cause: cause) }
+        return fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
     }
 
     private func last(_ reason: Aside) -> String? {

@@ -19,15 +19,17 @@ package struct JobSalvage: Sendable {
 
     /// The damaged file stays as it is.
     package init(_ file: JobFile, _ partition: JobPartitionID) throws(JobStoreFault) {
-        guard let damaged = file.damaged else { throw .missing }
-        file.finishSettingAside(as: JobFile(path: damaged))
+        guard let damaged = file.damaged.map(JobFile.init(path:)) else { throw .missing }
+        file.finishSettingAside(as: damaged)
         file.incoming.remove()
         defer { file.incoming.remove() }
         try JobStoreFault.catching {
             try file.incoming.prepare()
-            let (old, new) = (try Database(damaged), try Database(file.incoming.path))
+            lacksLatest = try damaged.scanLog()?.isDamaged ?? false
+            let old = try Database(damaged.path)
+            let new = try Database(file.incoming.path)
             try rebuild(try JobCopy(new, partition), from: old)
-            let ring = try JobFile(path: damaged).readRing()
+            let ring = try damaged.readRing()
             do {
                 try replay(ring, from: old, to: new, partition)
             } catch {

@@ -8,8 +8,10 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     case laterVersion(Int)
     /// Another program's file, or that of another partition.
     case foreign
+    /// Damage that SQLite would not notice, in words for the operator.
+    case damaged(String)
     /// The file was damaged and lies under another name now (Job rule 17).
-    case setAside(String)
+    case setAside(String, cause: String? = nil)
     /// The file belonged to no log, or to one that an operator has given up, and lies under another name now.
     case givenUp(String)
     /// The copy differed from the others, and lies under another name now (Job rule 41).
@@ -24,8 +26,9 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
         case .file(let path, let reason): "\(path): \(reason)"
         case .laterVersion(let version): "a later release of Tribe wrote it (version \(version) of its tables)"
         case .foreign: "it isn't the job file of this partition"
-        case .thread(let reason): reason
-        case .setAside(let path): "the file was damaged and is now \(path)"
+        case .thread(let reason), .damaged(let reason): reason
+        case .setAside(let path, let cause):
+            "the file was damaged and is now \(path)" + (cause.map { " (\($0))" } ?? "")
         case .givenUp(let path): "the file is not a copy of the current jobs and is now \(path)"
         case .diverged(let path): "this copy differed from the others and is now \(path)"
         case .missing: "the file is missing"
@@ -41,7 +44,7 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
         case .database, .file: "free disk space or repair the disk; the node keeps trying"
         case .foreign: "move the file out of the data directory"
         case .thread: "raise the limit of processes (ulimit -u, TasksMax)"
-        case .setAside: "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage"
+        case .setAside, .damaged: "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage"
         case .diverged, .givenUp: "another node sends a new copy"
         case .missing: "restore a backup, or go on without its jobs: tribe jobs recover"
         }
@@ -50,7 +53,11 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     private static let upgrade = "run that release or a newer one; the file is sound and was left as it is"
 
     package var isDamage: Bool {
-        if case .database(let fault) = self { fault.kind == .corrupt } else { false }
+        switch self {
+        case .database(let fault): fault.kind == .corrupt
+        case .damaged: true
+        case .file, .laterVersion, .foreign, .setAside, .givenUp, .diverged, .missing, .thread: false
+        }
     }
 
     /// Runs calls of databases and files that throw faults of their own.

@@ -288,7 +288,7 @@ extension QueuePartition {
         case .setAside, .diverged:
             (state, failures, divergedFile) = (.absent, 0, file?.diverged)
             complain(fault)
-        case .database, .file, .laterVersion, .foreign, .thread:
+        case .database, .damaged, .file, .laterVersion, .foreign, .thread:
             failures += 1
             state = .closed(until: loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
             complain(fault)

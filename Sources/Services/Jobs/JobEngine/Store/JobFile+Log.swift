@@ -1,0 +1,53 @@
+import Reactor
+
+// The checks and repairs of the write-ahead log that come before SQLite may read it.
+extension JobFile {
+    private static let copyStep = 1 << 20
+
+    /// Makes the file if there is none, for its owner alone. Damaged files are left unchanged.
+    func prepare() throws {
+        guard exists else {
+            if HostFile.status(of: log) != nil { _ = setAside(as: .givenUp) }
+            try HostFile.makeFolder(HostFile.folder(of: path))
+            return try HostFile.replace(path, with: [])
+        }
+        guard let scan = try scanLog() else { return }
+        guard !scan.isDamaged else { throw JobStoreFault.damaged("its -wal file fails a checksum") }
+        try rewriteLog(keeping: scan.validBytes)
+    }
+
+    /// Nil if there is no log, or not even its header.
+    func scanLog() throws(HostFile.Fault) -> WALScanner? {
+        guard !HostFile.isMissing(log) else { return nil }
+        let stored = try StoredFile(log)
+        guard stored.count >= WALScanner.headerBytes else { return nil }
+
+        let header = try readLog(stored, at: 0, count: WALScanner.headerBytes)
+        var scanner = WALScanner(header: header.span)
+        for offset in stride(from: header.count, through: stored.count - scanner.frameBytes, by: scanner.frameBytes) {
+            let frame = try readLog(stored, at: offset, count: scanner.frameBytes)
+            scanner.take(frame: frame.span)
+        }
+        return scanner
+    }
+
+    /// Copies, syncs and renames the log. After a failed sync, Linux takes pages for written that are not on the disk,
+    /// and all later commits would be lost with them (Job rule 16). Without room for a copy, it is written over itself.
+    ///
+    /// A torn end is cut off, so that its frames cannot mix with those of the next crash.
+    private func rewriteLog(keeping count: Int) throws(HostFile.Fault) {
+        let old = try StoredFile(log)
+        let copy = DiskSpace.free(at: path) ?? .max > count + Self.copyStep ? try DraftFile(of: log) : nil
+        for offset in stride(from: 0, to: count, by: Self.copyStep) {
+            let piece = try readLog(old, at: offset, count: min(Self.copyStep, count - offset))
+            if let copy { try copy.append(piece.span) } else { try HostFile.overwrite(log, at: offset, with: piece) }
+        }
+        if let copy { try copy.commit() } else { try HostFile.truncate(log, to: count) }
+    }
+
+    private func readLog(_ stored: StoredFile, at offset: Int, count: Int) throws(HostFile.Fault) -> [UInt8] {
+        let bytes = stored.bytes(at: offset, count)
+        guard bytes.count == count else { throw HostFile.Fault(path: log, reason: "it can't be read to its end") }
+        return bytes
+    }
+}
