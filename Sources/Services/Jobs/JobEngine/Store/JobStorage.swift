@@ -62,6 +62,11 @@ final class JobStorage: @unchecked Sendable {
     private var mayCompact = true
     /// There may be a ring to delete once no mark is stored.
     private var mayHaveRing = true
+    /// The database file must show the mark and the members even if its write-ahead log is lost (Job rule 61). Otherwise
+    /// it would hide its ring, or a founder would elect itself. A file that was just opened may lack either.
+    private var isCheckpointDue = true
+    /// The last entry that changed the members, as of the last checkpoint.
+    private var checkpointedMembers = LogIndex.zero
 
     private static let shortageTime: UInt64 = 30_000_000_000
     /// Nanoseconds for which one step removes free pages, and pages between two looks at the clock.
@@ -182,7 +187,12 @@ extension JobStorage {
         send(.done(results, written: written, statistics))
         deleteUnusedRing(copy)
         logFileBytes = max(logFileBytes, copy.database.logBytes)
-        if copy.database.logBytes > space.logLimit { try checkpoint(copy, emptiesLog: space.isTight) }
+        if copy.log.state.members.since != checkpointedMembers { isCheckpointDue = true }
+        if isCheckpointDue {
+            try checkpoint(copy, emptiesLog: true)
+        } else if copy.database.logBytes > space.logLimit {
+            try checkpoint(copy, emptiesLog: space.isTight)
+        }
     }
 
     /// On a full disk settling goes on, as it makes room; failing that, reading does (Job rule 15).
@@ -244,6 +254,8 @@ extension JobStorage {
         guard case .success = ring else { return ring }
         try copy.stage(mark: mark)
         try copy.commit()
+        isCheckpointDue = true
+        try checkpoint(copy, emptiesLog: true)
         return ring
     }
 
@@ -270,6 +282,8 @@ extension JobStorage {
         try unlessFull(copy) { () throws(DatabaseFault) in
             try copy.database.checkpoint(emptiesLog: emptiesLog)
             if emptiesLog { logFileBytes = 0 }
+            isCheckpointDue = false
+            checkpointedMembers = copy.log.state.members.since
         }
     }
 

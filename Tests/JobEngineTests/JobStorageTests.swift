@@ -1,0 +1,101 @@
+import Cluster
+import Raft
+import Reactor
+import Testing
+
+@testable import JobEngine
+
+/// The disk thread's part of a store, driven by hand.
+final class JobStorageTests {
+    private let folder: String
+    private let file: JobFile
+    private var storage: JobStorage?
+    private var reports: [JobStorage.Report] = []
+    private var lastWrite: UInt64 = 0
+
+    private static let pair = RaftMembers(
+        voters: ["n1", "n2"].map { RaftMember(id: NodeID($0)!, uid: NodeUID(high: 1, low: 1)) })
+
+    init() throws {
+        folder = try HostFile.makeTemporaryFolder(prefix: "tribe-storage-")
+        file = JobFile(path: folder + "/jobs")
+        try open(.found)
+        tidy()
+    }
+
+    deinit { HostFile.removeFolder(folder) }
+
+    /// An open file is left as a crash would leave it.
+    private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) {
+        storage = nil
+        storage = try JobStorage(TestJobStore.opening(file.path, purpose), JobStoreSettings())
+    }
+
+    private func work(_ item: JobStorage.Item) { storage?.work([item]) { reports.append($0) } }
+
+    private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
+
+    private func mark() { work(.order(.mark(RedoMark(generation: 9, write: lastWrite)))) }
+
+    private func apply(_ content: RaftContent) {
+        lastWrite += 1
+        let index = LogIndex(rawValue: lastWrite)
+        var write = RaftWrite(number: lastWrite, committed: index)
+        write.entries = [RaftEntry(index: index, term: .zero, content)]
+        work(.order(.tasks([.write(write)], commits: true)))
+    }
+
+    private func enqueue() {
+        apply(.command(JobEntry(.enqueue(EnqueueRequest(queue: "q", jobs: [.make()])), time: 1).bytes))
+    }
+
+    private func databaseBytes() throws -> [UInt8] { try HostFile.contents(of: file.path, bytesMax: 1 << 20) }
+
+    private func copyWithoutLog() throws -> JobCopy {
+        let copy = JobFile(path: folder + "/copy")
+        copy.remove()
+        try HostFile.replace(copy.path, with: try databaseBytes())
+        return try JobCopy(try Database(copy.path), TestJobStore.partition)
+    }
+
+    // MARK: Checkpoints
+
+    @Test func aMarkIsInTheDatabaseBeforeItsRingIsUsed() throws {
+        mark()
+        #expect(try copyWithoutLog().storedMark?.generation == 9)
+    }
+
+    @Test func theLogThatACrashLeftMovesIntoTheDatabase() throws {
+        enqueue()
+        #expect(try !copyWithoutLog().status().isUsed)
+        try open()
+        tidy()
+        #expect(try copyWithoutLog().status().isUsed)
+    }
+
+    @Test func aChangeOfMembersReachesTheDatabaseAtOnce() throws {
+        apply(.members(Self.pair))
+        #expect(try copyWithoutLog().log.state.members.members == Self.pair)
+    }
+
+    @Test func aChangeOfMembersDuringASnapshotWaitsForItsEnd() throws {
+        work(.readPart(transfer: 1, offset: 0))
+        let frozen = try databaseBytes()
+        apply(.members(Self.pair))
+        tidy()
+        #expect(try databaseBytes() == frozen)
+
+        work(.thaw)
+        tidy()
+        #expect(try copyWithoutLog().log.state.members.members == Self.pair)
+    }
+
+    @Test func aCheckpointStaysDueOnAFullDisk() throws {
+        enqueue()
+        try open()
+        DiskFaults.during(DiskFaults(folder: folder, isFull: true), tidy)
+        #expect(try !copyWithoutLog().status().isUsed)
+        tidy()
+        #expect(try copyWithoutLog().status().isUsed)
+    }
+}
