@@ -98,4 +98,43 @@ final class JobStorageTests {
         tidy()
         #expect(try copyWithoutLog().status().isUsed)
     }
+
+    // MARK: Files that vanish
+
+    private var vanished: [String] { reports.compactMap { if case .vanished(let path) = $0 { path } else { nil } } }
+
+    @Test(arguments: ["-wal", "-redo"]) func aLogThatVanishesLosesNothing(ending: String) throws {
+        mark()
+        enqueue()
+        tidy()
+        HostFile.remove(file.path + ending)
+        tidy()
+        #expect(vanished == [file.path + ending])
+
+        work(.close(isDiverged: false))
+        try open()
+        #expect(storage?.status.isUsed == true && file.damaged == nil)
+    }
+
+    @Test func aDatabaseThatVanishesIsKeptForASalvage() throws {
+        enqueue()
+        file.remove()
+        tidy()
+        #expect(vanished == [file.path])
+
+        work(.close(isDiverged: false))
+        #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
+        let salvage = try JobSalvage(file, TestJobStore.partition)
+        #expect(salvage.jobs == 1 && !salvage.lacksLatest)
+    }
+
+    @Test(arguments: [true, false]) func aDatabaseThatCannotTakeInItsVanishedLogIsSetAside(isClosing: Bool) throws {
+        enqueue()
+        HostFile.remove(file.log)
+        DiskFaults.during(DiskFaults(folder: folder, isFull: true)) {
+            if isClosing { work(.close(isDiverged: false)) } else { enqueue() }
+        }
+        #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
+        #expect(try JobSalvage(file, TestJobStore.partition).lacksLatest)
+    }
 }

@@ -2,8 +2,6 @@ import Reactor
 
 // The checks and repairs of the write-ahead log that come before SQLite may read it.
 extension JobFile {
-    private static let copyStep = 1 << 20
-
     /// Makes the file if there is none, for its owner alone. Damaged files are left unchanged.
     func prepare() throws {
         guard exists else {

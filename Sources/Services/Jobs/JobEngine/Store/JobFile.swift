@@ -12,6 +12,8 @@ package struct JobFile: Sendable {
         case diverged
     }
 
+    static let copyStep = 1 << 20
+
     package init(path: String) { self.path = path }
 
     /// Where SQLite keeps what it has not written into the database yet.

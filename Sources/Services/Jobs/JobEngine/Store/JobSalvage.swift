@@ -25,7 +25,7 @@ package struct JobSalvage: Sendable {
         defer { file.incoming.remove() }
         try JobStoreFault.catching {
             try file.incoming.prepare()
-            lacksLatest = try damaged.scanLog()?.isDamaged ?? false
+            lacksLatest = try damaged.hasLostLog || damaged.scanLog()?.isDamaged == true
             let old = try Database(damaged.path)
             let new = try Database(file.incoming.path)
             try rebuild(try JobCopy(new, partition), from: old)

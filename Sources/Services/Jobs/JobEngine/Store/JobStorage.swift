@@ -28,6 +28,8 @@ final class JobStorage: @unchecked Sendable {
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
+        /// An open file has lost its name, so the next opening would not find its writes. The store must be closed.
+        case vanished(path: String)
         /// The file is closed. Nothing follows.
         case ended(JobStoreFault?)
     }
@@ -93,11 +95,12 @@ final class JobStorage: @unchecked Sendable {
             guard case .close(let isDiverged) = items.last else { return }
             // After an orderly end the next opening finds no write-ahead log to speak of.
             try JobStoreFault.catching { if let copy { try commitWithoutMark(copy) } }
-            if file != nil { try? copy?.database.checkpoint(emptiesLog: true) }
+            if let file, let copy { try file.finishWriting(copy.database) }
             copy = nil
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
         } catch {
-            fault = error
+            // Compacting closes the file and removes its log on purpose.
+            fault = copy != nil && !error.isDamage && file?.hasLostLog == true ? JobFile.lostLog : error
         }
         // After a fault SQLite writes nothing more to the file, and no checkpoint (Job rule 16).
         copy = nil
@@ -122,6 +125,8 @@ final class JobStorage: @unchecked Sendable {
             try copy.database.adopt(settings.database(isInMemory: file == nil))
         }
         let isTidied = try follow(items, copy, send)
+        let vanished = isTidied ? file?.vanishedPath(hasRing: copy.storedMark != nil) : nil
+        if let vanished { send(.vanished(path: vanished)) }
         for item in items {
             switch item {
             case .readPart(let transfer, let offset): send(.part(try part(transfer, at: offset, copy)))
@@ -130,7 +135,7 @@ final class JobStorage: @unchecked Sendable {
             case .order, .adopt, .close: break
             }
         }
-        return isTidied && !copy.database.isInTransaction ? try giveSpaceBack(copy) : false
+        return isTidied && vanished == nil && !copy.database.isInTransaction ? try giveSpaceBack(copy) : false
     }
 
     /// Follows the orders among the items. Tasks in a row share a transaction. Returns whether any was a `tidy`.

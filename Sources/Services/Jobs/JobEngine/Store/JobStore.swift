@@ -23,6 +23,8 @@ package final class JobStore {
         case snapshotRejected
         /// Writes fall back to commits for a while, which are as safe but slower.
         case ringFailed(reason: String)
+        /// One of the open files was deleted. Close the store, and open it again.
+        case vanished(path: String)
         /// The file is closed, by `close` or by a fault, and all requests are answered.
         case ended(JobStoreFault?)
     }
@@ -328,6 +330,7 @@ extension JobStore {
             (part.log, part.term) = (replica.raft.logID, replica.raft.promise.term)
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
         case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)
+        case .vanished(let path): if thread != nil { tell(.vanished(path: path)) }
         case .ended where redo.isWriting:
             close()
             heldEnd = report

@@ -263,6 +263,9 @@ extension QueuePartition {
             case .snapshotRejected: suspect("another node found this copy damaged")
             case .ringFailed(let reason):
                 log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
+            case .vanished(let path):
+                log(.warning, "a job file was deleted while it was in use", ["file": "\(path)"])
+                close { [self] in state = .closed(until: 0) }
             case .ended(let fault):
                 guard case .closing(let next) = state else { return fail(fault ?? .missing) }
                 if let fault { log(.warning, "a job file was not closed cleanly", ["reason": "\(fault)"]) }
