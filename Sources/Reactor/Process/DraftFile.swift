@@ -39,11 +39,14 @@ package final class DraftFile: @unchecked Sendable {
         count += bytes.count
     }
 
-    /// Replaces the target with the draft. The change is durable when this returns.
-    package func commit() throws(HostFile.Fault) {
+    /// The bytes written so far.
+    package func openForReading() throws(HostFile.Fault) -> StoredFile { try StoredFile(draft) }
+
+    /// Replaces the target, or `other` in the same folder, with the draft. The change is durable when this returns.
+    package func commit(as other: String? = nil) throws(HostFile.Fault) {
         guard fsync(descriptor) == 0 else { throw HostFile.fault(draft) }
         close()
-        try HostFile.move(draft, to: path)
+        try HostFile.move(draft, to: other ?? path)
     }
 
     /// Removes the draft. Does nothing after `commit`.

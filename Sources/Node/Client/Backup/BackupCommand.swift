@@ -45,7 +45,9 @@ package struct BackupCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
-            let contents = check ? try BackupFile(file).summarize() : BackupSummary(file, try download())
+            let contents = check ? try BackupFile(file).inspect() : try download()
+            if let damage = contents.damage() { throw CommandFailure(kind: .negative, message: damage) }
+            if let warning = contents.warning { HostProcess.writeToStandardError("tribe: \(warning)\n") }
             let summary = contents.text(asJSON: options.json)
             if isPiped { HostProcess.writeToStandardError(summary) } else { HostProcess.writeToStandardOutput(summary) }
         }
@@ -63,6 +65,18 @@ package struct BackupCommand: ParsableCommand {
         if let reason = HostProcess.outputFault { throw HostFile.Fault(path: "standard output", reason: reason) }
     }
 
+    /// A damaged backup must not replace an older one, but it may be the best copy of the rest.
+    private func verifyAndCommit(_ draft: DraftFile) throws -> BackupSummary {
+        let summary = try BackupFile(draft, named: file).inspect()
+        let aside = try HostFile.resolvingLinks(file) + ".damaged"
+        if let damage = summary.damage(keptAs: aside) {
+            try draft.commit(as: aside)
+            throw CommandFailure(kind: .negative, message: damage)
+        }
+        try draft.commit()
+        return summary
+    }
+
     /// A node of 0.2.0 has no such route.
     private func confirm(to client: NodeClient) {
         let status = (try? client.ask("POST", "/v1/backup/finished"))?.status
@@ -70,7 +84,7 @@ package struct BackupCommand: ParsableCommand {
         HostProcess.writeToStandardError("tribe: the backup is complete, but the cluster could not note its time\n")
     }
 
-    private func download() throws -> BackupReader {
+    private func download() throws -> BackupSummary {
         guard isPiped || HostFile.status(of: file)?.isFile ?? true else {
             throw CommandFailure(kind: .usage, message: "\(file) is not a plain file: name one that can be replaced")
         }
@@ -95,9 +109,10 @@ package struct BackupCommand: ParsableCommand {
             }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             try reader.finish()
-            try draft?.commit()
+            progress.end()
+            let summary = try draft.map(verifyAndCommit) ?? BackupSummary(file, reader)
             confirm(to: client)
-            return reader
+            return summary
         } catch let error as CommandFailure where failure == nil {
             throw CommandFailure(kind: error.kind, message: "\(verdict): \(error.message)")
         } catch {

@@ -27,6 +27,12 @@ struct BackupFile {
         }
     }
 
+    /// A draft that is to get the name `path`.
+    init(_ draft: DraftFile, named path: String) throws(HostFile.Fault) {
+        self.path = path
+        file = try draft.openForReading()
+    }
+
     private static func failure(_ fault: BackupFault, of path: String) -> CommandFailure {
         CommandFailure(kind: .negative, message: "\(path) cannot be used: \(Terminal.plain("\(fault)"))")
     }
@@ -65,25 +71,15 @@ struct BackupFile {
         return reader
     }
 
-    /// Checks it, and also counts the keys of durable databases. A count that fails says nothing about the backup.
-    func summarize() throws -> BackupSummary {
-        var (census, folder, failure): (GroupCensus?, String?, (any Error)?) = (nil, nil, nil)
-        defer { folder.map(HostFile.removeFolder) }
+    /// Checks it, and also the job files inside.
+    func inspect() throws -> BackupSummary {
+        let inspection = BackupInspection()
         let reader = try check { block in
-            guard failure == nil else { return }
-            do {
-                if case .header(let header) = block, header.jobPartitions > 0 {
-                    folder = try HostFile.makeTemporaryFolder(prefix: "tribe-check-")
-                    census = folder.map { GroupCensus(jobPartitions: header.jobPartitions, folder: $0) }
-                } else if case .jobs(let piece) = block {
-                    let partition = JobPartitionID(rawValue: piece.partition)
-                    try census?.take(piece.bytes, of: partition, at: piece.offset, size: piece.size)
-                }
-            } catch {
-                failure = error
-            }
+            guard case .jobs(let piece) = block else { return }
+            let partition = JobPartitionID(rawValue: piece.partition)
+            inspection.take(piece.bytes, of: partition, at: piece.offset, size: piece.size)
         }
-        return BackupSummary(path, reader, databaseKeys: failure.map { .failure($0) } ?? .success(census?.keys ?? [:]))
+        return BackupSummary(path, reader, inspection)
     }
 
     /// - Parameter verb: for the line that shows the progress.
@@ -106,12 +102,23 @@ struct BackupFile {
 struct BackupSummary {
     private let path: String
     private let reader: BackupReader
-    /// By database number. Nil: nobody has tried to count them.
-    private let databaseKeys: Result<[UInt8: Int], any Error>?
+    /// Nil for a backup that went into a pipe.
+    private let inspection: BackupInspection?
 
-    init(_ path: String, _ reader: BackupReader, databaseKeys: Result<[UInt8: Int], any Error>? = nil) {
-        (self.path, self.reader, self.databaseKeys) = (path, reader, databaseKeys)
+    init(_ path: String, _ reader: BackupReader, _ inspection: BackupInspection? = nil) {
+        self.path = path
+        self.reader = reader
+        self.inspection = inspection
     }
+
+    /// The message for a backup with damaged job files, which is kept as `name`. Nil if none was found.
+    func damage(keptAs name: String? = nil) -> String? {
+        guard let findings = inspection?.findings, !findings.isEmpty else { return nil }
+        let verdict = "\(name ?? path) has data that was damaged on a node's disk: see docs/backup.md"
+        return ([verdict] + findings).map(Terminal.plain).joined(separator: "\n")
+    }
+
+    var warning: String? { inspection?.obstacle.map { "could not verify the jobs and databases in \(path): \($0)" } }
 
     func text(asJSON: Bool) -> String {
         guard let header = reader.header else { return "" }
@@ -130,7 +137,8 @@ struct BackupSummary {
                 json.object("counts") { json in for (state, count) in states { json.member(state, count) } }
                 json.member("settings", contents.settings)
                 if header.hasCache { json.member("cacheEntries", contents.cacheEntries) }
-                if case .failure(let error) = databaseKeys { json.member("databaseKeysError", "\(error)") }
+                json.member("verified", inspection != nil && warning == nil)
+                if let obstacle = inspection?.obstacle { json.member("databaseKeysError", "\(obstacle)") }
                 guard !keyCounts.isEmpty else { return }
                 json.object("databaseKeys") { json in for (id, keys) in keyCounts { json.member("\(id)", keys) } }
             }
@@ -151,15 +159,14 @@ struct BackupSummary {
     }
 
     private var keyCounts: [(key: UInt8, value: Int)] {
-        ((try? databaseKeys?.get()) ?? [:]).filter { $0.value > 0 }.sorted { $0.key < $1.key }
+        guard let inspection, inspection.obstacle == nil else { return [] }
+        return inspection.keys.filter { $0.value > 0 }.sorted { $0.key < $1.key }
     }
 
     private var databasesText: String? {
-        switch databaseKeys {
-        case nil: nil
-        case .failure(let error): "not counted: \(error)"
-        case .success where keyCounts.isEmpty: "no keys in durable databases"
-        case .success: keyCounts.map { "\($0.value) keys in database \($0.key)" }.joined(separator: ", ")
-        }
+        guard let inspection else { return nil }
+        if let obstacle = inspection.obstacle { return "not counted: \(obstacle)" }
+        guard !keyCounts.isEmpty else { return "no keys in durable databases" }
+        return keyCounts.map { "\($0.value) keys in database \($0.key)" }.joined(separator: ", ")
     }
 }

@@ -62,13 +62,23 @@ package struct RestoreCommand: ParsableCommand {
                 throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
             }
             if options.json { Terminal.print(json: last) } else { HostProcess.writeToStandardOutput(text(document)) }
-            if let lost = document.root.member("keptEntriesSkipped")?.integer(as: Int.self), lost > 0 {
-                throw CommandFailure(
-                    kind: .negative,
-                    message: "\(lost) never-evicted entries, such as lists or keys of database 8, were left out: raise "
-                        + "cache.memory, and restore again into a cluster without jobs")
-            }
+            let losses = losses(in: document)
+            guard losses.isEmpty else { throw CommandFailure(kind: .negative, message: losses.joined(separator: "\n")) }
         }
+    }
+
+    private func losses(in answer: JSONDocument) -> [String] {
+        var losses: [String] = []
+        if let detail = answer.root.member("losses")?.member("detail")?.string {
+            losses.append(
+                "the backup is damaged, and was restored without \(Terminal.plain(detail)). An older one may be whole")
+        }
+        if let lost = answer.root.member("keptEntriesSkipped")?.integer(as: Int.self), lost > 0 {
+            losses.append(
+                "\(lost) never-evicted entries, such as lists or keys of database 8, were left out: raise "
+                    + "cache.memory, and restore again into a cluster without jobs")
+        }
+        return losses
     }
 
     /// Returns the answer to the last piece.

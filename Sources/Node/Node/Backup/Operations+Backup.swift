@@ -22,6 +22,12 @@ extension Operation {
         detail: "The dashboard and the alert `backup-overdue` use its time.",
         tag: .system, role: .admin, answers: [Answer(204, "The time is noted.")], problems: [.conflict, .storageFull])
 
+    private static let lossesSchema = Schema.object([
+        .required("payloads", .integer, "Jobs without their payloads. They die when their turn comes."),
+        .required("databases", .array(.integer), "Durable databases that are restored empty."),
+        .required("detail", .string, "The same in words, with the ids of the first jobs."),
+    ])
+
     static let restoreBackup = Operation(
         "restoreBackup", "Restore a backup into a cluster that holds no jobs",
         detail: """
@@ -54,6 +60,7 @@ extension Operation {
                                 "keptEntriesSkipped", .integer,
                                 "Those of them that had not expired and are never evicted."),
                             .required("groupKeys", .integer, "Keys of durable databases in the job files so far."),
+                            .optional("losses", lossesSchema, "Damaged contents that were left out, if any."),
                         ]))
                 ])
         ],

@@ -162,21 +162,26 @@ extension GroupTables {
         return counts
     }
 
-    /// Empties the groups that lack their row or a chunk, and returns their numbers. The rest of such a log would
-    /// give contents that never existed.
-    func dropDamaged() throws(DatabaseFault) -> [UInt8] {
+    /// The groups that lack their row or a chunk. The rest of such a log would give contents that never existed.
+    func damagedGroups() throws(DatabaseFault) -> [UInt8] {
         var damaged: [UInt8] = []
         for group in DatabaseID.allDurable.map(\.shown.number) {
-            let (first, last) = (Self.id(group, .base, 0), Self.id(group, .tail, .max))
-            let areSound = try selectChunks.bind(first).bind(last).bind(Int.max).all {
-                $0.uint(2) == Self.checksum($0.uint(0), $0.uint(1), $0.blob(3))
+            let stored = try row(of: group) ?? Row()
+            let select = selectChunks.bind(Self.id(group, .base, 0)).bind(Self.id(group, .tail, .max))
+            let areSound = try select.bind(Int.max).all { chunk in
+                // Chunks before the start only wait to be trimmed.
+                if chunk.uint(0) & Self.numberMax < stored.state.start { return true }
+                return chunk.uint(2) == Self.checksum(chunk.uint(0), chunk.uint(1), chunk.blob(3))
             }
-            let counted = try row(of: group)?.chunks ?? 0
-            guard areSound.contains(false) || areSound.count != counted else { continue }
-            try deleteChunks.bind(first).bind(last).run()
-            try save(Row(), of: group)
-            damaged.append(group)
+            if areSound.contains(false) || areSound.count != stored.chunks { damaged.append(group) }
         }
         return damaged
+    }
+
+    func empty(_ groups: [UInt8]) throws(DatabaseFault) {
+        for group in groups {
+            try deleteChunks.bind(Self.id(group, .base, 0)).bind(Self.id(group, .tail, .max)).run()
+            try save(Row(), of: group)
+        }
     }
 }

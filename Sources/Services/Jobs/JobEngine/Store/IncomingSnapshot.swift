@@ -12,7 +12,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
 
     package init(of file: JobFile, _ partition: JobPartitionID) { (self.file, self.partition) = (file, partition) }
 
-    /// After the last part every page and payload is checked, or damage would spread to all copies.
+    /// After the last part the whole file is checked, or damage would spread to all copies.
     package func append(_ part: SnapshotPart) throws(JobStoreFault) {
         try JobStoreFault.catching {
             if part.offset == 0 {
@@ -26,8 +26,8 @@ package final class IncomingSnapshot: @unchecked Sendable {
             guard copy.log.state.log == part.log, copy.log.state.applied == part.last else {
                 throw JobStoreFault.foreign
             }
-            try copy.database.verify()
-            if let id = try copy.machine.tables.damagedPayloads(in: copy.database).first { throw JobTables.damaged(id) }
+            let damage = try JobDamage(in: copy.database)
+            guard damage.isEmpty else { throw JobStoreFault.damaged("checksums fail for \(damage)") }
         }
     }
 

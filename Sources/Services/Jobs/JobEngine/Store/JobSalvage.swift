@@ -59,7 +59,9 @@ package struct JobSalvage: Sendable {
         if try JobSchema.hasGroups(old) {
             try JobSchema.addGroups(new)
             for table in ["groups", "chunks"] { try Rows(table, key: "id", from: old, to: new).copy() }
-            lostGroups = try GroupTables(new)?.dropDamaged() ?? []
+            let groups = try GroupTables(new)
+            lostGroups = try groups?.damagedGroups() ?? []
+            try groups?.empty(lostGroups)
         }
         if try JobSchema.hasSteps(old) { try Self.copySteps(from: old, to: copy.machine) }
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")

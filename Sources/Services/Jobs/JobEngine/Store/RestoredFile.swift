@@ -14,6 +14,8 @@ package final class RestoredFile: @unchecked Sendable {
     package private(set) var groupKeys: Int?
     /// Whether the file has the table of steps, after `finish`.
     package private(set) var hasSteps = false
+    /// The damaged contents that `finish` has left out.
+    package private(set) var losses = JobDamage()
 
     package init(of file: JobFile, _ partition: JobPartitionID) {
         (self.file, self.partition) = (file.restored, partition)
@@ -39,16 +41,15 @@ package final class RestoredFile: @unchecked Sendable {
         try JobStoreFault.catching {
             try draft?.commit()
             let database = try Database(file.path)
-            try database.verify()
             try JobSchema.migrate(database, partition)
+            losses = try JobDamage(in: database)
             try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
+            try losses.remove(from: database)
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
             groupKeys = try GroupTables(database)?.restore(at: now)
             hasSteps = try JobSchema.hasSteps(database)
-            let tables = try JobTables(database)
-            for id in try tables.damagedPayloads(in: database) { try tables.markPayloadLost(of: id) }
             try database.execute("COMMIT;")
             try JobCopy(database, partition).found(log, as: own)
             try database.checkpoint(emptiesLog: true)
@@ -56,7 +57,10 @@ package final class RestoredFile: @unchecked Sendable {
     }
 
     package func discard() {
-        (draft, groupKeys, hasSteps) = (nil, nil, false)
+        draft = nil
+        groupKeys = nil
+        hasSteps = false
+        losses = JobDamage()
         file.remove()
     }
 }

@@ -72,6 +72,13 @@ package final class JobRestore: RestoreSink {
     package func write(to json: inout JSONWriter) {
         json.member("jobs", jobs.values.reduce(0, +))
         json.member("groupKeys", groupKeys.values.reduce(0, +))
+        let losses = files.reduce(into: JobDamage()) { $0.add($1.losses) }
+        guard !losses.isEmpty else { return }
+        json.object("losses") { json in
+            json.member("payloads", losses.payloads.count)
+            json.array("databases") { json in for number in losses.databases.sorted() { json.integer(Int(number)) } }
+            json.member("detail", losses.description)
+        }
     }
 
     private func findObjection(completion: @escaping (Problem?) -> Void) {

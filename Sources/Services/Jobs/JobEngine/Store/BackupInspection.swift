@@ -1,0 +1,67 @@
+package import Cluster
+import Reactor
+
+/// Verifies the job files of a backup, and counts the keys of their durable databases. The backup's own checksums show
+/// only that it has the bytes that were on the node's disk. So each file is put together in a temporary folder, one at a
+/// time, and opened. All of it blocks.
+package final class BackupInspection {
+    /// By database number. Databases that were never used are missing.
+    package private(set) var keys: [UInt8: Int] = [:]
+    /// Why some file could not be verified, such as a full disk. It says nothing about the backup.
+    package private(set) var obstacle: JobStoreFault?
+
+    private var damage: [JobPartitionID: String] = [:]
+    private var folder: String?
+    /// Nil between two files, and for the rest of one that has met an obstacle.
+    private var draft: DraftFile?
+
+    package init() {}
+
+    deinit { folder.map(HostFile.removeFolder) }
+
+    /// A line for each damaged partition.
+    package var findings: [String] {
+        damage.sorted { $0.key < $1.key }.map { "job partition \($0.key.rawValue): \($0.value)" }
+    }
+
+    /// A piece at offset 0 begins the file anew. `size` is that of the whole file.
+    package func take(_ bytes: [UInt8], of partition: JobPartitionID, at offset: UInt64, size: UInt64) {
+        guard size > 0 else { return }
+        do throws(JobStoreFault) {
+            try JobStoreFault.catching {
+                if offset == 0 {
+                    draft?.discard()
+                    draft = try DraftFile(of: try scratchFile().path)
+                }
+                try draft?.append(bytes.span)
+                guard offset + UInt64(bytes.count) == size, let whole = draft.take() else { return }
+                try whole.commit()
+                try inspect(try scratchFile(), of: partition)
+            }
+        } catch {
+            draft = nil
+            if Self.isFaultOfContents(error) { damage[partition] = "\(error)" } else { obstacle = error }
+        }
+    }
+
+    private func scratchFile() throws -> JobFile {
+        let folder = try folder ?? HostFile.makeTemporaryFolder(prefix: "tribe-check-")
+        self.folder = folder
+        return JobFile(path: folder + "/jobs.sqlite")
+    }
+
+    private func inspect(_ file: JobFile, of partition: JobPartitionID) throws {
+        defer { file.remove() }
+        let database = try Database(file.path)
+        try JobSchema.migrate(database, partition)
+        let found = try JobDamage(in: database)
+        damage[partition] = found.isEmpty ? nil : "checksums fail for \(found)"
+        keys.merge(try GroupTables(database)?.keyCounts() ?? [:]) { $1 }
+    }
+
+    /// A statement fails with `other` if the names of tables or columns are damaged.
+    private static func isFaultOfContents(_ fault: JobStoreFault) -> Bool {
+        if case .database(let cause) = fault, cause.kind == .other { return true }
+        return fault.isDamage || fault == .foreign
+    }
+}
