@@ -29,6 +29,8 @@ package actor JobService: NodeService {
     package nonisolated let developmentKeys: PushKeys?
     /// The roster whose ports the guard knows.
     var guardedRoster: RosterMark?
+    /// See `DataDirectory.isRenamed`.
+    private var isRenamed: Bool
 
     struct Parts {
         let held: HeldPartitions
@@ -42,6 +44,7 @@ package actor JobService: NodeService {
 
     package init(_ start: ServiceStart) throws {
         begin = start
+        isRenamed = start.dataDirectory?.isRenamed ?? false
         developmentKeys = start.settings.isDevelopment ? .random() : nil
         folder = try JobFolder(
             start.dataDirectory?.path, own: RaftMember(start.identity.peer), loop: start.group.loops[0])
@@ -57,12 +60,16 @@ package actor JobService: NodeService {
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
         let calls = JobCalls(held, leases, send: peers.send)
         held.onReady = { [unowned leases] in leases.wake($0) }
-        held.onReview = { [unowned self] in parts?.reviewed() }
+        held.onReview = { [unowned self] in
+            parts?.reviewed()
+            forgetRenameOnceConfirmed()
+        }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
         let core = JobGenesis(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
-            roster: node.clusterAtStart.snapshot.roster, record: folder.record)
+            roster: node.clusterAtStart.snapshot.roster, record: folder.record,
+            isRenamed: isRenamed)
         let keeper = JobPlaneKeeper(core, folder, loop: loop, logger: begin.logger) { [unowned cluster] in
             cluster.ask($0, .jobs, $1, completion: $2)
         } onChange: {
@@ -75,6 +82,12 @@ package actor JobService: NodeService {
             begin.logger.info("jobs are kept in memory: they are gone when this node stops")
         }
         clusterChanged(node.clusterAtStart)
+    }
+
+    private func forgetRenameOnceConfirmed() {
+        guard isRenamed, let keeper = parts?.keeper, !keeper.isUnconfirmed else { return }
+        isRenamed = false
+        if let directory = begin.dataDirectory { loop.offload(directory.forgetRename) {} }
     }
 
     package func adopt(_ settings: NodeSettings) {
@@ -163,7 +176,11 @@ extension JobService.Parts {
         (held.outrankedBy, calls.outrankedBy) = (keeper.outrankedBy, keeper.outrankedBy)
         leases.dismissMisplaced()
         // Without routes, calls wait as they do before jobs have begun.
-        if !keeper.isUnconfirmed, held.plane?.id == keeper.plane?.id { calls.changed(held.currentRoutes()) }
+        if keeper.isUnconfirmed {
+            calls.changed([])
+        } else if held.plane?.id == keeper.plane?.id {
+            calls.changed(held.currentRoutes())
+        }
         pusher.review()
         schedules.review()
     }

@@ -107,7 +107,7 @@ package final class DataDirectory: Sendable {
     /// The kept roster, if it counts beside that of the settings, and the nodes that this one was linked to when it
     /// stopped. Blocking, for the start.
     package func keptMembers(file: Roster) throws(Fault) -> (roster: Roster?, company: [RosterNode]) {
-        guard let kept = keptRoster() else { return (nil, []) }
+        guard let kept = try keptRoster() else { return (nil, []) }
         switch KeptRoster(kept, file: file, own: identity.peer.id) {
         case .void: return (nil, [])
         case .ambiguous(let address): throw .moved(from: address, generation: kept.generation)
@@ -119,17 +119,45 @@ package final class DataDirectory: Sendable {
 
     /// The newest roster that this node has adopted; nil: none. One that cannot be read, or is of a cluster of another
     /// name, is set aside. Blocking, for the start.
-    func keptRoster() -> Roster? {
+    func keptRoster() throws(Fault) -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
         if let text = try? HostFile.contents(of: rosterFile, bytesMax: RosterText.bytesMax),
             let roster = try? RosterText.read(text)
         {
             if roster.cluster == settings.cluster { return roster }
+            do throws(HostFile.Fault) {
+                try HostFile.replace(Self.renameMarker(in: folder), with: [])
+            } catch {
+                throw .unusable(error)
+            }
             HostFile.rename(rosterFile, to: rosterFile + ".foreign")
         } else {
             HostFile.rename(rosterFile, to: rosterFile + ".unreadable")
         }
         return nil
+    }
+
+    private static func renameMarker(in folder: String) -> String { "\(folder)/renamed" }
+
+    /// The node has run under another cluster name, and no peer or operator has confirmed its jobs since. Blocking.
+    package var isRenamed: Bool { !HostFile.isMissing(Self.renameMarker(in: folder)) }
+
+    /// Blocking.
+    package func forgetRename() { HostFile.remove(Self.renameMarker(in: folder)) }
+
+    /// Makes the data of a stopped node the beginning of `cluster`, so that it is served without waiting for peers.
+    /// Leaves the folder of a running node alone. Blocking.
+    package static func found(_ cluster: String, at folder: String) {
+        let file = "\(folder)/roster"
+        let lockFile = "\(folder)/lock"
+        // A new lock file would belong to root, and shut the service out.
+        guard !HostFile.isMissing(lockFile), let lock = try? FileLock(path: lockFile) else { return }
+        withExtendedLifetime(lock) {
+            let kept = try? RosterText.read(HostFile.contents(of: file, bytesMax: RosterText.bytesMax))
+            guard let kept, kept.cluster != cluster else { return }
+            HostFile.rename(file, to: file + ".foreign")
+            HostFile.remove(renameMarker(in: folder))
+        }
     }
 
     /// Keeps a roster, also over a power cut. Blocking: not on a loop.

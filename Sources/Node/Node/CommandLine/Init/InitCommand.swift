@@ -1,6 +1,7 @@
 import ArgumentParser
 import Client
 import Cluster
+import Host
 import Reactor
 import Settings
 
@@ -68,6 +69,9 @@ struct InitCommand: ParsableCommand {
                 let folder = ServerFolder(path: dir)
                 let layout = try ServerLayout(of: files, in: folder.fullPath, paths: paths)
                 try folder.fill(with: files, layout)
+                if join == nil {
+                    for path in folder.dataDirectories(of: "n1") { DataDirectory.found(settings.cluster, at: path) }
+                }
                 guard !json else { return printJSON(settings, files, layout) }
                 HostProcess.writeToStandardOutput(nextSteps(settings, layout) + (join == nil ? advice(files) : ""))
             } catch let fault as HostFile.Fault {

@@ -45,6 +45,13 @@ struct ServerFolder {
 
     var fullPath: String { path.hasPrefix("/") ? path : "\(HostFile.workingFolder)/\(path)" }
 
+    private var isReadByService: Bool { path.split(separator: "/") == AdminFile.folder.split(separator: "/") }
+
+    /// The places where a node with this folder's settings may keep its data. The package's unit overrides `dataDir`.
+    func dataDirectories(of node: String) -> [String] {
+        [settings(node: node).dataDir, isReadByService ? "/var/lib/tribe/\(node)" : nil].compactMap(\.self)
+    }
+
     /// The files as they are now, from the paths in the settings. join.json is made from the others.
     func read() throws(CommandFailure) -> ServerFiles {
         let paths = namedPaths(node: ownNode)
@@ -100,7 +107,7 @@ struct ServerFolder {
             try HostFile.share(path, mode: 0o755)
         }
         // The unit reads only this folder. With any other, tribe@n1 may be a node in production.
-        if isPackaged, path.split(separator: "/") == AdminFile.folder.split(separator: "/") { try stopPackagedNode() }
+        if isPackaged, isReadByService { try stopPackagedNode() }
         try write(files, layout)
     }
 

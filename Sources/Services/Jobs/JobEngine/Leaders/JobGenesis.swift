@@ -69,21 +69,29 @@ package struct JobGenesis: Sendable {
     /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
     package private(set) var outrankedBy: [NodeID] = []
 
-    /// The node has started with a record that it may have made alone, and its roster has other nodes. It serves
-    /// nothing until one of them has the same record, or it finds data of its own: the jobs may be elsewhere.
+    /// The node has a record that it may have made alone, and its roster has other nodes. The jobs may be elsewhere, so
+    /// it serves nothing until a peer has the same record, or it finds data that it stored under this cluster's name.
     package private(set) var isUnconfirmed: Bool
+    /// The node's data is from a cluster of another name, as on a server that was tried out before it joined.
+    private var isRenamed: Bool
 
     /// Milliseconds: requests that were taken before the two records met have their effect by then.
     private static let yieldTime: UInt64 = 2_000
 
-    package init(own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record()) {
+    package init(
+        own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record(),
+        isRenamed: Bool = false
+    ) {
         (self.own, self.partitions, self.seed) = (own, partitions, seed)
         (self.roster, self.record) = (roster, record)
         isUnconfirmed = record.plane?.partitions.allSatisfy { $0.founder.id == own.id } ?? false
+        self.isRenamed = isRenamed
     }
 
     /// Nil: jobs have not begun.
     package var plane: JobPlane? { record.plane }
+
+    private var isAlone: Bool { roster.nodes.allSatisfy { $0.id == own.id } }
 
     private var others: [NodeID] { roster.nodes.map(\.id).filter { $0 != own.id && givenUp?.contains($0) != true } }
 
@@ -103,7 +111,11 @@ extension JobGenesis {
         _ roster: Roster, linked: [NodeID: NodeUID], using random: inout some RandomNumberGenerator
     ) -> [JobGenesisDirective] {
         let new = linked.keys.filter { self.linked[$0] == nil }.sorted()
-        (self.roster, self.linked) = (roster, linked)
+        let wasAlone = isAlone
+        self.roster = roster
+        self.linked = linked
+        // For a node with data, the next `weigh` takes this back before any request is refused.
+        if wasAlone, !isAlone, plane != nil { isUnconfirmed = true }
         asked = asked.filter { linked[$0] != nil }
         planes = planes.filter { linked[$0.key] != nil }
         // A newly linked peer may have a later record, or a different one.
@@ -261,9 +273,8 @@ extension JobGenesis {
     {
         let (rivals, since) = (rivals, worthlessSince ?? now)
         (outrankedBy, worthlessSince) = ([], nil)
-        if roster.nodes.allSatisfy({ $0.id == own.id }) || use[own.id] == .used || planes.count > rivals.count {
-            isUnconfirmed = false
-        }
+        if isAlone || use[own.id] == .used && !isRenamed || planes.count > rivals.count { isUnconfirmed = false }
+        if !isUnconfirmed { isRenamed = false }
         guard !rivals.isEmpty else { return [] }
         let allies = (planes.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
         let sides = Dictionary(grouping: rivals.keys.sorted()) { rivals[$0]?.id }.values + [allies]

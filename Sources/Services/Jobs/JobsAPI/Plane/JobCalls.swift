@@ -253,7 +253,7 @@ extension JobCalls {
     func changed(_ routes: [JobRoute]) {
         guard routes != table.routes else { return }
         let split = calls.filter { _, call in
-            guard case .lease(let lease) = call.work else { return false }
+            guard case .lease(let lease) = call.work, !routes.isEmpty else { return false }
             let leader = routes[Int(call.partition.rawValue)].leader
             return lease.parts.contains {
                 $0.partition != call.partition && (leader == nil || routes[Int($0.partition.rawValue)].leader != leader)
