@@ -6,7 +6,10 @@ import resource
 import signal
 import subprocess
 
+import procfs
 import pytest
+from cluster import Cluster
+from privileges import require_root
 from servers import TRIBE, Tribe
 from waiting import wait_until
 
@@ -48,3 +51,17 @@ def test_a_node_dies_although_nobody_reads_its_standard_error():
             os.close(reader)
             os.close(writer)
     assert node.returncode == -signal.SIGABRT
+
+
+def test_a_node_that_is_process_1_exits_after_an_abort():
+    require_root("a namespace of processes")
+    cluster = Cluster(1)
+    (node,) = cluster.nodes
+    node.prefix = ("unshare", "--pid", "--fork", "--kill-child")
+    try:
+        (first,) = procfs.children(node.start().process.pid)
+        os.kill(first, signal.SIGABRT)
+        assert node.process.wait(30) == 128 + signal.SIGABRT
+        assert "crashed with SIGABRT" in node.output()
+    finally:
+        cluster.end()

@@ -1,11 +1,19 @@
 """Job files that are damaged or deleted: the jobs are kept, or Tribe says that they are not (docs/job-store.md)."""
+import json
+
 import pytest
+from cluster import tribe
 from job_clusters import all_jobs, data, fill, running, status_says, wait_until_copied
 from test_backup import succeed
 from test_cluster_jobs import post
 from waiting import wait_until
 
 SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
+
+
+def doctor_finds(node) -> list[str]:
+    report = json.loads(tribe("doctor", "--config", str(node.settings_file), "--node", node.id, "--json").stdout)
+    return [finding["severity"] for finding in report["findings"] if finding["subject"] == "job files"]
 
 
 @pytest.mark.parametrize("harm", ["flipped", "deleted"])
@@ -36,11 +44,11 @@ def test_files_that_are_deleted_under_a_running_node_lose_no_job():
         ids |= fill(node)
         node.kill()
         cluster.start()
-        assert set(all_jobs(node)) == ids
+        assert set(all_jobs(node)) == ids and doctor_finds(node) == []
 
         for file in sorted(data(node).glob("jobs-*")):
             file.unlink()
         status_says(node, "tribe jobs salvage")
-        assert post(node, "/v1/jobs", {"type": "t"}).status == 503
+        assert post(node, "/v1/jobs", {"type": "t"}).status == 503 and doctor_finds(node) == ["fault"]
         assert succeed(node, "jobs", "salvage")["lost"] == 0
-        assert set(all_jobs(node)) == ids
+        assert set(all_jobs(node)) == ids and doctor_finds(node) == ["warning"]

@@ -137,7 +137,7 @@ def test_a_damaged_ring_is_never_taken_for_an_empty_one(damage):
         if damage == "flipped":
             ring(node).write_bytes(content)
         node.start()
-        status_says(node, "damaged")
+        assert ("sqlite-redo is missing" in status_says(node, "damaged")) == (damage == "deleted")
         assert post(node, "/v1/jobs", {"type": "t"}).status == 503
         said = run(node, "jobs", "salvage").stdout
         assert "may be lost" in said and "database 8 may lack its latest writes" in said
@@ -181,8 +181,19 @@ def test_a_ring_that_fails_is_logged_and_gives_way_to_commits(frail, fault, word
             load.wait_for_rings([frail])
         (tmp_path / fault).touch()
         wait_for_complaint(frail, words)
+        wait_until(lambda: "redo files" in str(frail.get("/v1/cluster/status").get("warnings")), "status warns")
         load.wait_for_rings([])
         frail.kill()
     assert not ring(frail).exists() and stored(frail, "PRAGMA user_version") == 4
+    wait_until_settled([frail.start()])
+    load.check()
+
+
+def test_a_ring_works_on_a_file_system_that_refuses_direct_writes(frail, tmp_path):
+    (tmp_path / "no-direct").touch()
+    with Load(frail) as load:
+        load.wait_for_rings([frail])
+        frail.kill()
+    assert "redo file has failed" not in frail.output() and stored(frail, "PRAGMA user_version") == 104
     wait_until_settled([frail.start()])
     load.check()

@@ -107,6 +107,36 @@ final class RedoFileTests {
         #expect(try fault?.isDamage == false && jobsAfterCrash() == 6)
     }
 
+    @Test func aRingThatCannotBeReadDoesNotStopASalvage() throws {
+        copy = nil
+        HostFile.remove(file.ring)
+        try HostFile.makeFolder(file.ring)
+        _ = file.setAside(as: .damaged)
+        let salvage = try JobSalvage(file, TestJobStore.partition)
+        #expect(salvage.jobs == 3 && salvage.lacksLatest)
+    }
+
+    @Test func aMissingRingIsNamedAndASalvageUsesItOnceItIsBack() throws {
+        HostFile.rename(file.ring, to: folder + "/away")
+        let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
+        #expect(file.setAsideIfDamaged(fault).description.contains("jobs-redo is missing"))
+        HostFile.rename(folder + "/away", to: file.ring)
+        let salvage = try JobSalvage(file, TestJobStore.partition)
+        #expect(salvage.jobs == 6 && !salvage.lacksLatest)
+    }
+
+    @Test(arguments: [0, 1]) func anEmptiedDatabaseKeepsItsLogs(bytesLeft: Int) throws {
+        copy = nil
+        let logs = { (file: JobFile) in try [file.log, file.ring].map { try Data(contentsOf: URL(filePath: $0)) } }
+        let before = try logs(file)
+        try HostFile.truncate(file.path, to: bytesLeft)
+
+        let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
+        _ = file.setAsideIfDamaged(fault)
+        #expect(throws: fault) { try JobSalvage(file, TestJobStore.partition) }
+        #expect(try logs(JobFile(path: file.path + ".damaged")) == before)
+    }
+
     @Test func aMarkWithNothingBehindItGoesWithTheFirstCommit() throws {
         try copy?.commit()
         #expect(try jobsAfterCrash() == 6 && version == 102)

@@ -45,6 +45,7 @@ static char program_version[32];
 static pthread_key_t crash_stack_key;
 static int is_installed;
 static atomic_flag is_reporting = ATOMIC_FLAG_INIT;
+static volatile sig_atomic_t crash_signal;
 
 // Every sanitizer's runtime has it.
 extern void __sanitizer_print_stack_trace(void) __attribute__((weak));
@@ -100,9 +101,14 @@ static _Unwind_Reason_Code visit_frame(struct _Unwind_Context *frame, void *argu
     return ++*written < FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
 }
 
+// Linux drops signals without a handler for process 1 of a container, so that process has to exit by itself.
+static void exit_as_crashed(int unused) { _exit(128 + crash_signal); }
+
 static void report(int number) {
     // The first thread to crash ends the process.
     if (atomic_flag_test_and_set(&is_reporting)) for (;;) pause();
+    crash_signal = number;
+    if (getpid() == 1) signal(SIGALRM, exit_as_crashed);
     alarm(REPORT_SECONDS_MAX);
     line text = {0};
     add_text(&text, "tribe ");
@@ -114,6 +120,7 @@ static void report(int number) {
     add_text(&text, ": please report this, with the stack below\n");
     int written = 0;
     if (write_line(&text)) _Unwind_Backtrace(visit_frame, &written);
+    if (getpid() == 1) exit_as_crashed(number);
     // The signal is blocked until the handler returns, so a core dump shows the crash and not the handler.
     signal(number, SIG_DFL);
     raise(number);

@@ -179,7 +179,7 @@ package enum HostFile {
         return String(decoding: path.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Creates a folder and any missing parents, accessible only to their owner.
+    /// Creates a folder and any missing parents, accessible only to their owner. They outlast a power cut.
     package static func makeFolder(_ path: String) throws(Fault) {
         if let status = status(of: path) {
             guard status.isFolder else { throw Fault(path: path, reason: "it is not a folder") }
@@ -188,6 +188,7 @@ package enum HostFile {
         let parent = folder(of: path)
         if parent != path, parent != "." { try makeFolder(parent) }
         guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else { throw fault(path) }
+        try sync(folder: parent)
     }
 
     /// Creates a folder in the system's temporary directory and returns its path. Its name begins with `prefix`.

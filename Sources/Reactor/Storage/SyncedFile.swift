@@ -33,9 +33,17 @@ package final class SyncedFile: Sendable {
         unsafe buffer.copyMemory(from: bytes, byteCount: bytes.count)
         unsafe memset(buffer + bytes.count, 0, count - bytes.count)
         var written: Int
-        repeat { written = unsafe pwrite(descriptor, buffer, count, offset) } while written < 0 && errno == EINTR
+        repeat {
+            written = unsafe pwrite(descriptor, buffer, count, offset)
+        } while written < 0 && (errno == EINTR || errno == EINVAL && stopBypassingCache())
         guard written == count else {
             throw written < 0 ? HostFile.fault(path) : HostFile.Fault(path: path, reason: "a write was cut short")
         }
+    }
+
+    /// Some file systems accept O_DIRECT, and then refuse its writes. Returns whether another try makes sense.
+    private func stopBypassingCache() -> Bool {
+        let flags = fcntl(descriptor, F_GETFL)
+        return flags >= 0 && flags & __O_DIRECT != 0 && fcntl(descriptor, F_SETFL, flags & ~__O_DIRECT) == 0
     }
 }

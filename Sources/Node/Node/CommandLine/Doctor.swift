@@ -33,6 +33,10 @@ struct HostFacts {
     /// Why `jobs.push.keysFile` cannot be used.
     var pushKeysFault: String?
     var hasTimeZones = true
+    /// Job files that were set aside as damaged, and whether their partitions have a file again.
+    var damagedJobFiles: [(path: String, isReplaced: Bool)] = []
+    /// Job files that are missing although their logs are there.
+    var missingJobFiles: [String] = []
 }
 
 extension NodeSettings {
@@ -80,6 +84,7 @@ struct Doctor: Equatable {
         if let ownName = host.ownName { findings.append(Self.finding(of: ownName)) }
         if !settings.roster.isEmpty { findings.append(Self.secret(settings, host)) }
         findings += Self.jobs(settings, host)
+        findings += Self.jobFiles(host)
         findings += host.peers.map(Self.peer)
         findings += host.libraries.map(Self.library)
     }
@@ -179,6 +184,23 @@ struct Doctor: Equatable {
             severity: .warning, subject: "time zones", detail: "there are none, so schedules can only use UTC",
             fix: "install the package tzdata")
         return [keys, host.hasTimeZones ? nil : zones].compactMap(\.self)
+    }
+
+    private static func jobFiles(_ host: HostFacts) -> [Finding] {
+        let damaged = host.damagedJobFiles.map { path, isReplaced in
+            Finding(
+                severity: isReplaced ? .warning : .fault, subject: "job files",
+                detail: "\(path) was set aside, and its partition has \(isReplaced ? "a" : "no") new file",
+                fix: isReplaced
+                    ? "check the disk, and remove the file if you miss no jobs"
+                    : "check the disk. Another node sends a new copy; if none has one: tribe jobs salvage")
+        }
+        let missing = host.missingJobFiles.map { path in
+            Finding(
+                severity: .fault, subject: "job files", detail: "\(path) is missing, although its log is there",
+                fix: "put it back while the node is stopped, or see docs/job-store.md")
+        }
+        return damaged + missing
     }
 
     private static func secret(_ settings: NodeSettings, _ host: HostFacts) -> Finding {

@@ -38,13 +38,23 @@ struct DoctorCommand: ParsableCommand {
         let reading = SettingsReader(sources: settings.serverSources(file: config, nodeID: node)).read()
         try reading.exitIfWrong()
         let settings = reading.settings
-        let doctor = Doctor(settings, on: try HostFacts(lookingFor: settings))
+        var facts = try HostFacts(lookingFor: settings)
+        for folder in dataDirectories(settings) { facts.lookAtJobFiles(in: folder, partitions: settings.jobPartitions) }
+        let doctor = Doctor(settings, on: facts)
         if json {
             Terminal.print(doctor.write)
         } else {
             HostProcess.writeToStandardOutput(doctor.text)
         }
         if !doctor.isWell { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+    }
+
+    /// Without a node's id, those of all nodes in the roster.
+    private func dataDirectories(_ settings: NodeSettings) -> [String] {
+        let ids = (settings.ownNode.map { [$0] } ?? settings.roster).map(\.id.text)
+        let folder = ServerFolder(path: HostFile.folder(of: config ?? AdminFile.settingsPath ?? ""))
+        let paths = ids.flatMap { [settings.dataDir?.replacing("{id}", with: $0), folder.serviceDirectory(of: $0)] }
+        return Set(paths.compactMap(\.self)).sorted()
     }
 }
 
@@ -80,6 +90,17 @@ extension HostFacts {
         }
         guard let own = settings.ownNode else { return }
         peers = try Self.probe(Array(settings.roster.filter { $0.id != own.id }.prefix(Self.peersMax)), own, settings)
+    }
+
+    /// Goes by names alone, because a running node has its files locked.
+    fileprivate mutating func lookAtJobFiles(in folder: String, partitions: Int) {
+        for file in JobPartitionID.first(partitions).map({ JobFile(of: $0, in: folder) }) {
+            if let damaged = file.damaged {
+                damagedJobFiles.append((damaged, file.exists))
+            } else if !file.exists, file.hasLogOrRing {
+                missingJobFiles.append(file.path)
+            }
+        }
     }
 
     private mutating func tryPorts(_ addresses: ListeningAddresses, _ settings: NodeSettings) {

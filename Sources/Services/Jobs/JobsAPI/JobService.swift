@@ -102,10 +102,14 @@ package actor JobService: NodeService {
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
 
-    /// No issue, because the operator waits for a sound cluster before the restore.
     package var warnings: [String] {
-        guard parts?.held.awaitsRestore == true else { return [] }
-        return ["takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)"]
+        guard let held = parts?.held else { return [] }
+        let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
+        return [
+            // No issue, because the operator waits for a sound cluster before the restore.
+            held.awaitsRestore ? JobNotices.awaitsRestore : nil,
+            rings.first.map { JobNotices.failingRings(rings.count, example: $0) },
+        ].compactMap(\.self)
     }
 
     /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.

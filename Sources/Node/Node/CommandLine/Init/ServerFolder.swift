@@ -47,9 +47,12 @@ struct ServerFolder {
 
     private var isReadByService: Bool { path.split(separator: "/") == AdminFile.folder.split(separator: "/") }
 
-    /// The places where a node with this folder's settings may keep its data. The package's unit overrides `dataDir`.
+    /// The `dataDir` that the package's unit sets, if it reads this folder.
+    func serviceDirectory(of node: String) -> String? { isReadByService ? "/var/lib/tribe/\(node)" : nil }
+
+    /// The places where a node with this folder's settings may keep its data.
     func dataDirectories(of node: String) -> [String] {
-        [settings(node: node).dataDir, isReadByService ? "/var/lib/tribe/\(node)" : nil].compactMap(\.self)
+        [settings(node: node).dataDir, serviceDirectory(of: node)].compactMap(\.self)
     }
 
     /// The files as they are now, from the paths in the settings. join.json is made from the others.

@@ -5,13 +5,21 @@ extension JobFile {
     /// Makes the file if there is none, for its owner alone. Damaged files are left unchanged.
     func prepare() throws {
         guard exists else {
-            if HostFile.status(of: log) != nil { _ = setAside(as: .givenUp) }
+            if hasLogOrRing { _ = setAside(as: .givenUp) }
             try HostFile.makeFolder(HostFile.folder(of: path))
             return try HostFile.replace(path, with: [])
         }
+        try checkLength()
         guard let scan = try scanLog() else { return }
         guard !scan.isDamaged else { throw JobStoreFault.damaged("its -wal file fails a checksum") }
         try rewriteLog(keeping: scan.validBytes)
+    }
+
+    /// SQLite takes a database without its first page for a new one, and deletes its log.
+    func checkLength() throws {
+        let ringBytes = (try? StoredFile(ring).count) ?? 0
+        guard logBytes + ringBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
+        throw JobStoreFault.damaged("the database was emptied, and only its logs are left")
     }
 
     /// Nil if there is no log, or not even its header.

@@ -1,3 +1,4 @@
+package import Cluster
 import Reactor
 
 /// The file of a partition while it is closed: what happens to it before it is opened, and when it is damaged or
@@ -16,6 +17,11 @@ package struct JobFile: Sendable {
 
     package init(path: String) { self.path = path }
 
+    package init(of partition: JobPartitionID, in folder: String) {
+        let number = (partition.rawValue < 10 ? "0" : "") + String(partition.rawValue)
+        path = "\(folder)/jobs-\(number).sqlite"
+    }
+
     /// Where SQLite keeps what it has not written into the database yet.
     var log: String { path + "-wal" }
 
@@ -23,6 +29,8 @@ package struct JobFile: Sendable {
     var ring: String { path + "-redo" }
 
     package var exists: Bool { HostFile.status(of: path) != nil }
+
+    package var hasLogOrRing: Bool { HostFile.status(of: log) != nil || HostFile.status(of: ring)?.isFile == true }
 
     /// Where a file is put together that is to take this one's place.
     var incoming: JobFile { JobFile(path: path + ".incoming") }
@@ -42,9 +50,12 @@ package struct JobFile: Sendable {
     /// Bytes that the write-ahead log takes on the disk.
     var logBytes: Int { (try? StoredFile(log).count) ?? 0 }
 
-    /// Empty if there is no such file. Any other error is no damage, and is worth another try.
-    func readRing() throws(HostFile.Fault) -> [UInt8] {
-        HostFile.isMissing(ring) ? [] : try HostFile.contents(of: ring, bytesMax: RedoLimits().ringBytes)
+    /// A missing ring is damage. Any other error is worth another try.
+    func readRing() throws -> [UInt8] {
+        guard !HostFile.isMissing(ring) else {
+            throw JobStoreFault.damaged("\(HostFile.name(of: ring)) is missing; if you have it, put it back first")
+        }
+        return try HostFile.contents(of: ring, bytesMax: RedoLimits().ringBytes)
     }
 
     /// The database must have no mark.

@@ -24,12 +24,13 @@ package struct JobSalvage: Sendable {
         file.incoming.remove()
         defer { file.incoming.remove() }
         try JobStoreFault.catching {
+            try damaged.checkLength()
             try file.incoming.prepare()
             lacksLatest = try damaged.hasLostLog || damaged.scanLog()?.isDamaged == true
             let old = try Database(damaged.path)
             let new = try Database(file.incoming.path)
             try rebuild(try JobCopy(new, partition), from: old)
-            let ring = try damaged.readRing()
+            let ring = (try? damaged.readRing()) ?? []
             do {
                 try replay(ring, from: old, to: new, partition)
             } catch {

@@ -35,6 +35,8 @@ package final class JobStore {
     private var redo: RedoCore
     /// Present while `redo` is armed.
     private var ring: RingWriter?
+    /// The last failure since a ring worked, with its monotonic time.
+    private var ringFailure: (reason: String, time: UInt64)?
     /// The end of the database's thread, while it waits for the ring's last batch.
     private var heldEnd: JobStorage.Report?
     private var transfers: SnapshotTransfers
@@ -78,6 +80,8 @@ package final class JobStore {
     private static let beatGrid: UInt64 = 100
     /// Milliseconds between two pieces of a backup.
     private static let backupPauseMax: UInt64 = 30_000
+    /// Milliseconds after a failure within which a busy copy tries its ring again.
+    private static let ringTroubleTime = UInt64(RedoLimits().failureTicks + 2 * RedoLimits().windowTicks) * 1_000
     /// Milliseconds that a busy node's loop may take to parse and copy one MiB of a payload.
     private static let stallPerMiB: UInt64 = 40
 
@@ -317,7 +321,7 @@ extension JobStore {
         case .staged(let results): redo.stage(results)
         case .marked(let generation, .failure(let fault)):
             redo.marked(generation, isStored: false)
-            tell(.ringFailed(reason: "\(fault)"))
+            noteRingFailure("\(fault)")
         case .marked(let generation, .success(let file)):
             ring = makeWriter(for: file)
             redo.marked(generation, isStored: ring != nil)
@@ -349,14 +353,25 @@ extension JobStore {
         let writer = RingWriter(file) { [loop, store = LoopBound(self, on: loop)] fault in
             loop.execute { store.value.batchEnded(fault) }
         }
-        if writer == nil { tell(.ringFailed(reason: "the system gives no thread")) }
+        if writer == nil { noteRingFailure("the system gives no thread") }
         return writer
     }
 
     private func batchEnded(_ fault: HostFile.Fault?) {
         redo.batchEnded(isSynced: fault == nil)
-        if let fault { tell(.ringFailed(reason: "\(fault)")) }
+        if let fault { noteRingFailure("\(fault)") } else if redo.isArmed { ringFailure = nil }
         if let end = heldEnd.take() { take(end) } else { passResults() }
+    }
+
+    private func noteRingFailure(_ reason: String) {
+        ringFailure = (reason, now)
+        tell(.ringFailed(reason: reason))
+    }
+
+    /// Why the ring fails. Nil once it works again, or the copy is too idle to try.
+    package var ringTrouble: String? {
+        guard let ringFailure, redo.isWriting || now < ringFailure.time + Self.ringTroubleTime else { return nil }
+        return ringFailure.reason
     }
 
     private func passResults() {
@@ -414,7 +429,7 @@ extension JobStore {
         for (member, message) in work.messages { tell(.send(message, to: member)) }
         if let lead = work.rewoundBy { tell(.rewound(by: lead)) }
         for fault in work.faults { tell(.fault(fault)) }
-        if redo.takeHang() { tell(.ringFailed(reason: "a write hangs")) }
+        if redo.takeHang() { noteRingFailure("a write hangs") }
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
         if read({ $0.isDiskHung }) { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }

@@ -52,10 +52,7 @@ final class JobFolder {
 
     // MARK: Files of partitions
 
-    func file(of id: JobPartitionID) -> JobFile? {
-        let number = (id.rawValue < 10 ? "0" : "") + String(id.rawValue)
-        return folder.map { JobFile(path: "\($0)/jobs-\(number).sqlite") }
-    }
+    func file(of id: JobPartitionID) -> JobFile? { folder.map { JobFile(of: id, in: $0) } }
 
     /// Decides how the founder of a log may open its file.
     func purpose(of id: JobPartitionID, log: UInt64) -> JobOpening.Purpose {

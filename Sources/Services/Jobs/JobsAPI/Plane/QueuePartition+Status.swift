@@ -26,6 +26,7 @@ extension QueuePartition {
         let isDiskHung: Bool
         let isDisputed: Bool
         let timeAhead: UInt64?
+        let ringTrouble: String?
     }
 
     /// On the partition's loop.
@@ -37,12 +38,12 @@ extension QueuePartition {
 
     private var openCopy: OpenCopy? {
         guard let store else { return nil }
-        return store.read { [statistics = store.statistics] in
+        return store.read { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
                 failures: $0.status.failures, statistics: statistics, hasCaughtUp: $0.hasCaughtUp,
                 isDiskHung: $0.isDiskHung,
-                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead)
+                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble)
         }
     }
 }
