@@ -4,6 +4,7 @@ import json
 import pytest
 from cluster import tribe
 from job_clusters import all_jobs, data, fill, running, status_says, wait_until_copied
+from receiver import send
 from test_backup import succeed
 from test_cluster_jobs import post
 from waiting import wait_until
@@ -52,3 +53,14 @@ def test_files_that_are_deleted_under_a_running_node_lose_no_job():
         assert post(node, "/v1/jobs", {"type": "t"}).status == 503 and doctor_finds(node) == ["fault"]
         assert succeed(node, "jobs", "salvage")["lost"] == 0
         assert set(all_jobs(node)) == ids and doctor_finds(node) == ["warning"]
+
+
+def test_a_deleted_registry_is_reported_until_the_next_start():
+    with running(1, **SETTINGS) as cluster:
+        (node,) = cluster.nodes
+        assert send(node, "PUT", "/v1/breakers/mail", {"minimumCalls": 7}).status == 200
+        node.kill()
+        (data(node) / "registry").unlink()
+        status_says(node.start(), "could not read its registry")
+        node.stop()
+        cluster.start()

@@ -9,23 +9,34 @@ final class RegistryStore {
     private var isWriting = false
     /// To be told of the next writing.
     private var waiting: [(String?) -> Void] = []
-    /// Whether `load` has set the file aside.
+    /// Whether `load` has found the file damaged or deleted.
     private(set) var wasUnreadable = false
 
     init(path: String) {
         self.path = path
     }
 
+    /// An empty file that tells a deleted registry from one that was never written.
+    private var marker: String { path + ".expected" }
+
     /// Nil: there is none yet. One that cannot be read is set aside. Blocking, for the start.
     func load(_ logger: Logger) -> (Registry, ChangeLog)? {
-        guard HostFile.status(of: path) != nil else { return nil }
+        guard HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil else { return nil }
         let now = UInt64(max(0, HostProcess.wallMilliseconds))
         if let bytes = try? HostFile.contents(of: path, bytesMax: RegistryFile.bytesMax),
             let kept = try? RegistryFile.read(bytes, now: now)
         {
+            Self.create(marker)
             return kept
         }
         wasUnreadable = true
+        HostFile.remove(marker)
+        guard !HostFile.isMissing(path) else {
+            logger.error(
+                "the registry is missing: settings of breakers and alerts come from other nodes",
+                metadata: ["file": "\(path)", "fix": "on a single node, add and revoke tokens again"])
+            return nil
+        }
         HostFile.rename(path, to: path + ".unreadable")
         logger.error(
             "the registry cannot be read and was set aside: settings of breakers and alerts come from other nodes",
@@ -43,14 +54,20 @@ final class RegistryStore {
         if !isWriting { write(on: loop, current) }
     }
 
+    /// The registry is safe without the marker, so a failure only leaves it to the next write.
+    private static func create(_ marker: String) {
+        if HostFile.isMissing(marker) { try? HostFile.replace(marker, with: []) }
+    }
+
     private func write(on loop: EventLoop, _ current: @escaping () -> (Registry, ChangeLog)) {
         isWriting = true
         let told = waiting
         waiting = []
         let ((registry, changes), path) = (current(), path)
-        loop.offload {
+        loop.offload { [marker] in
             do throws(HostFile.Fault) {
                 try HostFile.replace(path, with: RegistryFile.write(registry, changes))
+                Self.create(marker)
                 return String?.none
             } catch {
                 return "\(error)"
