@@ -5,6 +5,7 @@ import sys
 
 import report
 import soak_backup
+import soak_damage
 import soak_differential
 import soak_everything
 import soak_fuzz
@@ -24,7 +25,7 @@ SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
-    "operators": soak_operators}
+    "operators": soak_operators, "damage": soak_damage}
 
 
 def parse_arguments() -> argparse.Namespace:
