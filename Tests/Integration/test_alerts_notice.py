@@ -135,5 +135,4 @@ def test_ended_alerts_survive_the_loss_of_a_node_and_a_restart_of_the_others():
             ("About later", True), ("About earlier", True)]
         listed = tribe("alerts", "history", "--range", "1h", "--url", third.url)
         assert "About earlier" in listed.stdout and "n1 did not answer" in listed.stderr
-        refused = send(third, "PUT", f"{ALERTS}/rules/disk", {"over": "1m"})
-        assert refused.status == 409 and b"n1 runs 0.3.0, or has not been heard from" in refused.body
+        assert send(third, "PUT", f"{ALERTS}/rules/disk", {"over": "1m"}).status == 200

@@ -3,13 +3,16 @@ import sqlite3
 from contextlib import closing
 
 import pytest
+from cluster import ClusterMember
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle
-from job_clusters import data, planned, running
+from job_clusters import data, planned, running, wait_until_copied
 from job_groups import groups, partition_of
 from servers import Tribe
 from test_backup import run, succeed
+from test_jobs_membership import set_roster
+from test_jobs_redo import stored
 from waiting import wait_until
 
 
@@ -32,7 +35,6 @@ def notify(client: Connection, job: dict, name: str, **members):
 
 def waiting_booking(client: Connection) -> dict:
     job = leased(client)
-    wait_until(lambda: steps(client, job) == [], "the gate is open")
     assert settle(client, job, "step", name="charge", result={"é": 1}).json()["state"] == "done"
     assert settle(client, job, "wait", name="review", delay="3d").json()["state"] == "waiting"
     return job
@@ -61,7 +63,9 @@ def test_every_request_can_be_repeated(client):
     ("step", {}), ("step", {"name": ""}), ("step", {"name": "a\nb"}), ("step", {"name": "a" * 513}),
     ("step", {"name": "a", "result": "x" * 70_000}), ("step", {"name": "a", "delay": "1s"}), ("wait", {"name": "a"}),
     ("wait", {"name": "a", "delay": None}), ("wait", {"name": "a", "runAt": "tomorrow"}), ("notify", {"name": "a"}),
-    ("wait", {"name": "a", "delay": "1s", "runAt": "2020-01-01T00:00:00Z"})])
+    ("wait", {"name": "a", "delay": "1s", "runAt": "2020-01-01T00:00:00Z"}), ("step", {"name": "a", "on": ["b"]}),
+    *(("wait", {"name": "a", "delay": "1s", "on": on})
+      for on in ([], "b", ["b", "a"], ["b", "b"], ["b\nc"], [*map(str, range(17))]))])
 def test_a_bad_body_changes_nothing(client, word, members):
     job = leased(client)
     before = look(client, job["id"])
@@ -85,25 +89,57 @@ def test_a_waiting_job_outlives_its_leader_and_comes_through_a_backup(tmp_path):
         check_resumes(client, job)
 
 
-def test_all_four_routes_wait_for_a_node_that_has_not_been_met():
-    with planned() as cluster:
-        for node in cluster.nodes[:2]:
-            node.start()
-        wait_until(lambda: run(cluster["n1"], "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30)
-        with Connection(cluster["n1"].port) as client:
-            job = leased(client)
-            for answer in (client.request("GET", f"/v1/jobs/{job['id']}/steps"), settle(client, job, "step", name="a"),
-                           settle(client, job, "wait", name="a", delay="1s"), notify(client, job, "a")):
-                assert answer.json()["code"] == "upgrade_pending" and answer.json()["detail"].endswith(": n3.")
-            assert run(cluster["n1"], "jobs", "show", job["id"]).returncode == 0
-            cluster["n3"].start()
-            wait_until(lambda: steps(client, job) == [], "the gate is open", 30)
+def test_a_new_cluster_that_began_without_a_node_waits_for_one_of_two_events(tmp_path):
+    with planned(loops=2) as cluster:
+        first, second = (node.start() for node in cluster.nodes[:2])
+        wait_until(lambda: run(first, "jobs", "begin", "--without", "n3").returncode == 0, "jobs begin", 30)
+        for node, other in [(first, second), (second, first)]:
+            with Connection(node.port) as client:
+                job = leased(client)
+                assert settle(client, job, "wait", name="outcome", on=["paid", "cancelled"], delay="1h").status == 200
+                assert "waits for paid or cancelled" in run(other, "jobs", "show", job["id"]).stdout
+                expect_problem(notify(client, job, "outcome"), 409)
+                assert run(other, "jobs", "notify", job["id"], "paid", "{").returncode == 2
+                assert run(other, "jobs", "notify", job["id"], "paid", "7").stdout == "paid is notified, with 7\n"
+            for shown in (succeed(asked, "jobs", "show", job["id"]) for asked in (node, other)):
+                wait = shown["steps"][0]
+                assert (shown["state"], wait["event"], wait["result"]) == ("ready", "paid", 7)
+        succeed(first, "backup", tmp_path / "backup")
+        assert b"state/protocol" not in (tmp_path / "backup").read_bytes()
+
+
+def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
+    with running(1, jobPartitions=1) as cluster, Connection(cluster["n1"].port) as client:
+        first, second = cluster["n1"], ClusterMember("n2")
+        job = leased(client)
+        set_roster(cluster, [first, second])
+        wait_until(lambda: "n2" in first.states(), "the roster has grown")
+        assert settle(client, job, "step", name="a").status == 200
+        refusal = settle(client, job, "wait", name="b", on=["c"], delay="1h").json()
+        assert refusal["code"] == "upgrade_pending" and refusal["detail"].endswith(": n2.")
+        first.stop()
+        assert stored(first, "PRAGMA user_version") == 5
+
+        wait_until_copied(cluster.start())
+        first.stop()
+        assert stored(first, "SELECT count(checksum) FROM steps") == 1
+
+
+def test_a_job_between_runs_comes_first_on_every_page(client):
+    job = leased(client, priority=0)
+    rival = enqueue(client, job["queue"], priority=9)
+    assert settle(client, job, "step", name="a").status == settle(client, job, "release").status == 200
+    path = f"/v1/jobs?queue={job['queue']}&state=ready&limit=1"
+    page = client.request("GET", path).json()
+    assert [item["id"] for item in page["items"]] == [job["id"]] and "1970-" not in str(page)
+    assert client.request("GET", f"{path}&cursor={page['next']}").json()["items"][0]["id"] == rival
+    assert lease(client, job["queue"])[0]["id"] == job["id"]
 
 
 def test_a_single_node_opens_the_gate_for_good_only_at_its_first_step():
     with running(1) as cluster, Connection(cluster["n1"].port) as client:
         def is_open():
-            return any(b"state/protocol-7" in file.read_bytes() for file in data(cluster["n1"]).glob("registry*"))
+            return any(b"state/protocol-8" in file.read_bytes() for file in data(cluster["n1"]).glob("registry*"))
 
         job = leased(client)
         expect_problem(notify(client, {"id": "0" * 16}, "a"), 404)
@@ -111,7 +147,8 @@ def test_a_single_node_opens_the_gate_for_good_only_at_its_first_step():
         assert notify(client, job, "a").status == 200 and is_open()
 
 
-def test_a_job_that_lost_a_step_is_dead_after_a_salvage():
+@pytest.mark.parametrize("harm", ["DELETE FROM steps", "UPDATE steps SET result = zeroblob(length(result))"])
+def test_a_job_that_lost_a_step_is_dead_after_a_salvage(harm):
     with running(1, jobPartitions=1) as cluster:
         node = cluster["n1"]
         with Connection(node.port) as client:
@@ -119,7 +156,9 @@ def test_a_job_that_lost_a_step_is_dead_after_a_salvage():
         node.stop()
         file = data(node) / "jobs-00.sqlite"
         with closing(sqlite3.connect(file)) as database, database:
-            database.execute("DELETE FROM steps WHERE job = ? AND name = 'charge'", [int(hurt["id"], 16)])
+            database.execute(f"{harm} WHERE job = ? AND name = 'charge'", [int(hurt["id"], 16)])
+        # Python's SQLite has removed the empty log, and a missing one could have held changes.
+        (data(node) / "jobs-00.sqlite-wal").touch()
         file.rename(f"{file}.damaged")
         node.start()
         assert wait_until(lambda: run(node, "jobs", "salvage").stdout, "the salvage") == "1 jobs salvaged, 1 lost\n"

@@ -88,6 +88,10 @@ enum JobSamples {
                 "entry-step-wait",
                 .step(StepRequest(id: id, name: "review", .wait(JobToken(rawValue: 7), until: .at(9))))
             ),
+            (
+                "entry-wait-for-any",
+                .step(StepRequest(id: id, name: "w", .wait(JobToken(rawValue: 7), until: .at(9)), events: ["a", "b"]))
+            ),
             ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
             ("entry-group-claim", .group(GroupCall(group: 8, .claim))),
             ("entry-group-append", .group(GroupCall(group: 15, .append(.sample)))),
@@ -173,6 +177,7 @@ enum JobSamples {
             ("answer-found", .found([FoundJob(summary, lastError: JobError(kind: "E", message: "m"))], next: nil)),
             ("answer-run-times", .runTimes([RunTimes(type: "send_email", times: [3, 1, 2])])),
             ("answer-steps", .steps([JobStep(name: "review", state: .notified, at: 1, until: 2, result: [53])])),
+            ("answer-events", .steps([JobStep(name: "w", state: .notified, at: 1, events: ["a", "b"], event: "b")])),
             ("answer-too-many-steps", .refused(.tooManySteps)),
             ("answer-many", .many([.enqueued([Enqueued(id: id)]), .refused(.keyReused)])),
             ("answer-group", .group(GroupAnswer(GroupState(), chunks: [GroupChunk(number: 1, epoch: 2, bytes: [3])]))),

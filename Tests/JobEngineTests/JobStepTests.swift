@@ -78,11 +78,13 @@ struct JobStepTests {
         let rewind = JobRewind(time: jobs.time - 60_000, relativeSince: jobs.time + (isWrong ? 0 : 1))
         try jobs.transact { try jobs.machine.rewind(rewind) }
         let deadline = (isWrong ? rewind.time : jobs.time) + 5_000
-        #expect(try jobs.machine.steps?.all(of: job.id).map(\.until) == [deadline])
+        #expect(try jobs.machine.steps?.all(of: job.id).map(\.step.until) == [deadline])
         #expect(try jobs.machine.findJob(job.id)?.rank == deadline)
     }
 
-    @Test(.optimisedOnly, arguments: 1...12 as ClosedRange<UInt64>) func randomCommandsAgreeWithANaiveModel(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: 1...12 as ClosedRange<UInt64>) func randomCommandsAgreeWithANaiveModel(
+        seed: UInt64
+    ) throws {
         var random = SeededRandom(seed: seed)
         let copies = [try RaisedMachine(), try RaisedMachine()]
         var new = seed % 3 == 0 ? NewJob.keyed("k", JobLimit(concurrency: 1)) : .make()
@@ -91,6 +93,7 @@ struct JobStepTests {
         let ids = try copies.map { try $0.enqueue([new, new]) }[0]
         var models = [NaiveSteps(), NaiveSteps()]
         for round in 0..<600 {
+            for copy in copies where round == 300 { try copy.transact { try copy.machine.raiseSteps() } }
             let place = Int.random(in: 0...1, using: &random)
             let before = try copies[0].machine.namedJob(ids[place])
             let command = Self.draw(for: before, round: round, using: &random)

@@ -8,7 +8,9 @@ import Testing
 struct FieldDeadlinesTests {
     private static let names = (0..<300).map { Array(String(repeating: "f", count: $0 % 7).utf8) + Array("\($0)".utf8) }
 
-    @Test(.optimisedOnly, arguments: [3, 40, 300], UInt64(1)...3) func randomChangesAgreeWithADictionary(fields: Int, seed: UInt64) {
+    @Test(.optimisedOnly, arguments: [3, 40, 300], UInt64(1)...3) func randomChangesAgreeWithADictionary(
+        fields: Int, seed: UInt64
+    ) {
         var random = SeededRandom(seed: seed)
         var (elements, model, now) = (Elements(), [[UInt8]: UInt64](), UInt64(1_700_000_000_000))
         for _ in 0..<3_000 {

@@ -14,7 +14,8 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs retry 019b4c2f8a100003
             """,
         subcommands: [
-            Enqueue.self, List.self, Show.self, Cancel.self, Retry.self, Delete.self, Begin.self, Recover.self,
+            Enqueue.self, List.self, Show.self, Notify.self, Cancel.self, Retry.self, Delete.self, Begin.self,
+            Recover.self,
             Salvage.self, Resume.self,
         ])
 
@@ -64,7 +65,7 @@ extension JobsCommand {
 
         func run() throws {
             try reportingFailures {
-                let payload = try readPayload()
+                let payload = try readJSON(payload, called: "payload")
                 var json = JSONWriter()
                 json.object { json in
                     json.member("type", type)
@@ -85,35 +86,35 @@ extension JobsCommand {
                 HostProcess.writeToStandardOutput(JobText.id(inAnswer: try JSONDocument(answer.body)) + "\n")
             }
         }
+    }
 
-        /// Nil: none is given.
-        private func readPayload() throws -> [UInt8]? {
-            guard let payload else { return nil }
-            var bytes = Array(payload.utf8)
-            if payload == "-" { bytes = try HostFile.contents(of: "/dev/stdin", bytesMax: Self.payloadMax, []) }
-            bytes = PlainText.utf8(bytes)
-            if let fault = Self.fault(in: bytes) {
-                throw CommandFailure(kind: .usage, message: "the payload is not valid JSON: \(fault)")
-            }
-            return bytes
+    /// Reads an argument, or with - standard input. Nil if none is given.
+    static func readJSON(_ payload: String?, called noun: String) throws -> [UInt8]? {
+        guard let payload else { return nil }
+        var bytes = Array(payload.utf8)
+        if payload == "-" { bytes = try HostFile.contents(of: "/dev/stdin", bytesMax: Self.payloadMax, []) }
+        bytes = PlainText.utf8(bytes)
+        if let fault = Self.fault(in: bytes) {
+            throw CommandFailure(kind: .usage, message: "the \(noun) is not valid JSON: \(fault)")
         }
+        return bytes
+    }
 
-        /// The longest that a node may be set up to take.
-        private static let payloadMax = 64 << 20
+    /// The longest that a node may be set up to take.
+    private static let payloadMax = 64 << 20
 
-        private static func fault(in json: [UInt8]) -> JSONFault? {
-            do throws(JSONFault) {
-                _ = try JSONDocument(json, limits: .payloads)
-                return nil
-            } catch {
-                return error
-            }
+    private static func fault(in json: [UInt8]) -> JSONFault? {
+        do throws(JSONFault) {
+            _ = try JSONDocument(json, limits: .payloads)
+            return nil
+        } catch {
+            return error
         }
     }
 
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show a job and its attempts.",
+            abstract: "Show a job, its attempts and its steps.",
             discussion: """
                 EXAMPLES
                   tribe jobs show 019b4c2f8a100003
@@ -136,17 +137,25 @@ extension JobsCommand {
                 let client = try options.client()
                 let answer = try client.ask("GET", path + query, waitingFor: time)
                 guard answer.status == 200 else { throw NodeClient.failure(answer) }
-                guard !options.json else { return Terminal.print(json: answer.body) }
-                let document = try JSONDocument(answer.body, limits: .payloads)
-                HostProcess.writeToStandardOutput(JobText.details(document.root))
                 let steps = try client.ask("GET", path + "/steps")
-                if steps.status == 200 {
-                    let list = try JSONDocument(steps.body, limits: .payloads)
-                    HostProcess.writeToStandardOutput(StepText.table(list.root, of: document.root))
-                } else if !StepText.meansNone(steps) {
-                    throw NodeClient.failure(steps)
-                }
+                try print(answer.body, steps: steps.status == 200 ? steps.body : nil)
+                if steps.status != 200, !StepText.meansNone(steps) { throw NodeClient.failure(steps) }
             }
+        }
+
+        /// Both are JSON objects.
+        private func print(_ job: [UInt8], steps: [UInt8]?) throws {
+            guard !options.json else {
+                guard let steps, let end = job.lastIndex(of: UInt8(ascii: "}")) else {
+                    return Terminal.print(json: job)
+                }
+                return Terminal.print(json: Array(job[..<end]) + [UInt8(ascii: ",")] + steps.dropFirst())
+            }
+            let document = try JSONDocument(job, limits: .payloads)
+            HostProcess.writeToStandardOutput(JobText.details(document.root))
+            guard let steps else { return }
+            let list = try JSONDocument(steps, limits: .payloads)
+            HostProcess.writeToStandardOutput(StepText.table(list.root, of: document.root))
         }
     }
 

@@ -3,7 +3,7 @@ import Web
 
 /// The steps of a job, for people.
 enum StepText {
-    /// A node of 0.3.0 has no such route, and no job has steps while such a node is in the cluster.
+    /// The job has just been removed, or the node is of an older release and has no steps yet.
     static func meansNone(_ answer: HTTPTransfer.Response) -> Bool {
         guard answer.status != 404 else { return true }
         guard let problem = try? JSONDocument(answer.body) else { return false }
@@ -17,13 +17,21 @@ enum StepText {
         var wait = ""
         while let step = steps.next() {
             let cells = ["name", "state", "at"].map { Terminal.plain(step.member($0)?.string ?? "") }
-            rows.append(cells + [Terminal.printable(step.member("result")?.sourceText ?? "")])
+            let outcome = [step.member("event")?.string, step.member("result")?.sourceText].compactMap(\.self)
+            rows.append(cells + [Terminal.printable(outcome.joined(separator: " "))])
             guard cells[1] == "waiting", let deadline = step.member("runAt")?.string,
                 deadline == job.member("runAt")?.string
             else { continue }
-            wait = "\nwaits for \(cells[0]), \(timeLeft(until: deadline)) left\n"
+            wait = "\nwaits for \(awaited(by: step)), \(timeLeft(until: deadline)) left\n"
         }
         return "\n" + Terminal.table(rows) + wait
+    }
+
+    private static func awaited(by step: JSONValue) -> String {
+        guard var events = step.member("on")?.elements else { return Terminal.plain(step.member("name")?.string ?? "") }
+        var names: [String] = []
+        while let event = events.next() { names.append(event.string ?? "") }
+        return Terminal.plain(names.joined(separator: " or "))
     }
 
     private static func timeLeft(until deadline: String) -> String {

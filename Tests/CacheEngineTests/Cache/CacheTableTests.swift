@@ -10,7 +10,8 @@ import Testing
 
     // MARK: Values and metadata
 
-    @Test(.optimisedOnly, arguments: [0, 1, 15, 16, 100, 4_096, 16_256, 16_352, 16_353, 16_384, 16_385, 65_536, 1 << 20])
+    @Test(
+        .optimisedOnly, arguments: [0, 1, 15, 16, 100, 4_096, 16_256, 16_352, 16_353, 16_384, 16_385, 65_536, 1 << 20])
     func valueOfEachSizeComesBackAsItWasStored(count: Int) throws {
         var harness = try TableHarness()
         let value = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 31) }

@@ -43,7 +43,9 @@ extension TableHarness {
 struct CacheTableTreesTests {
     private let key = TableHarness.keys[0]
 
-    @Test(.optimisedOnly, arguments: UInt64(1)...3) func aCopyFollowsEveryChangeAndAllMemoryComesBack(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: UInt64(1)...3) func aCopyFollowsEveryChangeAndAllMemoryComesBack(seed: UInt64)
+        throws
+    {
         var random = SeededRandom(seed: seed)
         var primary = try TableHarness.replicated(isPrimary: true)
         var copy = try TableHarness.replicated(isPrimary: false)

@@ -7,7 +7,9 @@ struct MembershipRumourTests {
     /// In small clusters a random choice of peers, as in memberlist, misses nodes.
     ///
     /// The news is a claim that one node alone was told. A round is one interval of heartbeats.
-    @Test(.optimisedOnly, arguments: [2, 3, 4, 5, 6, 7, 50]) func rumourReachesAllWithinABoundedNumberOfRounds(count: Int) {
+    @Test(.optimisedOnly, arguments: [2, 3, 4, 5, 6, 7, 50]) func rumourReachesAllWithinABoundedNumberOfRounds(
+        count: Int
+    ) {
         for seed in 1...(count > 7 ? 2 : 10) as ClosedRange<UInt64> {
             let network = MembershipNetwork(nodes: count, seed: seed)
             #expect(network.run(atMost: 2_000) { network.isWhole })
@@ -123,7 +125,8 @@ struct MembershipRumourTests {
         #expect((7...9).contains(perNodeAndRound))
     }
 
-    @Test(.optimisedOnly, arguments: 1...3 as ClosedRange<UInt64>) func silentMemberOfALargeClusterIsFound(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 1...3 as ClosedRange<UInt64>) func silentMemberOfALargeClusterIsFound(seed: UInt64)
+    {
         let network = Self.large(seed: seed)
         #expect(network.run(atMost: 4_000) { network.isWhole })
         network.run(for: 2_000)

@@ -210,6 +210,8 @@ struct JobProcess: SimulatedProcess {
         clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
         let trusted = mutant == .leadByOwnClock ? .machine : clock
         replica?.clock = trusted
+        // The gate opens in mid-run, so some files have steps by then and others have none.
+        if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.isGateOpen = true }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

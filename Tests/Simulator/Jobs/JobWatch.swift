@@ -196,15 +196,24 @@ final class JobWatch {
     }
 
     /// A job with steps saves a result and then waits. Each of its runs offers another result and another notification.
+    /// Half of the jobs change runs after the result, and wait for one of two events.
     private func stepped(_ request: StepRequest, _ step: JobStep, _ world: JobWorld) {
         let id = request.id
         if step.state != .waiting, let first = outcomes[id, default: [:]].updateValue(step, forKey: step.name) {
             check(first == step, step.state == .done ? .keptResults : .waitsEndOnce, world, "\(first) became \(step)")
         }
+        if let event = step.event, let notification = outcomes[id]?[event] {
+            check(step.result == notification.result, .waitsEndOnce, world, "\(step) is not \(notification)")
+        }
+        let hasEvents = id.milliseconds.isMultiple(of: 2)
         switch request.action {
+        case .save(let token, let result) where hasEvents && step.result == result:
+            work(.settle([Settlement(id: id, token: token, outcome: .release(after: nil))]), world)
         case .save(let token, _):
-            work(.step(StepRequest(id: id, name: "review", .wait(token, until: .after(3_000)))), world)
-            let notification = StepRequest(id: id, name: "review", .notify(result: serial.littleEndianBytes))
+            let events = hasEvents ? ["paid", "cancelled"] : []
+            work(.step(StepRequest(id: id, name: "review", .wait(token, until: .after(3_000)), events: events)), world)
+            let name = hasEvents ? events[Int(serial % 2)] : "review"
+            let notification = StepRequest(id: id, name: name, .notify(result: serial.littleEndianBytes))
             begin(.step(notification), after: .random(in: 0...6_000, using: &random), world)
         case .wait(let token, _): if step.state != .waiting { work(Self.completion(of: id, token), world) }
         case .notify: break

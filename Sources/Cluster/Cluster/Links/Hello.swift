@@ -26,14 +26,14 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, and version 7
-    /// adds the steps of jobs. Never raise the lower bound: a peer takes a bound of 5 or more to mean that the cluster
-    /// has switched to durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...7
+    /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, version 7 adds
+    /// the steps of jobs, and version 8 their checksums and events. Never raise the lower bound: a peer takes a bound of
+    /// 5 or more to mean that the cluster has switched to durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...8
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 6
-    package static let versionWithGate: UInt16 = 7
+    package static let versionOldest: UInt16 = 7
+    package static let versionWithGate: UInt16 = 8
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

@@ -50,10 +50,10 @@ extension LinkTable {
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.versions.upperBound >= Hello.versionOldest else {
-            return (.version, "it runs a release before 0.3.0: upgrade all nodes to 0.3.0 before any to this release")
+            return (.version, "it runs a release before 0.4.0: upgrade all nodes to 0.4.0 before any to this release")
         }
         guard hello.versions.upperBound >= versionRequired else {
-            return (.version, "it runs 0.3.0, and this cluster needs 0.4.0 or later: upgrade it")
+            return (.version, "it runs 0.4.0, and this cluster needs 0.5.0 or later: upgrade it")
         }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }

@@ -23,7 +23,7 @@ extension Operation {
         tag: .system, role: .admin, answers: [Answer(204, "The time is noted.")], problems: [.conflict, .storageFull])
 
     private static let lossesSchema = Schema.object([
-        .required("payloads", .integer, "Jobs without their payloads. They die when their turn comes."),
+        .required("jobs", .integer, "Jobs that lack their payload or a step. They die when their turn comes."),
         .required("databases", .array(.integer), "Durable databases that are restored empty."),
         .required("detail", .string, "The same in words, with the ids of the first jobs."),
     ])

@@ -3,18 +3,18 @@ import Host
 import Reactor
 import Web
 
-/// These describe one cluster, and would be untrue of another that the backup is restored into.
-private let keysLeftOut = [
-    RegistryView.restoreKey, RegistryView.gateKey, RegistryView.formerGateKey, RegistryView.backupKey,
-    RegistryView.backupsExpectedKey,
-]
+/// These keys describe one cluster, and would be untrue of another that the backup is restored into.
+private func isLeftOut(_ key: String) -> Bool {
+    key.hasPrefix(RegistryView.gateKeyPrefix)
+        || [RegistryView.restoreKey, RegistryView.backupKey, RegistryView.backupsExpectedKey].contains(key)
+}
 
 /// The values of the registry: breaker settings, alert rules, silences. They fit into one block.
 final class RegistryBackup: BackupSource {
     private var block: BackupBlock?
 
     init(_ node: NodeContext) {
-        let records = node.registry.view.records.filter { !keysLeftOut.contains($0.key) }
+        let records = node.registry.view.records.filter { !isLeftOut($0.key) }
         block = .settings(records.map(BackupBlock.Setting.init))
     }
 
@@ -31,7 +31,7 @@ final class RegistryRestore: RestoreSink {
 
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         // Older releases do not leave these keys out of their backups.
-        if case .settings(let all) = block { settings = all.filter { !keysLeftOut.contains($0.key) }[...] }
+        if case .settings(let all) = block { settings = all.filter { !isLeftOut($0.key) }[...] }
         if block == .end { setNext(completion) } else { completion(nil) }
     }
 

@@ -67,6 +67,10 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case tooManySchedules = 10
     /// The job would exceed `JobLimits.stepsMax` or `JobLimits.stepBytesMax`.
     case tooManySteps = 11
+    /// A step of the job fails its checksum, and no copy has a better one.
+    case damagedSteps = 12
+    /// A name is used both for a notification and for a wait that lists events.
+    case nameOfWait = 13
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -140,6 +144,7 @@ package struct JobSummary: Hashable, Sendable {
     /// When it was enqueued, since 1970.
     package var enqueuedAt: UInt64
     /// When it is due, loses its lease, became ready or settled, by its state; since 1970.
+    /// 0 for a job that keeps its place between two runs.
     package var stateAt: UInt64
     package var tags: [String]
 

@@ -30,7 +30,6 @@ package enum JobCommand: Hashable, Sendable {
     indirect case group(GroupCall)
     /// Enqueues that need no raise, each by itself and in order.
     case many([EnqueueRequest])
-    /// Nodes of 0.3.0 stop at it, so it needs the protocol gate.
     indirect case step(StepRequest)
 
     /// Whether it needs the tables of version 3 (Job rule 46).

@@ -14,6 +14,8 @@ package enum JobLimits {
     /// Steps per job, and the bytes of their names and results together.
     package static let stepsMax = 1_000
     package static let stepBytesMax = 1 << 20
+    /// Names that one wait may list.
+    package static let eventsMax = 16
     /// Queues per partition.
     package static let queuesMax = 10_000
     package static let schedulesMax = 20_000

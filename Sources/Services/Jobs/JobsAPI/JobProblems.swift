@@ -57,6 +57,9 @@ extension Problem {
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")
+        case .damagedSteps: self.init(.conflict, "A step of this job was damaged on the disk, so the job cannot go on.")
+        case .nameOfWait:
+            self.init(.conflict, "A wait for several events needs a name of its own: notify one of the events instead.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")

@@ -34,7 +34,10 @@ extension JobService.Parts {
             let detail = "\(there.phrase) can be reached: jobs begin with it once all others are there."
             return completion(.failure(Problem(.conflict, detail)))
         }
-        found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time, completion)
+        found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time) { result in
+            guard case .success = result else { return completion(result) }
+            cluster.openGate(without: nodes) { _ in completion(result) }
+        }
     }
 
     /// Partitions that have no majority without these nodes go on from the best copy that is left, or from none.

@@ -98,6 +98,7 @@ package actor JobService: NodeService {
 
     package func registryChanged(_ view: RegistryView) {
         parts?.held.wasRestored = view.lastRestore != nil
+        parts?.held.isGateOpen = view.isGateOpen
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -184,6 +185,9 @@ extension JobService.Parts {
             calls.changed([])
         } else if held.plane?.id == keeper.plane?.id {
             calls.changed(held.currentRoutes())
+        }
+        if !held.isGateOpen, held.isAlone, held.statuses.contains(where: { $0.copy?.hasSteps == true }) {
+            cluster.openGate { _ in }
         }
         pusher.review()
         schedules.review()

@@ -69,7 +69,8 @@ extension JobMachine {
         guard job.state == .ready else { return }
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
-        guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job) }
+        guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job, part: "The payload") }
+        if job.extras.contains(.steps), try hasDamagedSteps(id) { return try buryDamaged(&job, part: "A step") }
         guard try takeSlot(for: job) else {
             try move(&job, to: .held, rank: job.stateAt)
             return try tables.update(job)
@@ -101,9 +102,9 @@ extension JobMachine {
         return leased
     }
 
-    /// A job whose payload has changed on the disk is never handed out (Job rule 14).
-    private func buryDamaged(_ job: inout JobRow) throws(DatabaseFault) {
-        let error = JobError(kind: "corrupt", message: "The payload was damaged on the disk.")
+    /// A job whose payload or step has changed on the disk is never handed out (Job rule 14).
+    private func buryDamaged(_ job: inout JobRow, part: String) throws(DatabaseFault) {
+        let error = JobError(kind: "corrupt", message: "\(part) was damaged on the disk.")
         let attempt = JobAttempt(
             number: job.attempt + 1, worker: "", startedAt: time, endedAt: time, ending: .failed, error: error)
         try notes.add(attempt, JobToken(rawValue: last.number), of: job.id)

@@ -22,7 +22,7 @@ extension JobMachine {
         case .search(let asked): return try search(asked)
         case .runTimes(let queue): return try runTimes(in: queue)
         case .group(let call): return try perform(call)
-        case .steps(let id): return try findJob(id) == nil ? .refused(.notFound) : .steps(try steps?.all(of: id) ?? [])
+        case .steps(let id): return try listSteps(of: id)
         }
     }
 

@@ -126,7 +126,7 @@ extension JobMachine {
             try move(
                 &job, to: isOrdered(job.queue) ? .retrying : .scheduled, rank: time + min(delay, JobLimits.waitMax))
         } else {
-            try makeReady(&job, at: time)
+            try makeReady(&job, at: try keepsPlace(job) ? JobRank.front : time)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)

@@ -133,6 +133,16 @@ extension JobMachine {
         return steps
     }
 
+    /// Takes the tables to version 6. Like `raise`, it takes no entry number.
+    func raiseSteps() throws(DatabaseFault) {
+        try raise()
+        guard try !stepsForWriting().isRaised else { return }
+        try JobSchema.raiseSteps(database)
+        steps = try StepTable(database)
+        try steps?.sumAllRows()
+        isChanged = true
+    }
+
     /// Applies one command at `time`, which must not be before that of the last one.
     ///
     /// - Parameter id: of the request. One that comes again gets the same answer (Job rule 5).

@@ -56,9 +56,12 @@ struct JobRow: Sendable {
 /// Ready jobs go by priority, then by the time at which they became ready (Job rule 20).
 package enum JobRank {
     private static let timeBits: UInt64 = 48
+    /// The time and the rank of a job that keeps its place between two runs, ahead of all priorities (Job rule 64).
+    static let front: UInt64 = 0
 
     package static func ready(_ priority: UInt8, at time: UInt64) -> UInt64 {
-        UInt64(JobLimits.priorityMax - min(priority, JobLimits.priorityMax)) << timeBits | time
+        guard time != front else { return front }
+        return UInt64(JobLimits.priorityMax - min(priority, JobLimits.priorityMax)) << timeBits | time
     }
 
     static func time(of rank: UInt64) -> UInt64 { rank & (1 << timeBits - 1) }

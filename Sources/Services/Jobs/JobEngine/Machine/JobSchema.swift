@@ -83,6 +83,11 @@ enum JobSchema {
             job INTEGER NOT NULL, is_wait INTEGER NOT NULL, name TEXT NOT NULL, number INTEGER NOT NULL,
             state INTEGER NOT NULL, at INTEGER NOT NULL, until INTEGER, result BLOB, UNIQUE (job, is_wait, name));
         """,
+        """
+        ALTER TABLE steps ADD COLUMN checksum INTEGER;
+        ALTER TABLE steps ADD COLUMN events TEXT;
+        ALTER TABLE steps ADD COLUMN event TEXT;
+        """,
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -138,10 +143,19 @@ enum JobSchema {
         try version(of: database).tables >= stepsVersion
     }
 
-    /// Within the caller's transaction, in a raised file. Only a step does this, so 0.3.0 can read all other files.
+    /// Within the caller's transaction, in a raised file.
     static func addSteps(_ database: Database) throws(DatabaseFault) {
         if try !hasGroups(database) { try addGroups(database) }
         try upgrade(database, to: stepsVersion)
+    }
+
+    static func areStepsRaised(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables > stepsVersion
+    }
+
+    /// Within the caller's transaction, in a file with steps.
+    static func raiseSteps(_ database: Database) throws(DatabaseFault) {
+        try upgrade(database, to: stepsVersion + 1)
     }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.

@@ -17,6 +17,7 @@ final class JobTables {
     private let selectDue: Statement
     private let selectNextDue: Statement
     private let selectOldestReady: Statement
+    private let selectOldestBetweenRuns: Statement
     private let selectNextType: Statement
     private let countSince: Statement
 
@@ -28,6 +29,8 @@ final class JobTables {
 
     /// In place of the checksum of a payload that is known to be lost.
     private static let lostMark: UInt64 = 0
+    /// The condition for such a row of `bodies`.
+    static let isLost = "checksum = \(lostMark) AND length(payload) = 0"
 
     static let columns = """
         id, queue, type, state, rank, attempt, lost, token, ending, lease, started, worker, size, extras, head
@@ -70,6 +73,11 @@ final class JobTables {
             """
             SELECT rank FROM jobs INDEXED BY jobs_by_state
             WHERE queue = ? AND state = 1 AND rank >= ? ORDER BY rank LIMIT 1
+            """)
+        selectOldestBetweenRuns = try database.prepare(
+            """
+            SELECT started FROM jobs INDEXED BY jobs_by_state
+            WHERE queue = ? AND state = 1 AND rank = \(JobRank.front) ORDER BY started LIMIT 1
             """)
         selectNextType = try database.prepare(
             """
@@ -173,8 +181,9 @@ extension JobTables {
 
     /// When the job that has been ready for longest became so. Costs a look-up for each priority that has jobs.
     func oldestReady(in queue: QueueID) throws(DatabaseFault) -> UInt64? {
-        var oldest: UInt64?
-        var from: UInt64 = 0
+        // The front rank holds no time, so the start of the job's last run stands in.
+        var oldest = try selectOldestBetweenRuns.bind(queue.rawValue).first { $0.uint(0) }
+        var from = JobRank.front + 1
         while let rank = try selectOldestReady.bind(queue.rawValue).bind(from).first({ $0.uint(0) }) {
             oldest = min(JobRank.time(of: rank), oldest ?? .max)
             from = JobRank.next(after: rank)

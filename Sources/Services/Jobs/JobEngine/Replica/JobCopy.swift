@@ -152,7 +152,8 @@ extension JobCopy {
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
-            failures: machine.failures, groups: machine.groups?.rows ?? [:])
+            failures: machine.failures, groups: machine.groups?.rows ?? [:], hasSteps: machine.steps != nil,
+            areStepsRaised: machine.steps?.isRaised == true)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -261,6 +262,10 @@ extension JobCopy {
         }
         if bytes == JobEntry.raise {
             try machine.raise()
+            return .changed(count: 0, hasMore: false)
+        }
+        if bytes == JobEntry.raiseSteps {
+            try machine.raiseSteps()
             return .changed(count: 0, hasMore: false)
         }
         // All copies refuse it alike. If they stopped instead, one bad command would end the partition.

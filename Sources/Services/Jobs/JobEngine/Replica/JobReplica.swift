@@ -40,8 +40,8 @@ package struct JobReplica: Sendable {
     private var applying: LogIndex
     /// When a follower applies the committed entries that it is holding back, and their size.
     private var batch = (dueAt: UInt64.max, bytes: 0)
-    /// This leader has put `raise` into the log within the last second.
-    private var isRaising = false
+    /// The entries that raise the tables, and that this leader has put into the log within the last second.
+    private var raising: [[UInt8]] = []
     private var tidyAt: UInt64 = 0
     private var work = Work()
 
@@ -102,8 +102,13 @@ extension JobReplica {
         {
             probes[ticket] = JobEntry(command, id: id)
             read(ticket, .probe(request, id: id), at: moment)
-        } else if !status.automation.isRaised, command.needsRaise, !raise(at: moment) {
+        } else if !status.automation.isRaised, command.needsRaise, !raise(JobEntry.raise, at: moment) {
             answer(ticket, nil)
+        } else if case .step = command, mayRaiseSteps, !raise(JobEntry.raiseSteps, at: moment) {
+            answer(ticket, nil)
+        } else if case .step(let step) = command, !step.events.isEmpty, !status.areStepsRaised, !settings.isGateOpen {
+            // A copy of 0.4.0 would stop at its entry.
+            answer(ticket, .refused(.upgradePending))
         } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
             answer(ticket, raft.target?.leader == nil ? .refused(.storageFull) : nil)
@@ -169,11 +174,16 @@ extension JobReplica {
         for ticket in shortcut.reset(through: raft.log.lastIndex) { answer(ticket, nil) }
     }
 
-    /// Puts `raise` into the log (Job rule 46). Returns whether it is there.
-    private mutating func raise(at moment: Moment) -> Bool {
-        guard !isRaising, timekeeper != nil, !disk.isFull else { return isRaising }
-        if case .accepted = raft.propose(JobEntry.raise, at: moment.monotonic) { isRaising = true }
-        return isRaising
+    private var mayRaiseSteps: Bool { settings.isGateOpen && !status.areStepsRaised }
+
+    /// Puts an entry that raises the tables into the log (Job rules 46 and 63). Returns whether it is there.
+    private mutating func raise(_ entry: [UInt8], at moment: Moment) -> Bool {
+        guard !raising.contains(entry) else { return true }
+        guard timekeeper != nil, !disk.isFull, case .accepted = raft.propose(entry, at: moment.monotonic) else {
+            return false
+        }
+        raising.append(entry)
+        return true
     }
 
     private mutating func answer(_ ticket: UInt64, _ answer: JobAnswer?) {
@@ -190,7 +200,9 @@ extension JobReplica {
             answer(proposals.removeLast().ticket, nil)
         }
         resetShortcut()
-        (busyQueues, comparison, isRaising) = ([], StateComparison(), false)
+        busyQueues = []
+        comparison = StateComparison()
+        raising = []
         timekeeper = term.map { JobTimekeeper($0, status, settings, clock, at: moment) }
         proposeTick(at: moment)
     }
@@ -318,7 +330,8 @@ extension JobReplica {
     package mutating func takeWork(at moment: Moment) -> Work {
         noteRole(at: moment)
         proposeTick(at: moment)
-        if !status.automation.isRaised { _ = raise(at: moment) }
+        if !status.automation.isRaised { _ = raise(JobEntry.raise, at: moment) }
+        if status.hasSteps, mayRaiseSteps { _ = raise(JobEntry.raiseSteps, at: moment) }
         releaseAnswers(at: moment)
         let next = raft.takeWork()
         let appliedBefore = applying
@@ -379,7 +392,7 @@ extension JobReplica {
         // On the full second, so that all partitions wake the node together.
         tidyAt = (moment.monotonic / Self.tidyInterval + 1) * Self.tidyInterval
         disk.tick()
-        isRaising = false
+        raising = []
         guard !isDiskHung else {
             raft.isFitToLead = false
             _ = raft.handOver(at: moment.monotonic)

@@ -62,4 +62,8 @@ package struct JobCopyStatus: Sendable {
     package var failures = QueueFailures()
     /// The rows of the durable groups that have been queried.
     var groups: [UInt8: GroupTables.Row] = [:]
+    /// The tables have version 5 or later.
+    package var hasSteps = false
+    /// The tables have version 6.
+    var areStepsRaised = false
 }

@@ -1,60 +1,123 @@
 import Reactor
 
-// Job rules 54 and 55. A request is answered with the step that stands, or with the refusal of its lease as `settled`.
+// Job rules 54, 55 and 63 to 66. A request is answered with the step that stands, or with the refusal of its lease as
+// `settled`.
 
 extension JobMachine {
     func perform(_ request: StepRequest) throws(DatabaseFault) -> JobAnswer {
         switch request.action {
         case .save(let token, let result): try save(request.name, result, of: request.id, token)
-        case .wait(let token, let start): try wait(request.name, until: dueTime(of: start), of: request.id, token)
+        case .wait(let token, let start): try wait(request, until: dueTime(of: start), token)
         case .notify(let result): try notify(request.name, result, of: request.id)
         }
+    }
+
+    func listSteps(of id: JobID) throws(DatabaseFault) -> JobAnswer {
+        guard try findJob(id) != nil else { return .refused(.notFound) }
+        let rows = try steps?.all(of: id) ?? []
+        guard try !hasDamagedSteps(id), rows.allSatisfy(\.isSound) else { return .refused(.damagedSteps) }
+        let all = rows.map(\.step)
+        return .steps(all.map { $0.withResultOfEvent(among: all) })
+    }
+
+    /// Throws if there are other copies: giving the job up here alone would make them differ.
+    func hasDamagedSteps(_ id: JobID) throws(DatabaseFault) -> Bool {
+        guard let steps, steps.isRaised, try steps.hasNewDamage(id) else { return false }
+        guard !tables.hasOtherCopies else { throw JobTables.damaged(id) }
+        return true
+    }
+
+    /// Whether a job that is released without delay only changes runs. It must have made progress, or a job that is
+    /// always given back would block its queue.
+    func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
+        guard job.extras.contains(.steps), let steps, steps.isRaised else { return false }
+        return try steps.hasResult(of: job.id, since: job.token)
     }
 
     private func save(_ name: String, _ result: [UInt8]?, of id: JobID, _ token: JobToken) throws(DatabaseFault)
         -> JobAnswer
     {
         if let refusal = try renewLease(of: id, token) { return refusal }
-        if let saved = try steps?.step(name, isWait: false, of: id) { return .steps([saved]) }
+        if let saved = try steps?.result(name, of: id) {
+            if !saved.isSound, try hasDamagedSteps(id) { return .refused(.damagedSteps) }
+            return .steps([saved.step])
+        }
         var job = try namedJob(id)
         // Only after the renewal, which takes a lost lease out of both counts.
         (job.attempt, job.lostCount) = (1, 0)
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job)
     }
 
-    private func wait(_ name: String, until: UInt64, of id: JobID, _ token: JobToken) throws(DatabaseFault) -> JobAnswer
-    {
-        let known = try steps?.step(name, isWait: true, of: id)
+    private func wait(_ request: StepRequest, until: UInt64, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
+        let id = request.id
+        guard request.events.isEmpty || steps?.isRaised == true else { return .refused(.upgradePending) }
+        guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
+        let known = rows.first { $0.step.isNamed(request.name) }
         if let refusal = try renewLease(of: id, token) {
             // The wait has ended its own lease, and its answer may have been lost.
-            guard let known, known.state == .waiting, let job = try findJob(id), job.token == token, job.isParked
+            guard let known, known.step.state == .waiting, let job = try findJob(id), job.token == token, job.isParked
             else { return refusal }
-            return .steps([known])
+            return .steps([known.step])
         }
-        var step = known ?? JobStep(name: name, state: .waiting, at: time, until: until)
-        guard step.state == .waiting, let deadline = step.until else { return .steps([step]) }
-        if deadline <= time { (step.state, step.at) = (.elapsed, time) }
+
+        let waits = rows.map(\.step)
+        var step =
+            known?.step ?? JobStep(name: request.name, state: .waiting, at: time, until: until, events: request.events)
+        if step.state == .notified, step.events.isEmpty, !request.events.isEmpty { return .refused(.nameOfWait) }
+        guard step.state == .waiting, let deadline = step.until else {
+            return .steps([step.withResultOfEvent(among: waits)])
+        }
+        if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
+            guard Self.repeatedBytes(in: waits) < JobLimits.stepBytesMax else { return .refused(.tooManySteps) }
+            step.end(by: earliest.name, at: time)
+        } else if deadline <= time {
+            step.end(by: nil, at: time)
+        }
+
         let job = try namedJob(id)
         let answer = try store(step, over: known, in: job)
-        if case .steps = answer, step.state == .waiting {
+        guard case .steps = answer else { return answer }
+        if step.state == .waiting {
             _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline - time)))
             // The run has ended well, although the job may not complete for days.
             failures.noteSuccess(in: queues.name(of: job.queue))
         }
-        return answer
+        return .steps([step.withResultOfEvent(among: waits)])
+    }
+
+    /// A list of steps repeats an event's result for each wait that it has ended.
+    private static func repeatedBytes(in waits: [JobStep]) -> Int {
+        waits.filter { $0.event != nil }.reduce(0) { $0 + ($1.withResultOfEvent(among: waits).result?.count ?? 0) }
     }
 
     private func notify(_ name: String, _ result: [UInt8]?, of id: JobID) throws(DatabaseFault) -> JobAnswer {
         guard let job = try findJob(id) else { return .settled([.notFound]) }
-        let known = try steps?.step(name, isWait: true, of: id)
-        if let known, known.state != .waiting { return .steps([known]) }
-        let isLate = known?.until ?? .max <= time
+        guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
+        let known = rows.first { $0.step.isNamed(name) }
+        if let known, !known.step.events.isEmpty { return .refused(.nameOfWait) }
+        if let known, known.step.state != .waiting { return .steps([known.step]) }
+        let isLate = known?.step.until ?? .max <= time
         // The size of such a job is part of its queue's `settledBytes`, and must not change.
         guard isLate || job.state != .completed && job.state != .cancelled else { return .refused(.conflict) }
+
         let step = JobStep(
-            name: name, state: isLate ? .elapsed : .notified, at: time, until: known?.until,
+            name: name, state: isLate ? .elapsed : .notified, at: time, until: known?.step.until,
             result: isLate ? nil : result)
-        return try store(step, over: known, in: job)
+        let answer = try store(step, over: known, in: job)
+        guard case .steps = answer else { return answer }
+        for row in rows where row.step.state == .waiting && row.step.isEnded(by: step) {
+            var wait = row.step
+            wait.end(by: wait.until ?? .max <= time ? nil : name, at: time)
+            _ = try store(wait, over: row, in: try namedJob(id))
+        }
+        return answer
+    }
+
+    /// Nil if one of them is damaged.
+    private func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
+        let rows = try steps?.waits(of: id) ?? []
+        if !rows.allSatisfy(\.isSound), try hasDamagedSteps(id) { return nil }
+        return rows
     }
 
     /// Returns the refusal, if the token is not that of the job's lease.
@@ -64,13 +127,18 @@ extension JobMachine {
     }
 
     /// Writes both rows or neither, and wakes a job whose wait this ends.
-    private func store(_ step: JobStep, over old: JobStep? = nil, in job: JobRow) throws(DatabaseFault) -> JobAnswer {
-        let (table, growth) = (try stepsForWriting(), step.size - (old?.size ?? 0))
+    private func store(_ step: JobStep, over old: StepRow? = nil, in job: JobRow) throws(DatabaseFault) -> JobAnswer {
+        let table = try stepsForWriting()
+        let growth = step.size - (old?.step.size ?? 0)
         let totals = try table.totals(of: job.id)
         guard old != nil || totals.count < JobLimits.stepsMax, totals.bytes + growth <= JobLimits.stepBytesMax else {
             return .refused(.tooManySteps)
         }
-        try table.save(step, of: job.id, number: beginChange())
+        let number = beginChange()
+        var row = old ?? StepRow(job: job.id, number: number, step: step)
+        row.step = step
+        try table.save(row)
+
         var job = job
         job.size += growth
         job.extras.insert(.steps)

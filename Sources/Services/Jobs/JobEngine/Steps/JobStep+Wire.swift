@@ -3,6 +3,8 @@ import Cluster
 /// The fields of the entry:
 ///
 ///     request  job 8 | name | kind 1 | save: token 8, result | wait: token 8, start | notify: result
+///
+/// The entry of a wait for several events ends with their names.
 extension StepRequest {
     private enum Kind: UInt8 {
         case save = 1
@@ -22,13 +24,14 @@ extension StepRequest {
             writer.append(Kind.wait.rawValue)
             writer.append(token.rawValue)
             start.write(to: &writer)
+            if !events.isEmpty { writer.append(list: events) { $0.append(text: $1) } }
         case .notify(let result):
             writer.append(Kind.notify.rawValue)
             writer.append(optional: result) { $0.append(data: $1) }
         }
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) {
+    init(reading reader: inout WireReader, hasEvents: Bool) throws(WireFault) {
         let (id, name) = (try reader.jobID(), try reader.text())
         let action: Action =
             switch try reader.word(Kind.self) {
@@ -37,6 +40,9 @@ extension StepRequest {
             case .notify: .notify(result: try reader.optionalData())
             }
         self.init(id: id, name: name, action)
+        guard hasEvents else { return }
+        events = try reader.events()
+        guard case .wait = action, !events.isEmpty else { throw .invalid }
     }
 }
 
@@ -53,5 +59,21 @@ extension JobStep {
         self.init(
             name: try reader.text(), state: try reader.word(), at: try reader.number(),
             until: try reader.optionalNumber(), result: try reader.optionalData())
+    }
+
+    func writeEvents(to writer: inout WireWriter) {
+        writer.append(list: events) { $0.append(text: $1) }
+        writer.append(optional: event) { $0.append(text: $1) }
+    }
+
+    mutating func readEvents(_ reader: inout WireReader) throws(WireFault) {
+        events = try reader.events()
+        event = try reader.optionalText()
+    }
+}
+
+extension WireReader {
+    fileprivate mutating func events() throws(WireFault) -> [String] {
+        try list(max: JobLimits.eventsMax) { reader throws(WireFault) in try reader.text() }
     }
 }

@@ -14,15 +14,53 @@ package struct JobStep: Hashable, Sendable {
     package var at: UInt64
     /// The deadline of a wait. Nil if the notification came first.
     package var until: UInt64?
-    /// JSON.
+    /// JSON. In answers, a wait that an event has ended shows the result of that event's row.
     package var result: [UInt8]?
+    /// The notifications that end this wait. If empty, only that of its own name does.
+    package var events: [String]
+    /// The one of `events` that has ended it.
+    package var event: String?
 
-    package init(name: String, state: State, at: UInt64, until: UInt64? = nil, result: [UInt8]? = nil) {
-        (self.name, self.state, self.at, self.until, self.result) = (name, state, at, until, result)
+    package init(
+        name: String, state: State, at: UInt64, until: UInt64? = nil, result: [UInt8]? = nil, events: [String] = [],
+        event: String? = nil
+    ) {
+        self.name = name
+        self.state = state
+        self.at = at
+        self.until = until
+        self.result = result
+        self.events = events
+        self.event = event
     }
 
     /// Its share of `JobRow.size` and of `JobLimits.stepBytesMax`.
-    var size: Int { name.utf8.count + (result?.count ?? 0) }
+    var size: Int { name.utf8.count + (result?.count ?? 0) + (eventsText?.utf8.count ?? 0) }
+
+    /// As the table has them. Names have no line breaks.
+    var eventsText: String? { events.isEmpty ? nil : events.joined(separator: "\n") }
+
+    /// By bytes, as SQLite compares them. Swift takes the two spellings of é for the same.
+    func isNamed(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }
+
+    /// Whether `other` is a notification that this wait lists.
+    func isEnded(by other: JobStep) -> Bool {
+        other.state == .notified && other.events.isEmpty && events.contains(where: other.isNamed)
+    }
+
+    /// Ends a wait with one of its events, or with nil as elapsed.
+    mutating func end(by event: String?, at time: UInt64) {
+        state = event == nil ? .elapsed : .notified
+        at = time
+        self.event = event
+    }
+
+    func withResultOfEvent(among steps: [JobStep]) -> JobStep {
+        guard let event else { return self }
+        var step = self
+        step.result = steps.first { $0.state == .notified && $0.isNamed(event) }?.result
+        return step
+    }
 }
 
 /// The first outcome of a step stands, so a repeated request needs no id.
@@ -39,13 +77,20 @@ package struct StepRequest: Hashable, Sendable {
     package let id: JobID
     package let name: String
     package var action: Action
+    /// For a wait: see `JobStep.events`. They need version 6 of the tables.
+    package var events: [String]
 
-    package init(id: JobID, name: String, _ action: Action) { (self.id, self.name, self.action) = (id, name, action) }
+    package init(id: JobID, name: String, _ action: Action, events: [String] = []) {
+        self.id = id
+        self.name = name
+        self.action = action
+        self.events = events
+    }
 
     var byteCount: Int {
         switch action {
         case .save(_, let result), .notify(let result): name.utf8.count + (result?.count ?? 0)
-        case .wait: name.utf8.count
+        case .wait: events.reduce(name.utf8.count) { $0 + $1.utf8.count }
         }
     }
 }

@@ -2,55 +2,85 @@ import Reactor
 
 /// The steps of jobs: the table of version 5, which a file gets with its first step.
 final class StepTable {
+    /// The table has version 6, with checksums and events.
+    let isRaised: Bool
+
     private let database: Database
     private let upsert: Statement
-    private let selectOne: Statement
+    private let selectResult: Statement
+    private let selectWaits: Statement
     private let selectAll: Statement
+    private let selectLaterResult: Statement
+    private let selectExpectedBytes: Statement
     private let measure: Statement
-    private let elapse: Statement
     private let deleteAll: Statement
 
     private static let isWaiting = "steps.state = \(JobStep.State.waiting.rawValue)"
+    /// Rows that `sumAllRows` holds in memory.
+    private static let rowsPerPage = 1_000
 
     /// Nil: the file is of an earlier version.
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.hasSteps(database) else { return nil }
         self.database = database
+        isRaised = try JobSchema.areStepsRaised(database)
         upsert = try database.prepare(
             """
-            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?\(isRaised ? ", ?, ?, ?" : ""))
             ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result
+            \(isRaised ? ", checksum = excluded.checksum, event = excluded.event" : "")
             """)
-        let select = "SELECT name, state, at, until, result FROM steps WHERE job = ?"
-        selectOne = try database.prepare("\(select) AND is_wait = ? AND name = ?")
+        let select = "SELECT * FROM steps WHERE job = ?"
+        selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")
+        selectWaits = try database.prepare("\(select) AND is_wait = 1 ORDER BY number")
         selectAll = try database.prepare("\(select) ORDER BY number")
+        selectLaterResult = try database.prepare("SELECT 1 FROM steps WHERE job = ? AND is_wait = 0 AND number > ?")
+        selectExpectedBytes = try database.prepare(
+            """
+            SELECT size - length(payload) - ifnull(length(result), 0)
+            FROM jobs JOIN bodies USING (id) LEFT JOIN notes USING (id) WHERE id = ? AND NOT (\(JobTables.isLost))
+            """)
         measure = try database.prepare(
-            "SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result)) FROM steps WHERE job = ?")
-        elapse = try database.prepare(
-            "UPDATE steps SET state = \(JobStep.State.elapsed.rawValue), at = ? WHERE job = ? AND \(Self.isWaiting)")
+            """
+            SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result))
+            \(isRaised ? "+ total(length(CAST(events AS BLOB)))" : "") FROM steps WHERE job = ?
+            """)
         deleteAll = try database.prepare("DELETE FROM steps WHERE job = ?")
     }
 
-    func step(_ name: String, isWait: Bool, of id: JobID) throws(DatabaseFault) -> JobStep? {
-        try read(selectOne.bind(id.rawValue).bind(isWait ? 1 : 0).bind(name), of: id).first
+    func result(_ name: String, of id: JobID) throws(DatabaseFault) -> StepRow? {
+        try read(selectResult.bind(id.rawValue).bind(name)).first
     }
 
+    /// The waits and notifications, in the order of their creation.
+    func waits(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectWaits.bind(id.rawValue)) }
+
     /// In the order of their creation.
-    func all(of id: JobID) throws(DatabaseFault) -> [JobStep] { try read(selectAll.bind(id.rawValue), of: id) }
+    func all(of id: JobID) throws(DatabaseFault) -> [StepRow] { try read(selectAll.bind(id.rawValue)) }
+
+    func hasResult(of id: JobID, since token: JobToken) throws(DatabaseFault) -> Bool {
+        try selectLaterResult.bind(id.rawValue).bind(token.rawValue).first { _ in true } ?? false
+    }
 
     /// `bytes`: the sum of `JobStep.size`.
     func totals(of id: JobID) throws(DatabaseFault) -> (count: Int, bytes: Int) {
         try measure.bind(id.rawValue).first { ($0.int(0), $0.int(1)) } ?? (0, 0)
     }
 
-    /// A step that exists keeps its number and its deadline.
-    func save(_ step: JobStep, of id: JobID, number: UInt64) throws(DatabaseFault) {
-        try upsert.bind(id.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(number)
-            .bind(Int(step.state.rawValue)).bind(step.at).bind(step.until).bind(step.result).run()
+    /// A step that exists must come with its number and its events. A damaged row stays damaged.
+    func save(_ row: StepRow) throws(DatabaseFault) {
+        let step = row.step
+        upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
+        upsert.bind(Int(step.state.rawValue)).bind(step.at).bind(step.until).bind(step.result)
+        if isRaised { upsert.bind(row.isSound ? row.checksum : ~row.checksum).bind(step.eventsText).bind(step.event) }
+        try upsert.run()
     }
 
     func elapseWaits(of id: JobID, at time: UInt64) throws(DatabaseFault) {
-        try elapse.bind(time).bind(id.rawValue).run()
+        for var row in try waits(of: id) where row.step.state == .waiting {
+            row.step.end(by: nil, at: time)
+            try save(row)
+        }
     }
 
     func delete(of id: JobID) throws(DatabaseFault) { try deleteAll.bind(id.rawValue).run() }
@@ -67,14 +97,43 @@ final class StepTable {
         return parked
     }
 
-    private func read(_ select: Statement, of id: JobID) throws(DatabaseFault) -> [JobStep] {
-        let rows = try select.all { row -> JobStep? in
-            guard let state = JobStep.State(rawValue: UInt8(clamping: row.int(1))) else { return nil }
-            return JobStep(
-                name: row.text(0), state: state, at: row.uint(2), until: row.isNull(3) ? nil : row.uint(3),
-                result: row.isNull(4) ? nil : row.blob(4))
+    private func read(_ select: Statement) throws(DatabaseFault) -> [StepRow] {
+        let rows = try select.all { StepRow($0, isRaised: isRaised) }
+        if !isRaised, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
+        return rows
+    }
+}
+
+// MARK: - Checksums
+
+extension StepTable {
+    /// Gives the rows of version 5 their checksums.
+    func sumAllRows() throws(DatabaseFault) {
+        let select = try database.prepare("SELECT *, rowid FROM steps WHERE rowid > ? ORDER BY rowid LIMIT ?")
+        let update = try database.prepare("UPDATE steps SET checksum = ? WHERE rowid = ?")
+        var last: Int? = 0
+        while let after = last {
+            let sums = try select.bind(after).bind(Self.rowsPerPage).all {
+                (checksum: StepRow($0, isRaised: false).checksum, id: $0.int(11))
+            }
+            for sum in sums { try update.bind(sum.checksum).bind(sum.id).run() }
+            last = sums.last?.id
         }
-        guard !rows.contains(nil) else { throw JobTables.damaged(id) }
-        return rows.compactMap(\.self)
+    }
+
+    /// Whether a step fails its checksum, or the job's size shows that one is missing. False for a job whose payload is
+    /// marked as lost: it never runs again, and its damage is known.
+    func hasNewDamage(_ id: JobID) throws(DatabaseFault) -> Bool {
+        guard let expected = try selectExpectedBytes.bind(id.rawValue).first({ $0.int(0) }) else { return false }
+        let rows = try all(of: id)
+        return !rows.allSatisfy(\.isSound) || rows.reduce(0) { $0 + $1.step.size } != expected
+    }
+
+    func damagedJobs() throws(DatabaseFault) -> [JobID] {
+        let select = try database.prepare("SELECT id FROM jobs WHERE extras & ?")
+        let ids = try select.bind(Int(JobRow.Extras.steps.rawValue)).all { JobID(rawValue: $0.uint(0)) }
+        var damaged: [JobID] = []
+        for id in ids where try hasNewDamage(id) { damaged.append(id) }
+        return damaged
     }
 }

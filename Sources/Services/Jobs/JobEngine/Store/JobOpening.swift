@@ -75,6 +75,8 @@ extension JobCopy {
     /// Entries that are not applied may hold jobs too.
     fileprivate var isUsed: Bool {
         machine.last.number > 0
-            || log.unapplied.contains { $0.content.kind == .command && $0.content.bytes != JobEntry.raise }
+            || log.unapplied.contains {
+                $0.content.kind == .command && ![JobEntry.raise, JobEntry.raiseSteps].contains($0.content.bytes)
+            }
     }
 }

@@ -53,7 +53,7 @@ package struct JobSalvage: Sendable {
         }
         let isRaised = try JobSchema.isRaised(old)
         if isRaised {
-            try JobSchema.raise(new)
+            try copy.machine.raise()
             for table in ["rules", "plans", "suspension"] { try Rows(table, key: "id", from: old, to: new).copy() }
             try Rows("schedules", key: "number", from: old, to: new).copy()
         }
@@ -124,22 +124,17 @@ package struct JobSalvage: Sendable {
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
     private static func copySteps(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
-        let (new, steps) = (machine.database, try machine.stepsForWriting())
+        // Before the rows are there, so that they keep their checksums.
+        if try JobSchema.areStepsRaised(old) { try machine.raiseSteps() }
+        let new = machine.database
+        let steps = try machine.stepsForWriting()
         try Rows("steps", key: "job", from: old, to: new).copy()
         try new.execute(
             """
             DELETE FROM steps WHERE job NOT IN (SELECT id FROM jobs) OR state NOT BETWEEN 0 AND 3;
             UPDATE meta SET entry = max(entry, (SELECT ifnull(max(number), 0) FROM steps));
             """)
-        let select = try new.prepare(
-            """
-            SELECT id, size - length(payload) - ifnull(length(result), 0)
-            FROM jobs JOIN bodies USING (id) LEFT JOIN notes USING (id) WHERE extras & ?
-            """)
-        let sizes = try select.bind(Int(JobRow.Extras.steps.rawValue)).all { (JobID(rawValue: $0.uint(0)), $0.int(1)) }
-        for (id, bytes) in sizes where try steps.totals(of: id).bytes != bytes {
-            try machine.tables.markPayloadLost(of: id)
-        }
+        for id in try steps.damagedJobs() { try machine.tables.markPayloadLost(of: id) }
     }
 
     /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.

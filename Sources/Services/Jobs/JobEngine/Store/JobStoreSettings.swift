@@ -15,6 +15,8 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.
     package var filesOpen = 1
+    /// All nodes can read version 6 of the tables. Only a leader acts on this, and never the machine (Job rule 63).
+    package var isGateOpen = false
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

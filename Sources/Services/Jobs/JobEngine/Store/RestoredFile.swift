@@ -12,8 +12,8 @@ package final class RestoredFile: @unchecked Sendable {
     private var draft: DraftFile?
     /// Keys of durable groups, after `finish`. Nil: the file has no such group.
     package private(set) var groupKeys: Int?
-    /// Whether the file has the table of steps, after `finish`.
-    package private(set) var hasSteps = false
+    /// Whether the file has version 6 of the tables, after `finish`.
+    package private(set) var needsGate = false
     /// The damaged contents that `finish` has left out.
     package private(set) var losses = JobDamage()
 
@@ -49,7 +49,7 @@ package final class RestoredFile: @unchecked Sendable {
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
             groupKeys = try GroupTables(database)?.restore(at: now)
-            hasSteps = try JobSchema.hasSteps(database)
+            needsGate = try JobSchema.areStepsRaised(database)
             try database.execute("COMMIT;")
             try JobCopy(database, partition).found(log, as: own)
             try database.checkpoint(emptiesLog: true)
@@ -59,7 +59,7 @@ package final class RestoredFile: @unchecked Sendable {
     package func discard() {
         draft = nil
         groupKeys = nil
-        hasSteps = false
+        needsGate = false
         losses = JobDamage()
         file.remove()
     }

@@ -27,6 +27,7 @@ extension JobAnswer {
         case group = 17
         case many = 18
         case steps = 19
+        case stepsWithEvents = 20
     }
 
     package var bytes: [UInt8] {
@@ -112,9 +113,15 @@ extension JobAnswer {
             writer.append(Kind.many.rawValue)
             writer.append(list: answers) { $1.write(to: &$0) }
         case .steps(let steps):
-            writer.append(Kind.steps.rawValue)
-            writer.append(list: steps) { $1.write(to: &$0) }
+            Self.write(steps, to: &writer)
         }
+    }
+
+    private static func write(_ steps: [JobStep], to writer: inout WireWriter) {
+        let hasEvents = steps.contains { !$0.events.isEmpty }
+        writer.append((hasEvents ? Kind.stepsWithEvents : .steps).rawValue)
+        writer.append(list: steps) { $1.write(to: &$0) }
+        for step in steps where hasEvents { step.writeEvents(to: &writer) }
     }
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
@@ -171,6 +178,11 @@ extension JobAnswer {
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
         case .group: self = .group(try GroupAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
+        case .stepsWithEvents:
+            var steps = try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:))
+            for place in steps.indices { try steps[place].readEvents(&reader) }
+            guard steps.contains(where: { !$0.events.isEmpty }) else { throw .invalid }
+            self = .steps(steps)
         case .many:
             self = .many(
                 try reader.list(max: jobsMax) { reader throws(WireFault) in try Self(reading: &reader, isPart: true) })

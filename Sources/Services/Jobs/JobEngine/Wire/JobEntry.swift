@@ -16,7 +16,9 @@ package struct JobEntry: Hashable, Sendable {
     static let format: UInt8 = 1
     /// The entry that gives a file the tables of version 3 (Job rule 46).
     static let raise: [UInt8] = [format, 11]
-    static let kindMax = Kind.step.rawValue
+    /// The entry that gives it those of version 6 (Job rule 63).
+    static let raiseSteps: [UInt8] = [format, 21]
+    static let kindMax = Kind.waitForAny.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -38,6 +40,8 @@ package struct JobEntry: Hashable, Sendable {
         case group = 18
         case many = 19
         case step = 20
+        // 21 is `raiseSteps`.
+        case waitForAny = 22
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -94,7 +98,7 @@ extension JobCommand {
         case .resume: .resume
         case .group: .group
         case .many: .many
-        case .step: .step
+        case .step(let request): request.events.isEmpty ? .step : .waitForAny
         }
     }
 
@@ -181,7 +185,7 @@ extension JobCommand {
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
         case .group: self = .group(try GroupCall(reading: &reader, isChange: true))
-        case .step: self = .step(try StepRequest(reading: &reader))
+        case .step, .waitForAny: self = .step(try StepRequest(reading: &reader, hasEvents: kind == .waitForAny))
         case .many:
             self = .many(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in

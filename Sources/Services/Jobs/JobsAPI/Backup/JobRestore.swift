@@ -50,7 +50,7 @@ package final class JobRestore: RestoreSink {
         case .end:
             findObjection { [self] problem in
                 if let problem { return completion(problem) }
-                guard files.contains(where: \.hasSteps) else { return commit(completion) }
+                guard files.contains(where: \.needsGate) else { return commit(completion) }
                 parts.cluster.openGate { [self] problem in
                     // The restore may have been given up meanwhile, and its files removed.
                     guard problem == nil, held.isRestoring else {
@@ -75,7 +75,7 @@ package final class JobRestore: RestoreSink {
         let losses = files.reduce(into: JobDamage()) { $0.add($1.losses) }
         guard !losses.isEmpty else { return }
         json.object("losses") { json in
-            json.member("payloads", losses.payloads.count)
+            json.member("jobs", losses.payloads.count + losses.steps.count)
             json.array("databases") { json in for number in losses.databases.sorted() { json.integer(Int(number)) } }
             json.member("detail", losses.description)
         }
@@ -124,7 +124,7 @@ package final class JobRestore: RestoreSink {
                 return completion(Problem(.conflict, detail))
             }
             guard case .failure(let fault) = result else {
-                return completion(file.hasSteps ? parts.cluster.gateRefusal : nil)
+                return completion(file.needsGate ? parts.cluster.gateRefusal : nil)
             }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))

@@ -35,6 +35,14 @@ final class HeldPartitions {
     private var isAnyRestoring = false
     /// The registry says that this cluster has taken a backup in.
     var wasRestored = false
+    /// The stores learn of it at once, because the step that has opened the gate may follow in the same turn.
+    var isGateOpen = false {
+        didSet {
+            guard isGateOpen != oldValue else { return }
+            let settings = storeSettings
+            for partition in all { partition.assumeIsolated { $0.store?.adopt(settings) } }
+        }
+    }
 
     var awaitsRestore: Bool { settings.jobs.awaitsRestore && !wasRestored }
     /// No new jobs are taken, because a restore needs a cluster that has none.
@@ -90,6 +98,7 @@ final class HeldPartitions {
     var storeSettings: JobStoreSettings {
         var store = JobStoreSettings()
         (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)
+        store.isGateOpen = isGateOpen
         store.payloadMax = settings.jobs.payloadMax
         store.filesOpen = max(1, statuses.count { $0.copy != nil })
         store.cacheBytes = settings.jobs.memory / store.filesOpen

@@ -27,6 +27,7 @@ extension QueuePartition {
         let isDisputed: Bool
         let timeAhead: UInt64?
         let ringTrouble: String?
+        let hasSteps: Bool
     }
 
     /// On the partition's loop.
@@ -43,7 +44,8 @@ extension QueuePartition {
                 opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
                 failures: $0.status.failures, statistics: statistics, hasCaughtUp: $0.hasCaughtUp,
                 isDiskHung: $0.isDiskHung,
-                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble)
+                isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
+                hasSteps: $0.status.hasSteps)
         }
     }
 }

@@ -12,7 +12,7 @@ extension Operation {
                 200, "Its results and waits.",
                 [.json(.object([.required("steps", .array(.component(.step)), "In the order of their creation.")]))])
         ],
-        problems: [.notFound] + jobProblems)
+        problems: [.notFound, .conflict] + jobProblems)
 
     static let saveStep = changingStep(
         "saveStep", "Save the result of a step",
@@ -26,6 +26,7 @@ extension Operation {
             OpenAPIComponent.leaseToken,
             .optional("delay", .component(.duration), "How long to wait at most. A wait keeps its first deadline."),
             .optional("runAt", .formatted("date-time"), "The deadline, in place of a delay. One of the two is needed."),
+            .optional("on", .array(.string), "1 to 16 other names. The earliest notification of any ends the wait."),
         ], problems: [.leaseLost, .jobCancelled])
 
     static let notifyJob = changingStep(
@@ -58,6 +59,8 @@ extension OpenAPIComponent {
             .required("at", .formatted("date-time"), "When it entered this state."),
             .optional("result", .any, "As it was saved or notified."),
             .optional("runAt", .formatted("date-time"), "The deadline of a wait."),
+            .optional("on", .array(.string), "The events of a wait that lists some."),
+            .optional("event", .string, "The event that has ended such a wait. The result is that event's."),
         ])
     }
 }

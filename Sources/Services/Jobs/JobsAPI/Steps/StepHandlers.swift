@@ -4,15 +4,13 @@ import JobEngine
 import Reactor
 import Web
 
-/// The routes about a job's steps. Even the list needs the protocol gate: a handler reads it first, and would otherwise
-/// charge a card and then be unable to save that.
+/// The routes about a job's steps.
 enum StepHandlers {
     static let list: APIRoute.Handler = { service, exchange, _ in
         let call = JobCall(service, exchange)
         guard let id = call.jobInPath() else { return }
         call.admit(id) {
             call.perform {
-                if !call.isGateOpen { try await call.jobs.checkGate() }
                 let steps = try steps(in: try await call.ask(.steps(id), in: call.home(of: id)))
                 call.answer { json in json.array("steps") { json in for step in steps { json.object(step.write) } } }
             }
@@ -27,7 +25,7 @@ enum StepHandlers {
     }
 
     static let wait: APIRoute.Handler = { service, exchange, body in
-        change(JobCall(service, exchange), body) { fields in
+        change(JobCall(service, exchange), body, takesEvents: true) { fields in
             let token = fields.required("token", .jobToken)
             guard let start = JobBody.readStart(&fields) else {
                 // Reports the missing deadline, unless an invalid one has been reported.
@@ -42,6 +40,17 @@ enum StepHandlers {
         change(JobCall(service, exchange), body) { .notify(result: readResult(&$0)) }
     }
 
+    private static func readEvents(_ fields: inout JSONFields, of name: String?) -> [String] {
+        guard let events = fields.optional("on", .array(of: .jobName, countMax: JobLimits.eventsMax)) else { return [] }
+        let distinct = Set(events.map { Array($0.utf8) })
+        if events.isEmpty || distinct.count < events.count {
+            fields.fault("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
+        } else if let name, distinct.contains(Array(name.utf8)) {
+            fields.fault("on", "the wait needs a name that is not among its events")
+        }
+        return events
+    }
+
     /// Null is a result too.
     private static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
         let faults = fields.faults
@@ -50,18 +59,20 @@ enum StepHandlers {
     }
 
     private static func change(
-        _ call: JobCall, _ body: Span<UInt8>, _ readAction: (inout JSONFields) -> StepRequest.Action?
+        _ call: JobCall, _ body: Span<UInt8>, takesEvents: Bool = false,
+        _ readAction: (inout JSONFields) -> StepRequest.Action?
     ) {
         guard let id = call.jobInPath() else { return }
         let request = call.exchange.readJSON(body) { fields -> StepRequest? in
             let name = fields.required("name", .jobName)
+            let events = takesEvents ? readEvents(&fields, of: name) : []
             guard let action = readAction(&fields), let name else { return nil }
-            return StepRequest(id: id, name: name, action)
+            return StepRequest(id: id, name: name, action, events: events)
         }
         guard let request else { return }
         call.admit(id) {
             call.perform {
-                if !call.isGateOpen { try await openGate(for: id, call) }
+                if !call.isGateOpen { try await passGate(request, call) }
                 let steps = try steps(in: try await call.run(.step(request), in: call.home(of: id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
@@ -69,10 +80,14 @@ enum StepHandlers {
         }
     }
 
-    /// The gate never shuts again, so a request for a job that does not exist must not open it.
-    private static func openGate(for id: JobID, _ call: JobCall) async throws {
-        try await call.jobs.checkGate()
-        _ = try await call.ask(.steps(id), in: call.home(of: id))
+    /// Only a wait for several events needs the gate, but a node without peers opens it for any step. The gate never
+    /// shuts again, so a request for a job that does not exist must not open it.
+    private static func passGate(_ request: StepRequest, _ call: JobCall) async throws {
+        if let refusal = await call.jobs.gateRefusal {
+            guard request.events.isEmpty else { throw refusal }
+            return
+        }
+        _ = try await call.ask(.steps(request.id), in: call.home(of: request.id))
         try await call.jobs.openGate()
     }
 
@@ -88,9 +103,7 @@ extension JobCall {
 }
 
 extension JobService {
-    fileprivate func checkGate() throws {
-        if let problem = LoopParts.of(loop).nodeCluster.gateRefusal { throw problem }
-    }
+    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal }
 
     fileprivate func openGate() async throws {
         let problem = await awaitCallback { done in LoopParts.of(loop).nodeCluster.openGate(completion: done) }
@@ -105,5 +118,7 @@ extension JobStep {
         json.member("at", time: at)
         if let result { json.member("result", json: result) }
         if let until { json.member("runAt", time: until) }
+        if !events.isEmpty { json.member("on", texts: events) }
+        if let event { json.member("event", event) }
     }
 }

@@ -39,10 +39,6 @@ enum AlertHandlers {
         guard former != nil || rules.count < rulesMax else {
             return exchange.respond(.conflict, "The limit of \(rulesMax) rules has been reached.")
         }
-        if changed.over != nil, changed.over != former?.over, let id = nodeWithoutRates(on: service) {
-            let reason = "\(id) runs 0.3.0, or has not been heard from, and would ignore \"over\"."
-            return exchange.respond(.conflict, reason + " Upgrade or start it first.")
-        }
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
         let (node, home) = (service.node, service.loop)
@@ -68,14 +64,6 @@ enum AlertHandlers {
 
     private static func rule(_ id: String, on service: APIService) -> AlertDocument.KeptRule? {
         AlertDocument.rules(in: LoopParts.of(service.loop).registry.view).first { $0.rule.id == id }
-    }
-
-    /// Any node may have to evaluate the rules.
-    private static func nodeWithoutRates(on service: APIService) -> NodeID? {
-        let view = LoopParts.of(service.loop).cluster.view
-        return view.snapshot.members.map(\.id).first { id in
-            id != view.snapshot.own.id && view.versions[id]?.hasPrefix("0.3.") != false
-        }
     }
 
     private static func ruleID(_ exchange: HTTPExchange) -> String? {
