@@ -18,6 +18,10 @@ const marked = /^\$+(date|bigint|map|set):/
 const isBytes = (value: unknown) =>
   ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
 
+/** An instance of a class that shows JSON none of its state, such as a `Response`. */
+const isHollow = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value)
+  && (value.constructor?.name ?? 'Object') !== 'Object' && !Object.keys(value).length
+
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
  * stays text, and `toJSON` is obeyed also for a bigint.
@@ -42,7 +46,7 @@ export function encode(value: unknown, isCached: boolean, warn: (text: string) =
     // A Buffer has `toJSON`, so `json` is a plain object by now.
     const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
     if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
-    if (json instanceof RegExp || json instanceof Error || json instanceof Promise) {
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || !bytes && isHollow(json)) {
       warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
     }
     return typeof json === 'string' && marked.test(json) ? `$${json}` : json
