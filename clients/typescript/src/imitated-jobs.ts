@@ -262,7 +262,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'GET /v1/jobs'({ query }) {
       const found = [...jobs.values()].filter(({ queue, given }) =>
         given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
-      return answerWith(200, { items: found.map(fieldsOf), next: null })
+      return answerWith(200, { items: found.map(job => ({ ...fieldsOf(job), state: stateOf(job) })), next: null })
     },
 
     'GET /v1/jobs/*'({ query }, id) {

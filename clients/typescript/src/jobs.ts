@@ -119,18 +119,24 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
   async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
-    let [isNotified, isPartial] = [false, false]
+    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+    let isPartial = false
     // A page may be empty before the end of its list.
     for (let cursor: string | undefined = ''; cursor != null;) {
       const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
       const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
-      const answers = await Promise.all(page.items.map(({ id }: { id: string }) => notify(id, content)))
-      isNotified ||= answers.includes(true)
+      await Promise.all(page.items.map(async ({ id, state }: JobDetails) => {
+        const isNotified = await notify(id, content)
+        answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+      }))
       isPartial ||= page.missing?.length > 0
       cursor = page.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
-    return isNotified
+
+    // A job that ended long ago may have had the same tag and the same notification.
+    const unfinished = answers.filter(answer => !answer.isFinished)
+    return (unfinished.length ? unfinished : answers).some(answer => answer.isNotified)
   }
 
   return {
