@@ -10,6 +10,7 @@ import { inMilliseconds, spanText } from './time.js'
 /** A node's limits. */
 const valueTagsMax = 32
 const tagBytesMax = 256
+const ttlMax = inMilliseconds('36500d', 'ttl')
 /** A node would evict values at some point, which the imitation does not. */
 const imitatedValuesMax = 100_000
 
@@ -97,6 +98,7 @@ export function imitatedCache({ now, waitFor }: TestClock): Routes {
       checkKey(key)
       const tags = asked.query.getAll('tags')
       checkTags(tags)
+      if (spanIn(asked, 'ttl', 0) > ttlMax) throw new Refusal(422, 'invalid_parameter', 'ttl may be up to 36,500 days.')
       const [token, lease] = [asked.headers[leaseField], leaseOf(key)]
       if (token && token !== lease?.token) throw new Refusal(409, 'refresh_stale', 'The lease has ended.')
       leases.delete(key)

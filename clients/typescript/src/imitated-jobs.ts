@@ -1,5 +1,5 @@
 import type { JobDetails, TestJob, TestSchedule, TimeSpan } from './api.js'
-import { checkJob, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
+import { checkJob, checkLease, checkSchedule, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
 import { payloadOf, typedTag } from './jobs.js'
@@ -101,7 +101,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
     const given: NewJob = JSON.parse(body)
-    checkJob(given)
+    checkJob(given, now())
     const queue = given.queue ?? jobDefaults.queue
     const key = headers['Idempotency-Key']!
     const first = idempotencyKeys.get(keyIn(queue, key))
@@ -201,7 +201,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs': enqueueOnce,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
-      const { types, max, wait } = JSON.parse(body)
+      const request = JSON.parse(body)
+      checkLease(request)
+      const { types, max, wait } = request
       const leased = await waitFor(() => {
         const next = due(types, queue).slice(0, max).map(lease)
         return next.length ? next : undefined
@@ -294,7 +296,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
       const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
-      checkJob(job)
+      checkSchedule(job, misfire, now())
       const { type, payload, options } = shownParts(job)
       schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
       return answerWith(200)

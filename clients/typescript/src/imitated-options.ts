@@ -1,7 +1,7 @@
 import type { EnqueueOptions, TimeSpan } from './api.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName } from './jobs.js'
-import { inMilliseconds } from './time.js'
+import { inMilliseconds, timeOf } from './time.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
@@ -18,12 +18,18 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
 /** A node's defaults and limits. */
 export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
+/** For the payload of a schedule, and for those of a job's follow-ups together. */
+const planBytesMax = 64 << 10
 const jobTagsMax = 10
+export const delayMax = inMilliseconds('3650d', 'delay')
 
 /** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
 type Rule = (value: any, pointer: string) => boolean
 
-const isSpan: Rule = span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+const spanBetween = (least: TimeSpan, most: TimeSpan): Rule => (span, pointer) => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+  && inMilliseconds(span, pointer) >= inMilliseconds(least, pointer) && inMilliseconds(span, pointer) <= inMilliseconds(most, pointer)
+const tagsUpTo = (most: number): Rule => tags => Array.isArray(tags) && tags.length <= most && tags.every(isJobName)
+const isQueueName: Rule = name => isJobName(name) && name !== '.' && name !== '..'
 const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
 const oneOf = (...words: string[]): Rule => word => words.includes(word)
 
@@ -38,35 +44,62 @@ const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (
   return true
 }
 
-function followUpRules(): Record<string, Rule> {
-  const rate = objectOf({ count: integerIn(1, Infinity), per: isSpan }, 'count', 'per')
-  return {
-    type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000), timeout: isSpan,
-    tags: tags => Array.isArray(tags) && tags.length <= jobTagsMax && tags.every(isJobName),
-    limit: objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key'),
-    backoff: objectOf({
-      kind: oneOf('fixed', 'linear', 'exponential'), base: isSpan, max: isSpan, jitter: share => share >= 0 && share <= 1,
-    }),
-  }
+const isLimit: Rule = (limit, pointer) => {
+  const rate = objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per')
+  return objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key')(limit, pointer)
+    && Boolean(limit.concurrency || limit.rate)
 }
 
+const isBackoff: Rule = (backoff, pointer) => objectOf({
+  kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
+  jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
+})(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
+
+/** A node adds one tag to a follow-up. */
+const followUpRules = (): Record<string, Rule> => ({
+  type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
+  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+})
+
+const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
+
 /** Throws a `Refusal` for a job that a node would refuse. */
-export function checkJob(job: NewJob): void {
+export function checkJob(job: NewJob, now: number): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
-    ...followUpRules(), queue: isJobName, delay: isSpan, onComplete: followUp, onDead: followUp,
-    runAt: time => !job.delay && !Number.isNaN(Date.parse(time)),
-    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: isSpan }, 'key'),
+    ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
+    delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
+    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
   }, 'type')(job, '')
-  const { base, max } = backoffOf(job)
-  if (max < base) throw new Refusal(422, 'invalid_body', '/backoff/max is less than base')
-  if (utf8Of(JSON.stringify(job.payload ?? null)).length > payloadBytesMax) {
+
+  if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
+    throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
+  }
+  if (payloadBytesOf(job) > payloadBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadBytesMax} bytes.`)
   }
 }
 
+/** A node adds two tags to the jobs of a schedule. */
+export function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
+  checkJob(job, now)
+  objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
+  objectOf({ tags: tagsUpTo(jobTagsMax - 2), runAt: () => false })({ tags: job.tags, runAt: job.runAt }, '/job')
+  if (payloadBytesOf(job) > planBytesMax) {
+    throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
+  }
+}
+
+/** Checks the members of a worker's request that come from its options. */
+export function checkLease({ types, max, lease }: Record<string, unknown>): void {
+  const rules: Record<string, Rule> = {
+    types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
+  }
+  objectOf(rules)({ types, max, lease }, '')
+}
+
 /** Milliseconds. A bound that is not given makes room for the one that is. */
-function backoffOf({ backoff }: NewJob): { base: number; max: number } {
+function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {
   const [base, max] = [backoff?.base, backoff?.max].map(span => span == null ? undefined : inMilliseconds(span, 'backoff'))
   return { base: base ?? Math.min(jobDefaults.base, max ?? Infinity), max: max ?? Math.max(jobDefaults.max, base ?? 0) }
 }

@@ -22,7 +22,7 @@ const nameBytesMax = 512
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
-  && /^[^\x00-\x1f\x7f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+  && /^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
 
 /** A step as a node shows it. `done` marks a result, and the other states a wait. */
 export interface StoredStep {

@@ -15,6 +15,13 @@ export function inMilliseconds(span: TimeSpan, name: string): number {
   return time
 }
 
+/** Milliseconds since 1970 of an RFC 3339 time, which has a zone. NaN for anything else. */
+export function timeOf(text: unknown): number {
+  const [, date] = /^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(text)) ?? []
+  // `Date` would take 30 February for a day in March.
+  return date && new Date(date).toJSON()?.startsWith(date) ? Date.parse(String(text)) : NaN
+}
+
 export const optionError = (message: string) => new TribeError(message, 422, 'invalid_option')
 
 export const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
