@@ -91,6 +91,9 @@ export async function use() {
   await processQueue('booking', async (mail: Mail, { step }) => {
     const found: { since: Date }[] = await step.run('find', findCaregivers)
     const stars: number | undefined = (await step.waitFor<{ stars: number }>('review', '3d'))?.data.stars
+    const tried = await step.try('count', () => 5, { attempts: 2 })
+    const shown: string = tried.failure ? tried.failure.message : tried.value.toFixed()
+    const event: 'yes' | 'no' | undefined = (await step.waitForAny('a', ['yes', 'no'], '2031-02-28T09:00:00Z'))?.event
   })
   return { since, done, charge, rate }
 }

@@ -144,6 +144,12 @@ def test_a_cancelled_job_stops_at_its_step(run: Run) -> None:
     ("await step.run('', note('nameless'))", "needs a name"),
     ("await step.waitFor('a', new Date(NaN))", "valid Date"),
     ("await step.waitFor('a', 'soon')", "valid Date"),
+    ("await step.waitFor('a', '2031-02-28T09:00:00')", "valid Date"),
+    ("await step.try('a', note('tried'), { attempts: 0 })", "number of attempts"),
+    ("await step.run('a', () => ({ '$tribe.failure': {} }))", "reserved member"),
+    *((f"await step.waitForAny('a', {events}, '1h')", "1 to 16 events")
+      for events in ["[]", "['a']", "['b', 'b']", "['']", "'b'", "[...'bcdefghijklmnopqr']"]),
+    ("await tribe.notifyJob(id, 'a'); await step.waitForAny('a', ['b'], '1h')", "its own name"),
     ("await step.waitFor('a', '4000d')", "cannot be kept"),
     ("await step.run('a', () => step.waitFor('b', '1h'))", "overlaps"),
     ("await Promise.all([step.run('a', note('beside')), step.waitFor('b', '1h')])", "overlaps"),
@@ -166,3 +172,146 @@ def test_a_long_run_leaves_its_next_step_to_a_new_one(run: Run, options: dict, s
         }
         for (let count = 0; count < 2; count++) seen.push(await once(handler, options))
         return seen""", options=options, seconds=seconds) == ["first", "ready", "second", "completed"]
+
+
+def test_a_stopped_worker_finishes_its_step_and_starts_no_other(run: Run) -> None:
+    assert run("""
+        await new Promise(resolve => {
+          const worker = tribe.worker('a', async (_, { step }) => {
+            await step.run('first', () => resolve(worker.stop()))
+            await step.run('second', note('second'))
+          }, { queue: key })
+        })
+        return [await stateOf(id), await once(step => step.run('first', note('again'))), seen]
+        """) == ["ready", "completed", []]
+
+
+def test_a_job_that_only_changes_runs_keeps_its_place(run: Run) -> None:
+    assert run("""
+        await once(async step => {
+          await step.run('first', () => add('a', 'urgent', { priority: 9 }))
+          Object.defineProperty(performance, 'timeOrigin', { value: performance.timeOrigin + 5000, configurable: true })
+          await step.run('second', note('after its time'))
+        }, { time: '5s' })
+        await work('a', payload => seen.push(payload))
+        return seen""") == [1, "urgent"]
+
+
+def test_a_wait_takes_a_date_as_text(run: Run) -> None:
+    assert run("""
+        return [await once(async step => {
+          seen.push(await step.waitFor('past', '2020-02-29T09:00:00+01:00'))
+          await step.waitFor('future', new Date(Date.now() + 86_400_000).toJSON())
+        }), seen]""") == ["scheduled", [None]]
+
+
+def test_unfinished_jobs_decide_the_answer_to_a_tag(run: Run) -> None:
+    assert run("""
+        await tribe.notifyJob(id, 'go')
+        await once(() => {})
+        const alone = await tribe.notifyJob({ tag: key }, 'go')
+        await add('a', 2, { tags: [key] })
+        await once(step => step.waitFor('go', 0).then(() => step.waitFor('later', '1h')))
+        return [alone, await tribe.notifyJob({ tag: key }, 'go')]""") == [True, False]
+
+
+def test_an_error_names_its_step(run: Run) -> None:
+    assert run("""
+        await once(step => step.run('outer', () => step.run('inner', fail)))
+        return (await lastError()).message""") == "too far (in the step 'inner')"
+
+
+@pytest.mark.timed
+def test_a_timeout_names_its_step_and_is_not_a_saved_failure(run: Run) -> None:
+    assert run("""
+        await once((step, { signal }) => step.try(
+          'slow', () => new Promise((_, reject) => { signal.onabort = reject }), { attempts: 1 }), { timeout: '1s' })
+        seen.push((await lastError()).message)
+        await tribe.retryJob(id)
+        await once(async step => seen.push(await step.try('slow', () => 1)))
+        return seen""") == ["No result within 1000 ms (in the step 'slow')", {"value": 1}]
+
+
+@pytest.mark.parametrize("work, options, calls, name", [
+    ("fail()", {}, 3, "RangeError"), ("fail()", {"attempts": 1}, 1, "RangeError"),
+    ("fail()", {"attempts": 9}, 4, "RangeError"), ("throw new tribe.Discard('too far')", {}, 1, "Discard"),
+    ("return { data: null, error: new RangeError('too far') }", {}, 3, "RangeError"),
+    ("return step.run('inner', fail)", {"attempts": 4}, 4, "RangeError")])
+def test_try_saves_the_failure_of_its_last_attempt(run: Run, work: str, options: dict, calls: int, name: str) -> None:
+    assert run(f"""
+        const job = await add('b', 1, {{ maxAttempts: 4, backoff: {{ base: '1h' }} }})
+        let calls = 0
+        const handler = async (_, {{ step, attempt }}) => {{
+          // This failure must not count against the next step.
+          await step.run('before', () => attempt > 1 || fail())
+          const tried = await step.try('a', () => {{ calls++; {work} }}, options)
+          seen[0] ??= tried
+          await step.waitFor('nap', '1h')
+          seen.push(tried)
+        }}
+        while (!['completed', 'dead'].includes(await stateOf(job.id))) {{
+          await tribe.retryJob(job.id)
+          await work('b', handler)
+        }}
+        return [calls, ...seen]
+        """, options=options) == [calls, *[{"failure": {"name": name, "message": "too far"}}] * 2]
+
+
+@pytest.mark.parametrize("work", [
+    "return 'x'.repeat(70_000)", "return step.run('a', fail).catch(fail)", "throw { digest: 'NEXT_REDIRECT' }",
+    "throw new tribe.TribeError('open', 0, 'breaker_open')"])
+def test_try_saves_only_failures_of_its_work(run: Run, work: str) -> None:
+    assert run(f"""
+        const handler = step => step.try('a', () => {{ {work} }}, {{ attempts: 1 }}).then(note('settled'))
+        await once(handler, {{ waitsForBreakers: true }}).catch(signal => signal.digest ?? fail())
+        await tribe.retryJob(id)
+        await once(async step => seen.push(await step.try('a', () => 1)))
+        return seen""") == [{"value": 1}]
+
+
+def test_run_reads_the_success_of_a_try_and_discards_at_its_failure(run: Run) -> None:
+    assert run("""
+        await once(async step => {
+          await step.try('good', () => 1)
+          await step.try('bad', fail, { attempts: 1 })
+          await step.waitFor('nap', '1h')
+        })
+        await tribe.retryJob(id)
+        return [await once(async step => {
+          for (const name of ['good', 'bad']) seen.push(await step.run(name, () => 2))
+        }), seen]""") == ["dead", [1]]
+
+
+def test_wait_for_any_takes_the_earliest_event_and_does_not_use_it_up(run: Run) -> None:
+    assert run("""
+        await tribe.notifyJob(id, 'no', 1)
+        await tribe.notifyJob(id, 'yes', 2)
+        await once(async step => seen.push(await step.waitForAny('a', ['yes', 'no'], '1h'),
+          await step.waitForAny('b', ['no'], 0), await step.waitForAny('c', ['a'], 0), await step.waitFor('no', 0)))
+        return seen""") == [{"event": "no", "data": 1}, {"event": "no", "data": 1}, None, {"data": 1}]
+
+
+def test_wait_for_any_is_woken_only_by_its_open_events(run: Run) -> None:
+    assert run("""
+        const handler = async step => {
+          await step.waitFor('closed', 0)
+          const { event, data } = await step.waitForAny('decision', ['closed', 'yes', 'no'], '1h')
+          seen.push(`${event} at ${data.getTime()}`)
+        }
+        await once(handler)
+        for (const name of ['decision', 'closed', 'other', 'no', 'yes']) {
+          seen.push(`${await tribe.notifyJob(id, name, new Date(5))} ${await stateOf(id)}`)
+        }
+        await once(handler)
+        return seen""") == [*["false scheduled"] * 2, "true scheduled", *["true ready"] * 2, "no at 5"]
+
+
+def test_wait_for_any_leaves_a_late_event_to_the_next_wait(run: Run) -> None:
+    run("await once(step => step.waitForAny('day 1', ['verified'], '1s'))")
+    in_time(run, "await stateOf(id) === 'ready'")
+    assert run("""
+        seen.push(await tribe.notifyJob(id, 'verified', 1))
+        await once(async step => {
+          for (const day of [1, 2]) seen.push(await step.waitForAny(`day ${day}`, ['verified'], '1d'))
+        })
+        return seen""") == [True, None, {"event": "verified", "data": 1}]

@@ -120,6 +120,14 @@ export interface Job {
   step: Steps
 }
 
+/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
+export type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`
+
+/** How a `step.try` has ended. */
+export type Tried<Result> =
+  | { value: Result; failure?: undefined }
+  | { value?: undefined; failure: { name: string; message: string } }
+
 /**
  * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
  * outside steps runs again. Steps are matched by name: use each name once.
@@ -134,14 +142,31 @@ export interface Steps {
    * @example const payment = await step.run('charge', key => charge(booking, key))
    */
   run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
+  /**
+   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
+   * at most the job's). That outcome is saved, so every run takes the same branch. It raises no alert.
+   *
+   * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
+   */
+  try<Result>(
+    name: string, work: (key: string) => Result | PromiseLike<Result>, options?: { attempts?: number }
+  ): Promise<Tried<Result>>
   /** Ends this run of the handler. The job continues at a date, or after a time span. */
-  sleep(name: string, until: TimeSpan | Date): Promise<void>
+  sleep(name: string, until: Deadline): Promise<void>
   /**
    * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: none came in time.
    *
    * @example const review = await step.waitFor<Review>('review', '3d')
    */
-  waitFor<Data = unknown>(name: string, until: TimeSpan | Date): Promise<{ data: Data } | null>
+  waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
+  /**
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: none came in time.
+   * `name` names the wait, and is not one of the events.
+   *
+   * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
+   */
+  waitForAny<Data = unknown, Name extends string = string>(
+    name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
 }
 
 /**
@@ -285,8 +310,9 @@ export interface Tribe {
   /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
   retryJob(id: string): Promise<boolean>
   /**
-   * Ends the `step.waitFor` of this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
-   * keeps the notification, and the first one stands. False: it came too late, or there is no such job.
+   * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
+   * keeps the notification, and the first one stands. False: it came too late, or there is no such job. If some jobs
+   * with the tag are unfinished, only they decide the answer.
    *
    * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
    */
@@ -353,6 +379,11 @@ export interface Drained {
   failed: (TestJob & { error: any; isDead: boolean })[]
 }
 
+export interface TestOptions {
+  /** Starts a new run after each step, so that a handler which depends on code outside its steps fails its test. */
+  replay?: boolean
+}
+
 /** What `useTestTribe` returns. */
 export interface TestTribe {
   /** The jobs that wait now, due or not, oldest first. */
@@ -410,6 +441,13 @@ function inMilliseconds(span: TimeSpan, name: string): number {
   return time
 }
 
+/** Milliseconds since 1970 of an RFC 3339 time, which has a zone. NaN for anything else. */
+function timeOf(text: unknown): number {
+  const [, date] = /^(\d{4}-\d\d-\d\d)[T ](?!24)\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/i.exec(String(text)) ?? []
+  // `Date` would take 30 February for a day in March.
+  return date && new Date(date).toJSON()?.startsWith(date) ? Date.parse(String(text)) : NaN
+}
+
 const optionError = (message: string) => new TribeError(message, 422, 'invalid_option')
 
 const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
@@ -464,6 +502,10 @@ const marked = /^\$+(date|bigint|map|set):/
 const isBytes = (value: unknown) =>
   ArrayBuffer.isView(value) || value instanceof ArrayBuffer || typeof Blob !== 'undefined' && value instanceof Blob
 
+/** An instance of a class that shows JSON none of its state, such as a `Response`. */
+const isHollow = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value)
+  && (value.constructor?.name ?? 'Object') !== 'Object' && !Object.keys(value).length
+
 /**
  * JSON with marks; undefined if there is no value. `hasTypes`: it has a bigint, Map or Set. Outside the cache a Date
  * stays text, and `toJSON` is obeyed also for a bigint.
@@ -488,7 +530,7 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
     // A Buffer has `toJSON`, so `json` is a plain object by now.
     const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
     if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
-    if (json instanceof RegExp || json instanceof Error || json instanceof Promise) {
+    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || !bytes && isHollow(json)) {
       warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
     }
     return typeof json === 'string' && marked.test(json) ? `$${json}` : json
@@ -714,6 +756,8 @@ interface Answer {
 
 /** Takes the place of all nodes during a test. */
 interface StandIn {
+  /** Jobs get a new run after each step. */
+  replay: boolean
   answer(
     method: string, path: string,
     question: { body?: string; headers?: Record<string, string>; signal?: AbortSignal | undefined }): Promise<Answer>
@@ -1546,16 +1590,27 @@ const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[] }) =>
 /** Bytes of a result that a node keeps, for a job or a step. */
 const resultMax = 65_536
 const nameBytesMax = 512
+/** Steps of one job, including waits and notifications. */
+const stepsMax = 1000
+/** Events that one wait can list. */
+const waitEventsMax = 16
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
-  && /^[^\x00-\x1f\x7f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+  && /^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+
+/** Whether a node takes these as the events of the wait with this name. */
+const areEventsOf = (name: string, events: unknown): boolean => Array.isArray(events) && events.every(isJobName)
+  && events.length >= 1 && events.length <= waitEventsMax && new Set([name, ...events]).size === events.length + 1
 
 /** A step as a node shows it. `done` marks a result, and the other states a wait. */
 interface StoredStep {
   name: string
   state: 'done' | 'waiting' | 'notified' | 'elapsed'
   result?: unknown
+  /** The events of a `waitForAny`, and the one that ended it. */
+  on?: readonly string[]
+  event?: string
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
@@ -1590,7 +1645,8 @@ function jobOf(
   }
 }
 
-type Asking = Question & { method?: string }
+/** `isLasting`: an error that is not worth another try, whatever its status. */
+type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -1608,7 +1664,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || clock() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || question.isLasting?.(error) || clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }
@@ -1646,18 +1702,24 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   /** If some queues cannot be searched, it notifies the jobs of the others and then throws. */
   async function notifyTagged({ tag, queue }: { tag: string; queue?: string }, content: object): Promise<boolean> {
-    let [isNotified, isPartial] = [false, false]
+    const answers: { isFinished: boolean; isNotified: boolean }[] = []
+    let isPartial = false
     // A page may be empty before the end of its list.
     for (let cursor: string | undefined = ''; cursor != null;) {
       const query: string = `tag=${segment(tag)}${queue ? `&queue=${segment(queue)}` : ''}${cursor && `&cursor=${segment(cursor)}`}`
       const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime)
-      const answers = await Promise.all(page.items.map(({ id }: { id: string }) => notify(id, content)))
-      isNotified ||= answers.includes(true)
+      await Promise.all(page.items.map(async ({ id, state }: JobDetails) => {
+        const isNotified = await notify(id, content)
+        answers.push({ isFinished: ['completed', 'dead', 'cancelled'].includes(state), isNotified })
+      }))
       isPartial ||= page.missing?.length > 0
       cursor = page.next
     }
     if (isPartial) throw new TribeError(`Some queues could not be searched for the tag '${tag}'`, 503, 'no_quorum')
-    return isNotified
+
+    // A job that ended long ago may have had the same tag and the same notification.
+    const unfinished = answers.filter(answer => !answer.isFinished)
+    return (unfinished.length ? unfinished : answers).some(answer => answer.isNotified)
   }
 
   return {
@@ -1777,28 +1839,164 @@ async function isSigned(headers: Headers, body: string, keys: string) {
   return false
 }
 
+// ---- The order in which steps end ----
+//
+// A handler can see which of two parallel steps ends first, so that order must be the same in every run. A node lists
+// steps as they were saved. A run therefore saves one at a time, and hands results to the handler in the list's order.
+
+/**
+ * Microtasks between two results. In these the handler reacts to one result and begins the steps that follow from it.
+ * A timer would slow long jobs down, and would never fire in a test with fake timers.
+ */
+const reactionTicks = 200
+
+class StepOrder {
+  private lastSave: Promise<unknown> = Promise.resolve()
+  /** The results that the handler has yet to get, sorted by place. */
+  private readonly turns: { place: number; resolve(): void }[] = []
+  private replayEnd: Promise<void> | undefined
+
+  /** Calls `save` once all earlier saves have ended. */
+  afterOtherSaves<Value>(save: () => Promise<Value>): Promise<Value> {
+    const saved = this.lastSave.then(save, save)
+    this.lastSave = saved
+    return saved
+  }
+
+  /** Resolves when the handler may have the result at this place of the list. New results have none, and come last. */
+  turnOf(place = Infinity): Promise<void> {
+    return new Promise(resolve => {
+      const next = this.turns.findIndex(turn => turn.place > place)
+      this.turns.splice(next < 0 ? this.turns.length : next, 0, { place, resolve })
+      if (this.turns.length === 1) void this.handOut()
+    })
+  }
+
+  /** Resolves once the handler has had its stored results. A new step that failed earlier would cut that replay short. */
+  afterReplay(): Promise<void> {
+    this.replayEnd ??= this.turnOf(stepsMax).then(() => { this.replayEnd = undefined })
+    return this.replayEnd
+  }
+
+  /** Skips places that the handler has not asked for: a deployment may have removed those steps. */
+  private async handOut(): Promise<void> {
+    while (this.turns.length) {
+      for (let tick = 0; tick < reactionTicks; tick++) await undefined
+      this.turns.shift()!.resolve()
+    }
+  }
+}
+
+// ---- When a run makes way for the next ----
+//
+// A step is late if its run has saved a result and should end. It waits for the steps that are working, and the job is
+// then released. But a late step may be nested in a working one, and not every runtime can tell. So if the working
+// steps outlast another run's time, the late step starts after all.
+
+/** After this time, or a third of its `timeout`, a run leaves the next step to a new run. */
+const runTimeMax = 20_000
+
+interface RunLimits {
+  /** Of the handler, in milliseconds. */
+  timeout: number
+  /** The worker was stopped, or the `time` of `processQueue` is over. */
+  isWorkerEnding(): boolean
+  /** The option `replay` of `useTestTribe`. */
+  endsAfterEachStep: boolean
+}
+
+class RunEnd {
+  /** A run that has saved nothing never ends early, so every run makes progress. */
+  hasSaved = false
+
+  private readonly limits: RunLimits
+  private readonly runTime: number
+  private readonly startedAt = clock()
+  /** The labels of the steps from the call of their function until their save, oldest first. */
+  private readonly working = new Set<string>()
+  /** The working steps that a late step has waited for in vain. While there are any, no other step waits. */
+  private enclosing = new Set<string>()
+  /** What the late steps are waiting for. */
+  private pause: Promise<void> | undefined
+  private noteIdle = (): void => undefined
+
+  constructor(limits: RunLimits) {
+    this.limits = limits
+    this.runTime = Math.min(limits.timeout / 3, runTimeMax)
+  }
+
+  get workingLabels(): string[] {
+    return [...this.working]
+  }
+
+  /** Whether the next step belongs to a new run. */
+  get isReached(): boolean {
+    return !this.working.size && (this.isLate || this.hasSaved && this.limits.endsAfterEachStep)
+  }
+
+  /** Returns a promise if the next step has to wait for the working ones. */
+  maybePause(): Promise<void> | undefined {
+    if (!this.isLate || !this.working.size || this.enclosing.size) return undefined
+    this.pause ??= this.waitForWorking()
+    return this.pause
+  }
+
+  /** Counts a step as working for as long as `work` takes. */
+  async track<Value>(label: string, work: () => Promise<Value>): Promise<Value> {
+    this.working.add(label)
+    try {
+      return await work()
+    } finally {
+      this.working.delete(label)
+      this.enclosing.delete(label)
+      if (!this.working.size) this.noteIdle()
+    }
+  }
+
+  private get isLate(): boolean {
+    return this.hasSaved && (clock() - this.startedAt >= this.runTime || this.limits.isWorkerEnding())
+  }
+
+  private async waitForWorking(): Promise<void> {
+    const idle = new Promise<void>(resolve => { this.noteIdle = resolve })
+    await within(this.runTime, idle, () => { this.enclosing = new Set(this.working) })
+    this.pause = undefined
+  }
+}
+
 // ---- Steps (docs/steps.md) ----
 //
 // A run is one call of a handler. To stop it, a step returns a promise that stays pending. An exception would enter the
 // handler's `catch` and `finally` blocks, which might then undo a booking that is only waiting.
 
-/** Why a run starts no more steps. `wait`: the node has ended the lease. `release`: the run has had its time. */
-type Stop = { word: 'complete'; result: unknown } | { word: 'fail'; error: unknown } | { word: 'wait' | 'release' }
+/** Why a run starts no more steps. `wait`: the node has ended the lease. `release`: a new run is to go on. */
+type Stop =
+  | { word: 'complete'; result: unknown }
+  | { word: 'fail'; error: unknown }
+  | { word: 'wait' | 'release'; report?: { retryIn: TimeSpan } }
+
+type StepWork = (key: string) => unknown
+
+/** `place`: its index in the job's list of steps. */
+type ListedStep = StoredStep & { place: number }
 
 /** Times are in milliseconds. */
-interface RunSettings {
+interface RunSettings extends RunLimits {
   id: string
+  attempt: number
+  maxAttempts: number
   /** Nodes that cannot keep steps push jobs without one. */
   token: string | undefined
   lease: number
-  timeout: number
+  waitsForBreakers: boolean
   controller: AbortController
   insist: JobRequests['insist']
   warn(text: string): void
 }
 
-/** After this time, or a third of its `timeout`, a run leaves the next step to a new run. */
-const runTimeMax = 20_000
+const tryAttemptsDefault = 3
+/** The member of a stored result that holds the failure of a `step.try`. */
+const failureMark = '$tribe.failure'
 /** How long open steps get after another one was stopped. They may have started it, and then never finish. */
 const graceTime = 20_000
 
@@ -1810,32 +2008,42 @@ const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 'wait' 
 
 const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
 
-/** For errors that every attempt would meet again. */
-function orDiscard<Value>(message: string, make: () => Value): Value {
-  try {
-    return make()
-  } catch (cause) {
-    throw new Discard(message, { cause })
-  }
+/** A wait's deadline as a node takes it. Throws if it is invalid. */
+function deadlineOf(until: Deadline): object {
+  const time = until instanceof Date ? +until : timeOf(until)
+  if (!Number.isNaN(time)) return { runAt: new Date(time).toISOString() }
+  return { delay: spanText(Math.max(inMilliseconds(until as TimeSpan, 'until'), 0)) }
 }
+
+/** How a wait for several events is refused by a cluster with older nodes, and by such a node itself. */
+const needsUpgrade = (error: any): boolean =>
+  error?.code === 'upgrade_pending' || error?.status === 422 && error.message.includes('unknown member "on"')
 
 class Run {
   readonly step: Steps = {
     run: (name, work) => this.begin(false, name, label => this.runStep(name, label, work)),
-    waitFor: (name, until) => this.begin(true, name, label => this.wait(name, label, until)),
+    try: (name, work, options) => this.begin(false, name, label => this.tryStep(name, label, work, options?.attempts)),
     sleep: (name, until) => this.begin(true, name, async label => { await this.wait(name, label, until) }),
+    waitFor: (name, until) => this.begin(true, name, label => this.waitFor(name, label, until)),
+    waitForAny: (name, events, until) => this.begin(true, name, label => this.waitForAny(name, label, until, events)),
   }
 
   private readonly settings: RunSettings
-  private readonly startedAt = clock()
+  private readonly order = new StepOrder()
+  private readonly end: RunEnd
   /** The steps that the job had when this run first needed them, by label. */
-  private stored: Promise<Map<string, StoredStep>> | undefined
+  private stored: Promise<Map<string, ListedStep>> | undefined
+  /** The steps that this run has begun beyond those. */
+  private newCount = 0
   private readonly usedLabels = new Set<string>()
   /** The steps that have begun and not ended, and whether each is a wait. */
   private readonly open = new Map<Promise<unknown>, boolean>()
-  /** Open steps whose function has been called. */
-  private workingCount = 0
-  private hasSaved = false
+  /** The label of the step that each error came from. */
+  private readonly sources = new Map<unknown, string>()
+  /** False after the time-out or the client's own `Discard`. Errors then do not show that a step had no effect. */
+  private maySaveFailures = true
+  /** A request was given up, so the node may have a step that this run does not know of. */
+  private hasLostTrack = false
   private stop: Stop | undefined
   private noteStall = (): void => undefined
   /** Resolves once a step's promise is left pending. */
@@ -1843,6 +2051,7 @@ class Run {
 
   constructor(settings: RunSettings) {
     this.settings = settings
+    this.end = new RunEnd(settings)
   }
 
   /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
@@ -1856,8 +2065,23 @@ class Run {
     return this.stop ??= { word: 'complete', result }
   }
 
+  /** Fails the run, and blames the step that has been working longest. */
+  timeOut(error: unknown): Stop {
+    const [oldest, ...others] = this.end.workingLabels
+    if (oldest) this.sources.set(error, others.length ? `${oldest} and ${others.length} more` : oldest)
+    this.maySaveFailures = false
+    return this.fail(error)
+  }
+
+  /** An error in words, with the step that it came from. The dashboard reads that ending. */
+  describe(error: unknown): ReturnType<typeof describe> {
+    const words = describe(error)
+    const source = this.sources.get(error)
+    return !source || words.message.includes(source) ? words : { ...words, message: `${words.message} (in the ${source})` }
+  }
+
   /** The first error stands, unless a later one forbids a retry. A job that waits has no attempt left to fail. */
-  fail(error: unknown): Stop {
+  private fail(error: unknown): Stop {
     const { stop } = this
     if (stop?.word === 'wait' || stop?.word === 'fail' && (isDiscard(stop.error) || !isDiscard(error))) return stop
     return this.stop = { word: 'fail', error }
@@ -1873,6 +2097,7 @@ class Run {
     }, error => {
       this.open.delete(performed)
       if (error !== stopped) {
+        if (isJobName(name) && !this.sources.has(error)) this.sources.set(error, stepLabel(isWait, name))
         this.fail(error)
         throw error
       }
@@ -1897,62 +2122,148 @@ class Run {
     return label
   }
 
-  private async runStep(name: string, label: string, work: (key: string) => unknown): Promise<any> {
-    const { id, timeout, warn } = this.settings
-    const found = await this.find(label)
-    if (found) return resultOf(found)
-    const isLate = this.hasSaved && clock() - this.startedAt >= Math.min(timeout / 3, runTimeMax)
-    if (isLate && !this.workingCount) this.stop ??= { word: 'release' }
-    this.checkGoesOn()
-    this.workingCount++
-    try {
-      const value = await work(`${id}:${segment(name)}`)
-      const error = returnedError(value)
-      if (error) throw error
-      const result = orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, warn))
-      if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
-        this.discard(`The result of the ${label} has more than 64 KiB`)
-      }
-      const saved = await this.ask('step', label, { name, result })
-      this.hasSaved = true
-      return resultOf(saved)
-    } finally {
-      this.workingCount--
-    }
+  private async runStep(name: string, label: string, work: StepWork): Promise<any> {
+    const { value, failure } = await this.settle(name, label, work)
+    if (failure) this.discard(`The ${label} has a saved failure, which only step.try can return: ${failure.message}`)
+    return value
   }
 
-  private async wait(name: string, label: string, until: TimeSpan | Date): Promise<{ data: any } | null> {
-    const deadline = orDiscard(`The ${label} needs a valid Date or time span`, () => until instanceof Date
-      ? { runAt: until.toISOString() } : { delay: spanText(Math.max(inMilliseconds(until, 'until'), 0)) })
+  private tryStep(name: string, label: string, work: StepWork, attempts = tryAttemptsDefault): Promise<Tried<any>> {
+    if (!(attempts >= 1 && Math.floor(attempts) === attempts)) {
+      this.discard(`The ${label} needs a whole number of attempts, at least 1`)
+    }
+    return this.settle(name, label, work, attempts)
+  }
+
+  /** Returns the saved outcome of a step, which runs first if it has none. Without `attempts`, no failure is saved. */
+  private async settle(name: string, label: string, work: StepWork, attempts?: number): Promise<Tried<any>> {
+    const found = await this.find(label)
+    const step = found ?? await this.start(label, () => this.perform(name, label, work, attempts))
+    await this.order.turnOf(found?.place)
+
+    const value = resultOf(step)
+    return value?.[failureMark] ? { failure: value[failureMark] } : { value }
+  }
+
+  /** Starts a new step, unless it belongs to the next run. */
+  private async start(label: string, perform: () => Promise<StoredStep>): Promise<StoredStep> {
+    await this.order.afterReplay()
+    const pause = this.end.maybePause()
+    if (pause) await pause
+    this.checkGoesOn()
+    if (!this.end.isReached) return this.end.track(label, perform)
+    this.stop = { word: 'release' }
+    throw stopped
+  }
+
+  private async perform(name: string, label: string, work: StepWork, attempts?: number): Promise<StoredStep> {
+    let value: any
+    try {
+      value = await work(`${this.settings.id}:${segment(name)}`)
+      const error = returnedError(value)
+      if (error) throw error
+    } catch (error) {
+      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error)
+      throw error
+    }
+
+    if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)
+    return this.save(name, label, value)
+  }
+
+  private isFinalFailure(error: unknown, attempts: number): boolean {
+    const { attempt, maxAttempts, controller, waitsForBreakers } = this.settings
+    if (!this.maySaveFailures || controller.signal.aborted) return false
+    if (isSignal(error) || isNotImitated(error) || waitsForBreakers && isBreakerOpen(error)) return false
+    // A node counts attempts from the last new result.
+    return isDiscard(error) || (this.end.hasSaved ? 1 : attempt) >= Math.min(attempts, maxAttempts)
+  }
+
+  private async saveFailure(name: string, label: string, error: unknown): Promise<StoredStep> {
+    const { detail, ...failure } = describe(error)
+    const step = await this.save(name, label, { [failureMark]: failure })
+    // If the error came from a nested step, it has stopped this run. It is handled now, so a new run goes on.
+    if (this.stop?.word === 'fail' && this.stop.error === error) this.stop = { word: 'release' }
+    return step
+  }
+
+  private async save(name: string, label: string, value: unknown): Promise<StoredStep> {
+    const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
+    if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
+      this.discard(`The result of the ${label} has more than 64 KiB`)
+    }
+
+    const step = await this.order.afterOtherSaves(() => this.ask('step', label, { name, result }))
+    this.end.hasSaved = true
+    // The next run may find another result ahead of this one.
+    if (this.hasLostTrack) throw stopped
+    return step
+  }
+
+  private async waitFor(name: string, label: string, until: Deadline): Promise<{ data: any } | null> {
+    const step = await this.wait(name, label, until)
+    return step.state === 'notified' ? { data: resultOf(step) } : null
+  }
+
+  private async waitForAny(
+    name: string, label: string, until: Deadline, events: readonly string[]): Promise<{ event: any; data: any } | null> {
+    if (!areEventsOf(name, events)) {
+      this.discard(`The ${label} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)
+    }
+    const step = await this.wait(name, label, until, events)
+    if (step.state !== 'notified') return null
+    if (!step.event) this.discard(`The ${label} was notified under its own name; notify one of its events`)
+    return { event: step.event, data: resultOf(step) }
+  }
+
+  /** Returns a wait that has ended, or stops the run. */
+  private async wait(name: string, label: string, until: Deadline, on?: readonly string[]): Promise<StoredStep> {
+    const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
-    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, ...deadline })
-    if (step.state !== 'waiting') return step.state === 'notified' ? { data: resultOf(step) } : null
+    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, on, ...deadline })
+    if (step.state !== 'waiting') return step
     this.stop = { word: 'wait' }
     throw stopped
   }
 
-  private async find(label: string): Promise<StoredStep | undefined> {
+  /** Returns a stored step, or reserves room for a new one. */
+  private async find(label: string): Promise<ListedStep | undefined> {
     if (!this.settings.token) {
       const advice = 'Upgrade all nodes; in a unit test, use drain.'
       this.fail(new TribeError(`This job came without a token, so it cannot save steps. ${advice}`, 0, 'upgrade_pending'))
       throw stopped
     }
     this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
-      new Map(steps.map(step => [stepLabel(step.state !== 'done', step.name), step])))
-    return (await this.stored).get(label)
+      new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }])))
+    const stored = await this.stored
+    if (stored.has(label)) return stored.get(label)
+
+    this.newCount++
+    if (stored.size + this.newCount > stepsMax) this.discard(`The ${label} cannot be kept; a job has up to ${stepsMax} steps`)
+    return undefined
   }
 
-  /** Tries for as long as a lease lasts, because a step that is not saved runs again. */
-  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: object): Promise<any> {
-    const { id, token, lease, controller, insist } = this.settings
+  /** Tries for as long as a lease lasts, because a step that is not saved runs again. After that, requests get one try. */
+  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: Record<string, unknown>): Promise<any> {
+    const { id, token, lease, controller, insist, warn } = this.settings
+    const deadline = this.hasLostTrack ? 0 : clock() + lease
+    const isLasting = (error: unknown): boolean => content?.['on'] !== undefined && needsUpgrade(error)
     try {
-      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, clock() + lease)
+      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, { isLasting })
     } catch (error) {
+      if (isLasting(error)) {
+        warn('step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute')
+        this.stop ??= { word: 'release', report: { retryIn: '1m' } }
+        throw stopped
+      }
       const { status, code } = Object(error)
       if (content && (code === 'conflict' || [400, 413, 422].includes(status))) {
-        throw new Discard(`The ${label} cannot be kept`, { cause: error })
+        this.discard(`The ${label} cannot be kept`, { cause: error })
       }
+
+      this.hasLostTrack = true
+      if (content) this.sources.set(error, label)
       this.fail(error)
       if ([404, 409].includes(status)) controller.abort(error)
       throw stopped
@@ -1965,9 +2276,19 @@ class Run {
     if (this.stop) throw stopped
   }
 
+  /** For errors that every attempt would meet again. */
+  private orDiscard<Value>(message: string, make: () => Value): Value {
+    try {
+      return make()
+    } catch (cause) {
+      return this.discard(message, { cause })
+    }
+  }
+
   /** Stops the run at once, so that a step which has just begun beside this one does nothing. */
-  private discard(message: string): never {
-    const error = new Discard(message)
+  private discard(message: string, options?: { cause: unknown }): never {
+    const error = new Discard(message, options)
+    this.maySaveFailures = false
     this.fail(error)
     throw error
   }
@@ -1977,6 +2298,7 @@ class Run {
 
 interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
   token: string
+  maxAttempts: number
   payload: unknown
 }
 
@@ -1985,6 +2307,7 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   handler: Handler<never>
   lease: number
   timeout: number
+  isWorkerEnding?(): boolean
 }
 
 /** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
@@ -2024,10 +2347,14 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
 
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
-    const run = new Run({ id: job.id, token, lease: plan.lease, timeout: plan.timeout, controller, insist, warn })
+    const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
+    const run = new Run({
+      id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
+      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+    })
     const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
-      const stop = await limited(plan.timeout, controller, () => run.follow(handle)).catch(error => run.fail(error))
+      const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = returnedError(stop.result, plan.isFailure)
@@ -2038,9 +2365,9 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
-      const { name, ...words } = describe(error)
+      const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && plan.waitsForBreakers) {
+      if (isBreakerOpen(error) && waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
@@ -2091,9 +2418,9 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
   async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
     const { queue = 'default', concurrency = 1, max = Infinity } = options
-    const plan = planOf(handler, options)
-    const { lease } = plan
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
+    const plan = { ...planOf(handler, options), isWorkerEnding: () => stopping?.aborted || clock() >= ends }
+    const { lease } = plan
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
@@ -2614,6 +2941,7 @@ const adminOver = ({ ask, warn }: Connection): Tribe['adminHandler'] => isAdmin 
 /** A node's limits. */
 const valueTagsMax = 32
 const tagBytesMax = 256
+const ttlMax = inMilliseconds('36500d', 'ttl')
 /** A node would evict values at some point, which the imitation does not. */
 const imitatedValuesMax = 100_000
 
@@ -2701,6 +3029,7 @@ function imitatedCache({ now, waitFor }: TestClock): Routes {
       checkKey(key)
       const tags = asked.query.getAll('tags')
       checkTags(tags)
+      if (spanIn(asked, 'ttl', 0) > ttlMax) throw new Refusal(422, 'invalid_parameter', 'ttl may be up to 36,500 days.')
       const [token, lease] = [asked.headers[leaseField], leaseOf(key)]
       if (token && token !== lease?.token) throw new Refusal(409, 'refresh_stale', 'The lease has ended.')
       leases.delete(key)
@@ -2755,12 +3084,18 @@ interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | '
 /** A node's defaults and limits. */
 const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
+/** For the payload of a schedule, and for those of a job's follow-ups together. */
+const planBytesMax = 64 << 10
 const jobTagsMax = 10
+const delayMax = inMilliseconds('3650d', 'delay')
 
 /** Whether a member is valid. A rule for an object throws for the first of its members that is not. */
 type Rule = (value: any, pointer: string) => boolean
 
-const isSpan: Rule = span => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+const spanBetween = (least: TimeSpan, most: TimeSpan): Rule => (span, pointer) => /^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(span))
+  && inMilliseconds(span, pointer) >= inMilliseconds(least, pointer) && inMilliseconds(span, pointer) <= inMilliseconds(most, pointer)
+const tagsUpTo = (most: number): Rule => tags => Array.isArray(tags) && tags.length <= most && tags.every(isJobName)
+const isQueueName: Rule = name => isJobName(name) && name !== '.' && name !== '..'
 const integerIn = (least: number, most: number): Rule => value => Number.isInteger(value) && value >= least && value <= most
 const oneOf = (...words: string[]): Rule => word => words.includes(word)
 
@@ -2775,35 +3110,62 @@ const objectOf = (rules: Record<string, Rule>, ...required: string[]): Rule => (
   return true
 }
 
-function followUpRules(): Record<string, Rule> {
-  const rate = objectOf({ count: integerIn(1, Infinity), per: isSpan }, 'count', 'per')
-  return {
-    type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000), timeout: isSpan,
-    tags: tags => Array.isArray(tags) && tags.length <= jobTagsMax && tags.every(isJobName),
-    limit: objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key'),
-    backoff: objectOf({
-      kind: oneOf('fixed', 'linear', 'exponential'), base: isSpan, max: isSpan, jitter: share => share >= 0 && share <= 1,
-    }),
-  }
+const isLimit: Rule = (limit, pointer) => {
+  const rate = objectOf({ count: integerIn(1, 1_000_000_000), per: spanBetween('1ms', '30d') }, 'count', 'per')
+  return objectOf({ key: isJobName, concurrency: integerIn(1, 10_000), rate }, 'key')(limit, pointer)
+    && Boolean(limit.concurrency || limit.rate)
 }
 
+const isBackoff: Rule = (backoff, pointer) => objectOf({
+  kind: oneOf('fixed', 'linear', 'exponential'), base: spanBetween('1ms', '30d'), max: spanBetween('1ms', '30d'),
+  jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
+})(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
+
+/** A node adds one tag to a follow-up. */
+const followUpRules = (): Record<string, Rule> => ({
+  type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
+  timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
+})
+
+const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
+
 /** Throws a `Refusal` for a job that a node would refuse. */
-function checkJob(job: NewJob): void {
+function checkJob(job: NewJob, now: number): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
-    ...followUpRules(), queue: isJobName, delay: isSpan, onComplete: followUp, onDead: followUp,
-    runAt: time => !job.delay && !Number.isNaN(Date.parse(time)),
-    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: isSpan }, 'key'),
+    ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
+    delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
+    unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
   }, 'type')(job, '')
-  const { base, max } = backoffOf(job)
-  if (max < base) throw new Refusal(422, 'invalid_body', '/backoff/max is less than base')
-  if (utf8Of(JSON.stringify(job.payload ?? null)).length > payloadBytesMax) {
+
+  if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
+    throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
+  }
+  if (payloadBytesOf(job) > payloadBytesMax) {
     throw new Refusal(413, 'payload_too_large', `The payload has more than ${payloadBytesMax} bytes.`)
   }
 }
 
+/** A node adds two tags to the jobs of a schedule. */
+function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
+  checkJob(job, now)
+  objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
+  objectOf({ tags: tagsUpTo(jobTagsMax - 2), runAt: () => false })({ tags: job.tags, runAt: job.runAt }, '/job')
+  if (payloadBytesOf(job) > planBytesMax) {
+    throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
+  }
+}
+
+/** Checks the members of a worker's request that come from its options. */
+function checkLease({ types, max, lease }: Record<string, unknown>): void {
+  const rules: Record<string, Rule> = {
+    types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
+  }
+  objectOf(rules)({ types, max, lease }, '')
+}
+
 /** Milliseconds. A bound that is not given makes room for the one that is. */
-function backoffOf({ backoff }: NewJob): { base: number; max: number } {
+function backoffOf({ backoff }: Pick<NewJob, 'backoff'>): { base: number; max: number } {
   const [base, max] = [backoff?.base, backoff?.max].map(span => span == null ? undefined : inMilliseconds(span, 'backoff'))
   return { base: base ?? Math.min(jobDefaults.base, max ?? Infinity), max: max ?? Math.max(jobDefaults.max, base ?? 0) }
 }
@@ -2817,17 +3179,25 @@ function pauseAfter(attempt: number, job: NewJob): number {
 
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
-/** A node's limits for one job. */
-const stepsMax = 1000
+/** A node's limit for one job. */
 const stepBytesMax = 1 << 20
-const waitTimeMax = 3650 * 86_400_000
 
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
   until?: number
+  /** When a notification came. */
+  notifiedAt?: number
 }
 
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
+
+const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+
+function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
+  wait.state = 'notified'
+  wait.event = event.name
+  wait.result = event.result
+}
 
 class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
@@ -2843,9 +3213,23 @@ class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  wait(name: string, until: number, now: number): ImitatedStep {
-    if (until > now + waitTimeMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
-    return this.findWait(name, now) ?? this.put({ name, state: until > now ? 'waiting' : 'elapsed', until })
+  /** The client has checked the names in `on`. */
+  wait(name: string, until: number, now: number, on?: string[]): ImitatedStep {
+    if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
+    const found = this.findWait(name, now)
+    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    if (found) return found
+
+    const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
+      .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
+    // The list repeats an event's data for each wait that it has ended.
+    if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
+      throw tooManySteps()
+    }
+
+    const step = this.put({ name, state: until > now ? 'waiting' : 'elapsed', until, ...on && { on } })
+    if (earliest) endWaitWith(earliest, step)
+    return step
   }
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
@@ -2853,9 +3237,14 @@ class ImitatedSteps {
     if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
     if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
+    if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
-    return { step: this.put({ name, state: 'notified', result }), endsWait: found !== undefined }
+
+    const step = this.put({ name, state: 'notified', result, notifiedAt: now })
+    const waits = this.list().filter(wait => wait.on?.includes(name) && this.findWait(wait.name, now)!.state === 'waiting')
+    for (const wait of waits) endWaitWith(step, wait)
+    return { step, endsWait: found !== undefined || waits.length > 0 }
   }
 
   endOpenWaits(): void {
@@ -2872,10 +3261,8 @@ class ImitatedSteps {
   private put(step: ImitatedStep): ImitatedStep {
     const label = stepLabel(step.state !== 'done', step.name)
     const isNew = !this.steps.has(label)
-    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name).length : 0)
-    if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) {
-      throw new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
-    }
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of([step.name, ...step.on ?? []].join('')).length : 0)
+    if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) throw tooManySteps()
     this.bytes = bytes
     this.steps.set(label, step)
     return step
@@ -2888,6 +3275,8 @@ class ImitatedSteps {
 const imitatedJobsMax = 100_000
 /** Attempts that `getJob` shows. */
 const attemptsShownMax = 10
+/** Milliseconds that `getJob` may wait. */
+const jobWaitMax = 60_000
 
 /** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
 let lastSerial = 0
@@ -2906,6 +3295,10 @@ interface StoredJob {
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
   token?: string
+  /** The token of the last lease that saved a result. */
+  savedWith?: string
+  /** It is only changing runs, and goes before the jobs of every priority. */
+  keepsPlace?: boolean
   result?: unknown
 }
 
@@ -2919,6 +3312,9 @@ interface ImitatedJobs {
 
 const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+/** Sorts jobs that are due. Ties stay in the order of their ids. */
+const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
+  ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
 
@@ -2976,9 +3372,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function enqueueOnce({ body, headers, query }: Asked): Answer {
     const given: NewJob = JSON.parse(body)
-    checkJob(given)
+    checkJob(given, now())
     const queue = given.queue ?? jobDefaults.queue
     const key = headers['Idempotency-Key']!
+    if (!isJobName(key)) throw new Refusal(422, 'invalid_parameter', 'An Idempotency-Key has 1 to 512 bytes.')
     const first = idempotencyKeys.get(keyIn(queue, key))
     if (first && now() < first.until) {
       if (first.body === body) return first.answer
@@ -3011,13 +3408,14 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return [...jobs.values()]
       .filter(job => job.state === 'waiting' && job.runAt <= time)
       .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
-      .sort((a, b) => priorityOf(b) - priorityOf(a) || a.runAt - b.runAt)
+      .sort(byTurn)
   }
 
   function lease(job: StoredJob): LeasedJob {
     countAgainstLimit(job)
     freeUniqueKey(job, 'started')
     job.state = 'leased'
+    job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
@@ -3041,6 +3439,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
     job.state = state
+    job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
@@ -3076,7 +3475,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs': enqueueOnce,
 
     async 'POST /v1/queues/*/lease'({ body, signal }, queue) {
-      const { types, max, wait } = JSON.parse(body)
+      const request = JSON.parse(body)
+      checkLease(request)
+      const { types, max, wait } = request
       const leased = await waitFor(() => {
         const next = due(types, queue).slice(0, max).map(lease)
         return next.length ? next : undefined
@@ -3102,7 +3503,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
-      putBack(job, inMilliseconds(retryIn, 'retryIn'))
+      const delay = inMilliseconds(retryIn, 'retryIn')
+      putBack(job, delay)
+      job.keepsPlace = delay === 0 && job.savedWith === job.token
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -3111,14 +3514,18 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { token, name, result } = JSON.parse(body)
       const job = heldWith(token, id)
       const { step, isNew } = job.steps.save(name, result)
-      if (isNew) job.attempt = job.attempts.at(-1)!.number = 1
+      if (isNew) {
+        job.attempt = 1
+        job.attempts.at(-1)!.number = 1
+        job.savedWith = token
+      }
       return answerWith(200, step)
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt } = JSON.parse(body)
+      const { token, name, delay, runAt, on } = JSON.parse(body)
       const job = heldWith(token, id)
-      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now())
+      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now(), on)
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
@@ -3137,10 +3544,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'GET /v1/jobs'({ query }) {
       const found = [...jobs.values()].filter(({ queue, given }) =>
         given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
-      return answerWith(200, { items: found.map(fieldsOf), next: null })
+      return answerWith(200, { items: found.map(job => ({ ...fieldsOf(job), state: stateOf(job) })), next: null })
     },
 
     'GET /v1/jobs/*'({ query }, id) {
+      if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
+        throw new Refusal(422, 'invalid_parameter', 'wait may be up to a minute')
+      }
       const job = known(id)
       if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
       return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })
@@ -3169,7 +3579,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'PUT /v1/queues/*/schedules/*'({ body }, queue, id) {
       const { cron, timeZone = 'UTC', misfire, job } = JSON.parse(body)
-      checkJob(job)
+      checkSchedule(job, misfire, now())
       const { type, payload, options } = shownParts(job)
       schedules.set(keyIn(queue, id), { id, cron, timeZone, type, payload, queue, options: { ...options, ...misfire && { misfire } } })
       return answerWith(200)
@@ -3334,11 +3744,12 @@ function pushedRequest(job: object, secret: Uint8Array): Request {
   })
 }
 
-function testTribeOver(connection: Connection, runLeased: RunLeased): TestTribe {
+function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions: TestOptions): TestTribe {
   const secret = utf8Of(randomName())
   let node = imitatedNode()
   const standIn: StandIn = {
     answer: (...request) => node.answer(...request), signingKey: `whsec_${base64Of(secret)}`, workers: [],
+    replay: testOptions?.replay === true,
   }
 
   /** After `restore`, the reports of a `drain` would go to real nodes. */
@@ -3424,8 +3835,8 @@ const standard = standardParts.tribe
  *
  * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
  */
-export function useTestTribe(): TestTribe {
-  return testTribeOver(standardParts.connection, standardParts.runLeased)
+export function useTestTribe(options: TestOptions = {}): TestTribe {
+  return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh

@@ -120,6 +120,14 @@ export interface Job {
   step: Steps
 }
 
+/** When a wait ends: after a time span, at a `Date`, or at an RFC 3339 time, which is how a `Date` in a payload arrives. */
+export type Deadline = TimeSpan | Date | `${number}-${number}-${number}T${string}`
+
+/** How a `step.try` has ended. */
+export type Tried<Result> =
+  | { value: Result; failure?: undefined }
+  | { value?: undefined; failure: { name: string; message: string } }
+
 /**
  * Lets a job remember what it has done, and wait. After each wait or failure the handler starts from the top, so code
  * outside steps runs again. Steps are matched by name: use each name once.
@@ -134,14 +142,31 @@ export interface Steps {
    * @example const payment = await step.run('charge', key => charge(booking, key))
    */
   run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
+  /**
+   * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
+   * at most the job's). That outcome is saved, so every run takes the same branch. It raises no alert.
+   *
+   * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
+   */
+  try<Result>(
+    name: string, work: (key: string) => Result | PromiseLike<Result>, options?: { attempts?: number }
+  ): Promise<Tried<Result>>
   /** Ends this run of the handler. The job continues at a date, or after a time span. */
-  sleep(name: string, until: TimeSpan | Date): Promise<void>
+  sleep(name: string, until: Deadline): Promise<void>
   /**
    * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: none came in time.
    *
    * @example const review = await step.waitFor<Review>('review', '3d')
    */
-  waitFor<Data = unknown>(name: string, until: TimeSpan | Date): Promise<{ data: Data } | null>
+  waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
+  /**
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: none came in time.
+   * `name` names the wait, and is not one of the events.
+   *
+   * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
+   */
+  waitForAny<Data = unknown, Name extends string = string>(
+    name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
 }
 
 /**
@@ -285,8 +310,9 @@ export interface Tribe {
   /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
   retryJob(id: string): Promise<boolean>
   /**
-   * Ends the `step.waitFor` of this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
-   * keeps the notification, and the first one stands. False: it came too late, or there is no such job.
+   * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
+   * keeps the notification, and the first one stands. False: it came too late, or there is no such job. If some jobs
+   * with the tag are unfinished, only they decide the answer.
    *
    * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
    */
@@ -351,6 +377,11 @@ export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResu
 export interface Drained {
   completed: TestJob[]
   failed: (TestJob & { error: any; isDead: boolean })[]
+}
+
+export interface TestOptions {
+  /** Starts a new run after each step, so that a handler which depends on code outside its steps fails its test. */
+  replay?: boolean
 }
 
 /** What `useTestTribe` returns. */

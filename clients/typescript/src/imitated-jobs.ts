@@ -2,7 +2,7 @@ import type { JobDetails, TestJob, TestSchedule, TimeSpan } from './api.js'
 import { checkJob, checkLease, checkSchedule, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
-import { payloadOf, typedTag } from './jobs.js'
+import { isJobName, payloadOf, typedTag } from './jobs.js'
 import type { Answer } from './platform.js'
 import { inMilliseconds } from './time.js'
 import type { LeasedJob } from './workers.js'
@@ -13,6 +13,8 @@ import type { LeasedJob } from './workers.js'
 const imitatedJobsMax = 100_000
 /** Attempts that `getJob` shows. */
 const attemptsShownMax = 10
+/** Milliseconds that `getJob` may wait. */
+const jobWaitMax = 60_000
 
 /** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
 let lastSerial = 0
@@ -31,6 +33,10 @@ interface StoredJob {
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
   token?: string
+  /** The token of the last lease that saved a result. */
+  savedWith?: string
+  /** It is only changing runs, and goes before the jobs of every priority. */
+  keepsPlace?: boolean
   result?: unknown
 }
 
@@ -44,6 +50,9 @@ export interface ImitatedJobs {
 
 const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
 const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+/** Sorts jobs that are due. Ties stay in the order of their ids. */
+const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
+  ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
 
@@ -104,6 +113,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     checkJob(given, now())
     const queue = given.queue ?? jobDefaults.queue
     const key = headers['Idempotency-Key']!
+    if (!isJobName(key)) throw new Refusal(422, 'invalid_parameter', 'An Idempotency-Key has 1 to 512 bytes.')
     const first = idempotencyKeys.get(keyIn(queue, key))
     if (first && now() < first.until) {
       if (first.body === body) return first.answer
@@ -136,13 +146,14 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return [...jobs.values()]
       .filter(job => job.state === 'waiting' && job.runAt <= time)
       .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
-      .sort((a, b) => priorityOf(b) - priorityOf(a) || a.runAt - b.runAt)
+      .sort(byTurn)
   }
 
   function lease(job: StoredJob): LeasedJob {
     countAgainstLimit(job)
     freeUniqueKey(job, 'started')
     job.state = 'leased'
+    job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
     return JSON.parse(JSON.stringify({ ...fieldsOf(job), token: job.token }))
@@ -166,6 +177,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
     job.state = state
+    job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
@@ -229,7 +241,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
-      putBack(job, inMilliseconds(retryIn, 'retryIn'))
+      const delay = inMilliseconds(retryIn, 'retryIn')
+      putBack(job, delay)
+      job.keepsPlace = delay === 0 && job.savedWith === job.token
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -238,14 +252,18 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       const { token, name, result } = JSON.parse(body)
       const job = heldWith(token, id)
       const { step, isNew } = job.steps.save(name, result)
-      if (isNew) job.attempt = job.attempts.at(-1)!.number = 1
+      if (isNew) {
+        job.attempt = 1
+        job.attempts.at(-1)!.number = 1
+        job.savedWith = token
+      }
       return answerWith(200, step)
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt } = JSON.parse(body)
+      const { token, name, delay, runAt, on } = JSON.parse(body)
       const job = heldWith(token, id)
-      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now())
+      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now(), on)
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
@@ -268,6 +286,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     },
 
     'GET /v1/jobs/*'({ query }, id) {
+      if (inMilliseconds(query.get('wait') as TimeSpan ?? 0, 'wait') > jobWaitMax) {
+        throw new Refusal(422, 'invalid_parameter', 'wait may be up to a minute')
+      }
       const job = known(id)
       if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
       return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })

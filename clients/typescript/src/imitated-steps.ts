@@ -1,20 +1,29 @@
+import { delayMax } from './imitated-options.js'
 import { Refusal, utf8Of } from './imitation.js'
-import { isJobName, resultMax, type StoredStep } from './jobs.js'
+import { isJobName, resultMax, stepsMax, type StoredStep } from './jobs.js'
 import { stepLabel } from './steps.js'
 
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
-/** A node's limits for one job. */
-const stepsMax = 1000
+/** A node's limit for one job. */
 const stepBytesMax = 1 << 20
-const waitTimeMax = 3650 * 86_400_000
 
 interface ImitatedStep extends StoredStep {
   /** The deadline of a wait. */
   until?: number
+  /** When a notification came. */
+  notifiedAt?: number
 }
 
 const resultBytesOf = (result: unknown): number => utf8Of(JSON.stringify(result) ?? '').length
+
+const tooManySteps = (): Refusal => new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
+
+function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
+  wait.state = 'notified'
+  wait.event = event.name
+  wait.result = event.result
+}
 
 export class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
@@ -30,9 +39,23 @@ export class ImitatedSteps {
     return { step: found ?? this.put({ name, state: 'done', result }), isNew: !found }
   }
 
-  wait(name: string, until: number, now: number): ImitatedStep {
-    if (until > now + waitTimeMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
-    return this.findWait(name, now) ?? this.put({ name, state: until > now ? 'waiting' : 'elapsed', until })
+  /** The client has checked the names in `on`. */
+  wait(name: string, until: number, now: number, on?: string[]): ImitatedStep {
+    if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
+    const found = this.findWait(name, now)
+    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    if (found) return found
+
+    const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
+      .sort((a, b) => a.notifiedAt! - b.notifiedAt!)
+    // The list repeats an event's data for each wait that it has ended.
+    if (earliest && this.list().reduce((sum, wait) => sum + (wait.event ? resultBytesOf(wait.result) : 0), 0) >= stepBytesMax) {
+      throw tooManySteps()
+    }
+
+    const step = this.put({ name, state: until > now ? 'waiting' : 'elapsed', until, ...on && { on } })
+    if (earliest) endWaitWith(earliest, step)
+    return step
   }
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
@@ -40,9 +63,14 @@ export class ImitatedSteps {
     if (!isJobName(name)) throw new Refusal(422, 'invalid_body', `/name cannot be ${JSON.stringify(name)}`)
     if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
+    if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
-    return { step: this.put({ name, state: 'notified', result }), endsWait: found !== undefined }
+
+    const step = this.put({ name, state: 'notified', result, notifiedAt: now })
+    const waits = this.list().filter(wait => wait.on?.includes(name) && this.findWait(wait.name, now)!.state === 'waiting')
+    for (const wait of waits) endWaitWith(step, wait)
+    return { step, endsWait: found !== undefined || waits.length > 0 }
   }
 
   endOpenWaits(): void {
@@ -59,10 +87,8 @@ export class ImitatedSteps {
   private put(step: ImitatedStep): ImitatedStep {
     const label = stepLabel(step.state !== 'done', step.name)
     const isNew = !this.steps.has(label)
-    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name).length : 0)
-    if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) {
-      throw new Refusal(409, 'conflict', 'A job keeps up to 1,000 steps, and 1 MiB of names and results.')
-    }
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of([step.name, ...step.on ?? []].join('')).length : 0)
+    if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) throw tooManySteps()
     this.bytes = bytes
     this.steps.set(label, step)
     return step

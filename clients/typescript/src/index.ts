@@ -1,5 +1,5 @@
 import { adminOver } from './admin.js'
-import type { Settings, TestTribe, Tribe } from './api.js'
+import type { Settings, TestOptions, TestTribe, Tribe } from './api.js'
 import { breakersOver } from './breakers.js'
 import { cacheOver } from './cache.js'
 import { connect, type Connection } from './connection.js'
@@ -36,8 +36,8 @@ const standard = standardParts.tribe
  *
  * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
  */
-export function useTestTribe(): TestTribe {
-  return testTribeOver(standardParts.connection, standardParts.runLeased)
+export function useTestTribe(options: TestOptions = {}): TestTribe {
+  return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh

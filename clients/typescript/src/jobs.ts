@@ -19,16 +19,27 @@ export const payloadOf = ({ payload, tags }: { payload: unknown; tags?: string[]
 /** Bytes of a result that a node keeps, for a job or a step. */
 export const resultMax = 65_536
 const nameBytesMax = 512
+/** Steps of one job, including waits and notifications. */
+export const stepsMax = 1000
+/** Events that one wait can list. */
+export const waitEventsMax = 16
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
   && /^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(text) && new TextEncoder().encode(text).length <= nameBytesMax
+
+/** Whether a node takes these as the events of the wait with this name. */
+export const areEventsOf = (name: string, events: unknown): boolean => Array.isArray(events) && events.every(isJobName)
+  && events.length >= 1 && events.length <= waitEventsMax && new Set([name, ...events]).size === events.length + 1
 
 /** A step as a node shows it. `done` marks a result, and the other states a wait. */
 export interface StoredStep {
   name: string
   state: 'done' | 'waiting' | 'notified' | 'elapsed'
   result?: unknown
+  /** The events of a `waitForAny`, and the one that ended it. */
+  on?: readonly string[]
+  event?: string
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
@@ -63,7 +74,8 @@ export function jobOf(
   }
 }
 
-type Asking = Question & { method?: string }
+/** `isLasting`: an error that is not worth another try, whatever its status. */
+type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -81,7 +93,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
         if (answer.status >= 300) throw problemOf(answer)
         return JSON.parse(answer.text || '{}')
       } catch (error) {
-        if (!isPassing(error) || clock() + pause > deadline || question.signal?.aborted) throw error
+        if (!isPassing(error) || question.isLasting?.(error) || clock() + pause > deadline || question.signal?.aborted) throw error
       }
       await sleep(pause * (0.5 + Math.random() / 2))
     }

@@ -41,6 +41,8 @@ export interface Answer {
 
 /** Takes the place of all nodes during a test. */
 export interface StandIn {
+  /** Jobs get a new run after each step. */
+  replay: boolean
   answer(
     method: string, path: string,
     question: { body?: string; headers?: Record<string, string>; signal?: AbortSignal | undefined }): Promise<Answer>

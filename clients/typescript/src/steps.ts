@@ -1,7 +1,9 @@
-import { Discard, TribeError, type Steps, type TimeSpan } from './api.js'
-import { isDiscard, returnedError } from './failures.js'
-import { isJobName, resultMax, stepResultOf, type JobRequests, type StoredStep } from './jobs.js'
-import { clock, inMilliseconds, spanText, within } from './time.js'
+import { Discard, TribeError, type Deadline, type Steps, type TimeSpan, type Tried } from './api.js'
+import { describe, isBreakerOpen, isDiscard, isNotImitated, isSignal, returnedError } from './failures.js'
+import { areEventsOf, isJobName, resultMax, stepResultOf, stepsMax, waitEventsMax, type JobRequests, type StoredStep } from './jobs.js'
+import { RunEnd, type RunLimits } from './run-end.js'
+import { StepOrder } from './step-order.js'
+import { clock, inMilliseconds, spanText, timeOf, within } from './time.js'
 import { decode, segment, shortened } from './values.js'
 
 // ---- Steps (docs/steps.md) ----
@@ -9,23 +11,34 @@ import { decode, segment, shortened } from './values.js'
 // A run is one call of a handler. To stop it, a step returns a promise that stays pending. An exception would enter the
 // handler's `catch` and `finally` blocks, which might then undo a booking that is only waiting.
 
-/** Why a run starts no more steps. `wait`: the node has ended the lease. `release`: the run has had its time. */
-type Stop = { word: 'complete'; result: unknown } | { word: 'fail'; error: unknown } | { word: 'wait' | 'release' }
+/** Why a run starts no more steps. `wait`: the node has ended the lease. `release`: a new run is to go on. */
+type Stop =
+  | { word: 'complete'; result: unknown }
+  | { word: 'fail'; error: unknown }
+  | { word: 'wait' | 'release'; report?: { retryIn: TimeSpan } }
+
+type StepWork = (key: string) => unknown
+
+/** `place`: its index in the job's list of steps. */
+type ListedStep = StoredStep & { place: number }
 
 /** Times are in milliseconds. */
-interface RunSettings {
+interface RunSettings extends RunLimits {
   id: string
+  attempt: number
+  maxAttempts: number
   /** Nodes that cannot keep steps push jobs without one. */
   token: string | undefined
   lease: number
-  timeout: number
+  waitsForBreakers: boolean
   controller: AbortController
   insist: JobRequests['insist']
   warn(text: string): void
 }
 
-/** After this time, or a third of its `timeout`, a run leaves the next step to a new run. */
-const runTimeMax = 20_000
+const tryAttemptsDefault = 3
+/** The member of a stored result that holds the failure of a `step.try`. */
+const failureMark = '$tribe.failure'
 /** How long open steps get after another one was stopped. They may have started it, and then never finish. */
 const graceTime = 20_000
 
@@ -37,32 +50,42 @@ export const stepLabel = (isWait: boolean, name: string): string => `${isWait ? 
 
 const resultOf = ({ result }: StoredStep): any => result === undefined ? undefined : decode(JSON.stringify(result))
 
-/** For errors that every attempt would meet again. */
-function orDiscard<Value>(message: string, make: () => Value): Value {
-  try {
-    return make()
-  } catch (cause) {
-    throw new Discard(message, { cause })
-  }
+/** A wait's deadline as a node takes it. Throws if it is invalid. */
+function deadlineOf(until: Deadline): object {
+  const time = until instanceof Date ? +until : timeOf(until)
+  if (!Number.isNaN(time)) return { runAt: new Date(time).toISOString() }
+  return { delay: spanText(Math.max(inMilliseconds(until as TimeSpan, 'until'), 0)) }
 }
+
+/** How a wait for several events is refused by a cluster with older nodes, and by such a node itself. */
+const needsUpgrade = (error: any): boolean =>
+  error?.code === 'upgrade_pending' || error?.status === 422 && error.message.includes('unknown member "on"')
 
 export class Run {
   readonly step: Steps = {
     run: (name, work) => this.begin(false, name, label => this.runStep(name, label, work)),
-    waitFor: (name, until) => this.begin(true, name, label => this.wait(name, label, until)),
+    try: (name, work, options) => this.begin(false, name, label => this.tryStep(name, label, work, options?.attempts)),
     sleep: (name, until) => this.begin(true, name, async label => { await this.wait(name, label, until) }),
+    waitFor: (name, until) => this.begin(true, name, label => this.waitFor(name, label, until)),
+    waitForAny: (name, events, until) => this.begin(true, name, label => this.waitForAny(name, label, until, events)),
   }
 
   private readonly settings: RunSettings
-  private readonly startedAt = clock()
+  private readonly order = new StepOrder()
+  private readonly end: RunEnd
   /** The steps that the job had when this run first needed them, by label. */
-  private stored: Promise<Map<string, StoredStep>> | undefined
+  private stored: Promise<Map<string, ListedStep>> | undefined
+  /** The steps that this run has begun beyond those. */
+  private newCount = 0
   private readonly usedLabels = new Set<string>()
   /** The steps that have begun and not ended, and whether each is a wait. */
   private readonly open = new Map<Promise<unknown>, boolean>()
-  /** Open steps whose function has been called. */
-  private workingCount = 0
-  private hasSaved = false
+  /** The label of the step that each error came from. */
+  private readonly sources = new Map<unknown, string>()
+  /** False after the time-out or the client's own `Discard`. Errors then do not show that a step had no effect. */
+  private maySaveFailures = true
+  /** A request was given up, so the node may have a step that this run does not know of. */
+  private hasLostTrack = false
   private stop: Stop | undefined
   private noteStall = (): void => undefined
   /** Resolves once a step's promise is left pending. */
@@ -70,6 +93,7 @@ export class Run {
 
   constructor(settings: RunSettings) {
     this.settings = settings
+    this.end = new RunEnd(settings)
   }
 
   /** Calls the handler. Resolves when it has ended or is stopped, and its open steps have finished. */
@@ -83,8 +107,23 @@ export class Run {
     return this.stop ??= { word: 'complete', result }
   }
 
+  /** Fails the run, and blames the step that has been working longest. */
+  timeOut(error: unknown): Stop {
+    const [oldest, ...others] = this.end.workingLabels
+    if (oldest) this.sources.set(error, others.length ? `${oldest} and ${others.length} more` : oldest)
+    this.maySaveFailures = false
+    return this.fail(error)
+  }
+
+  /** An error in words, with the step that it came from. The dashboard reads that ending. */
+  describe(error: unknown): ReturnType<typeof describe> {
+    const words = describe(error)
+    const source = this.sources.get(error)
+    return !source || words.message.includes(source) ? words : { ...words, message: `${words.message} (in the ${source})` }
+  }
+
   /** The first error stands, unless a later one forbids a retry. A job that waits has no attempt left to fail. */
-  fail(error: unknown): Stop {
+  private fail(error: unknown): Stop {
     const { stop } = this
     if (stop?.word === 'wait' || stop?.word === 'fail' && (isDiscard(stop.error) || !isDiscard(error))) return stop
     return this.stop = { word: 'fail', error }
@@ -100,6 +139,7 @@ export class Run {
     }, error => {
       this.open.delete(performed)
       if (error !== stopped) {
+        if (isJobName(name) && !this.sources.has(error)) this.sources.set(error, stepLabel(isWait, name))
         this.fail(error)
         throw error
       }
@@ -124,62 +164,148 @@ export class Run {
     return label
   }
 
-  private async runStep(name: string, label: string, work: (key: string) => unknown): Promise<any> {
-    const { id, timeout, warn } = this.settings
-    const found = await this.find(label)
-    if (found) return resultOf(found)
-    const isLate = this.hasSaved && clock() - this.startedAt >= Math.min(timeout / 3, runTimeMax)
-    if (isLate && !this.workingCount) this.stop ??= { word: 'release' }
-    this.checkGoesOn()
-    this.workingCount++
-    try {
-      const value = await work(`${id}:${segment(name)}`)
-      const error = returnedError(value)
-      if (error) throw error
-      const result = orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, warn))
-      if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
-        this.discard(`The result of the ${label} has more than 64 KiB`)
-      }
-      const saved = await this.ask('step', label, { name, result })
-      this.hasSaved = true
-      return resultOf(saved)
-    } finally {
-      this.workingCount--
-    }
+  private async runStep(name: string, label: string, work: StepWork): Promise<any> {
+    const { value, failure } = await this.settle(name, label, work)
+    if (failure) this.discard(`The ${label} has a saved failure, which only step.try can return: ${failure.message}`)
+    return value
   }
 
-  private async wait(name: string, label: string, until: TimeSpan | Date): Promise<{ data: any } | null> {
-    const deadline = orDiscard(`The ${label} needs a valid Date or time span`, () => until instanceof Date
-      ? { runAt: until.toISOString() } : { delay: spanText(Math.max(inMilliseconds(until, 'until'), 0)) })
+  private tryStep(name: string, label: string, work: StepWork, attempts = tryAttemptsDefault): Promise<Tried<any>> {
+    if (!(attempts >= 1 && Math.floor(attempts) === attempts)) {
+      this.discard(`The ${label} needs a whole number of attempts, at least 1`)
+    }
+    return this.settle(name, label, work, attempts)
+  }
+
+  /** Returns the saved outcome of a step, which runs first if it has none. Without `attempts`, no failure is saved. */
+  private async settle(name: string, label: string, work: StepWork, attempts?: number): Promise<Tried<any>> {
+    const found = await this.find(label)
+    const step = found ?? await this.start(label, () => this.perform(name, label, work, attempts))
+    await this.order.turnOf(found?.place)
+
+    const value = resultOf(step)
+    return value?.[failureMark] ? { failure: value[failureMark] } : { value }
+  }
+
+  /** Starts a new step, unless it belongs to the next run. */
+  private async start(label: string, perform: () => Promise<StoredStep>): Promise<StoredStep> {
+    await this.order.afterReplay()
+    const pause = this.end.maybePause()
+    if (pause) await pause
+    this.checkGoesOn()
+    if (!this.end.isReached) return this.end.track(label, perform)
+    this.stop = { word: 'release' }
+    throw stopped
+  }
+
+  private async perform(name: string, label: string, work: StepWork, attempts?: number): Promise<StoredStep> {
+    let value: any
+    try {
+      value = await work(`${this.settings.id}:${segment(name)}`)
+      const error = returnedError(value)
+      if (error) throw error
+    } catch (error) {
+      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error)
+      throw error
+    }
+
+    if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)
+    return this.save(name, label, value)
+  }
+
+  private isFinalFailure(error: unknown, attempts: number): boolean {
+    const { attempt, maxAttempts, controller, waitsForBreakers } = this.settings
+    if (!this.maySaveFailures || controller.signal.aborted) return false
+    if (isSignal(error) || isNotImitated(error) || waitsForBreakers && isBreakerOpen(error)) return false
+    // A node counts attempts from the last new result.
+    return isDiscard(error) || (this.end.hasSaved ? 1 : attempt) >= Math.min(attempts, maxAttempts)
+  }
+
+  private async saveFailure(name: string, label: string, error: unknown): Promise<StoredStep> {
+    const { detail, ...failure } = describe(error)
+    const step = await this.save(name, label, { [failureMark]: failure })
+    // If the error came from a nested step, it has stopped this run. It is handled now, so a new run goes on.
+    if (this.stop?.word === 'fail' && this.stop.error === error) this.stop = { word: 'release' }
+    return step
+  }
+
+  private async save(name: string, label: string, value: unknown): Promise<StoredStep> {
+    const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
+    if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
+      this.discard(`The result of the ${label} has more than 64 KiB`)
+    }
+
+    const step = await this.order.afterOtherSaves(() => this.ask('step', label, { name, result }))
+    this.end.hasSaved = true
+    // The next run may find another result ahead of this one.
+    if (this.hasLostTrack) throw stopped
+    return step
+  }
+
+  private async waitFor(name: string, label: string, until: Deadline): Promise<{ data: any } | null> {
+    const step = await this.wait(name, label, until)
+    return step.state === 'notified' ? { data: resultOf(step) } : null
+  }
+
+  private async waitForAny(
+    name: string, label: string, until: Deadline, events: readonly string[]): Promise<{ event: any; data: any } | null> {
+    if (!areEventsOf(name, events)) {
+      this.discard(`The ${label} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)
+    }
+    const step = await this.wait(name, label, until, events)
+    if (step.state !== 'notified') return null
+    if (!step.event) this.discard(`The ${label} was notified under its own name; notify one of its events`)
+    return { event: step.event, data: resultOf(step) }
+  }
+
+  /** Returns a wait that has ended, or stops the run. */
+  private async wait(name: string, label: string, until: Deadline, on?: readonly string[]): Promise<StoredStep> {
+    const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
-    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, ...deadline })
-    if (step.state !== 'waiting') return step.state === 'notified' ? { data: resultOf(step) } : null
+    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, on, ...deadline })
+    if (step.state !== 'waiting') return step
     this.stop = { word: 'wait' }
     throw stopped
   }
 
-  private async find(label: string): Promise<StoredStep | undefined> {
+  /** Returns a stored step, or reserves room for a new one. */
+  private async find(label: string): Promise<ListedStep | undefined> {
     if (!this.settings.token) {
       const advice = 'Upgrade all nodes; in a unit test, use drain.'
       this.fail(new TribeError(`This job came without a token, so it cannot save steps. ${advice}`, 0, 'upgrade_pending'))
       throw stopped
     }
     this.stored ??= this.ask('steps', label).then(({ steps }: { steps: StoredStep[] }) =>
-      new Map(steps.map(step => [stepLabel(step.state !== 'done', step.name), step])))
-    return (await this.stored).get(label)
+      new Map(steps.map((step, place) => [stepLabel(step.state !== 'done', step.name), { ...step, place }])))
+    const stored = await this.stored
+    if (stored.has(label)) return stored.get(label)
+
+    this.newCount++
+    if (stored.size + this.newCount > stepsMax) this.discard(`The ${label} cannot be kept; a job has up to ${stepsMax} steps`)
+    return undefined
   }
 
-  /** Tries for as long as a lease lasts, because a step that is not saved runs again. */
-  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: object): Promise<any> {
-    const { id, token, lease, controller, insist } = this.settings
+  /** Tries for as long as a lease lasts, because a step that is not saved runs again. After that, requests get one try. */
+  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: Record<string, unknown>): Promise<any> {
+    const { id, token, lease, controller, insist, warn } = this.settings
+    const deadline = this.hasLostTrack ? 0 : clock() + lease
+    const isLasting = (error: unknown): boolean => content?.['on'] !== undefined && needsUpgrade(error)
     try {
-      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, clock() + lease)
+      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, { isLasting })
     } catch (error) {
+      if (isLasting(error)) {
+        warn('step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute')
+        this.stop ??= { word: 'release', report: { retryIn: '1m' } }
+        throw stopped
+      }
       const { status, code } = Object(error)
       if (content && (code === 'conflict' || [400, 413, 422].includes(status))) {
-        throw new Discard(`The ${label} cannot be kept`, { cause: error })
+        this.discard(`The ${label} cannot be kept`, { cause: error })
       }
+
+      this.hasLostTrack = true
+      if (content) this.sources.set(error, label)
       this.fail(error)
       if ([404, 409].includes(status)) controller.abort(error)
       throw stopped
@@ -192,9 +318,19 @@ export class Run {
     if (this.stop) throw stopped
   }
 
+  /** For errors that every attempt would meet again. */
+  private orDiscard<Value>(message: string, make: () => Value): Value {
+    try {
+      return make()
+    } catch (cause) {
+      return this.discard(message, { cause })
+    }
+  }
+
   /** Stops the run at once, so that a step which has just begun beside this one does nothing. */
-  private discard(message: string): never {
-    const error = new Discard(message)
+  private discard(message: string, options?: { cause: unknown }): never {
+    const error = new Discard(message, options)
+    this.maySaveFailures = false
     this.fail(error)
     throw error
   }

@@ -1,4 +1,4 @@
-import { TribeError, type Drained, type DrainOptions, type Handler, type TestTribe } from './api.js'
+import { TribeError, type Drained, type DrainOptions, type Handler, type TestOptions, type TestTribe } from './api.js'
 import type { Connection } from './connection.js'
 import { isSignal } from './failures.js'
 import { nextSerial } from './imitated-jobs.js'
@@ -35,11 +35,12 @@ function pushedRequest(job: object, secret: Uint8Array): Request {
   })
 }
 
-export function testTribeOver(connection: Connection, runLeased: RunLeased): TestTribe {
+export function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions: TestOptions): TestTribe {
   const secret = utf8Of(randomName())
   let node = imitatedNode()
   const standIn: StandIn = {
     answer: (...request) => node.answer(...request), signingKey: `whsec_${base64Of(secret)}`, workers: [],
+    replay: testOptions?.replay === true,
   }
 
   /** After `restore`, the reports of a `drain` would go to real nodes. */

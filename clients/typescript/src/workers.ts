@@ -12,6 +12,7 @@ import { plainJSON, segment, warnOfLosses } from './values.js'
 
 export interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
   token: string
+  maxAttempts: number
   payload: unknown
 }
 
@@ -20,6 +21,7 @@ interface Plan extends Omit<ProcessOptions, 'lease' | 'timeout'> {
   handler: Handler<never>
   lease: number
   timeout: number
+  isWorkerEnding?(): boolean
 }
 
 /** How an attempt ended: the last part of the route, the members of its body, and what was thrown. A `wait` is already reported. */
@@ -59,10 +61,14 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
 
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
-    const run = new Run({ id: job.id, token, lease: plan.lease, timeout: plan.timeout, controller, insist, warn })
+    const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
+    const run = new Run({
+      id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
+      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+    })
     const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
-      const stop = await limited(plan.timeout, controller, () => run.follow(handle)).catch(error => run.fail(error))
+      const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = returnedError(stop.result, plan.isFailure)
@@ -73,9 +79,9 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
         warn(`the handler of '${job.type}' ended with a signal of Next.js, so its job stays in the queue`)
         return { word: 'release', report: { retryIn: '1m' }, error }
       }
-      const { name, ...words } = describe(error)
+      const { name, ...words } = run.describe(error)
       // The service is known to be down, which is no fault of the job.
-      if (isBreakerOpen(error) && plan.waitsForBreakers) {
+      if (isBreakerOpen(error) && waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
       return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
@@ -126,9 +132,9 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
   async function work(type: string, handler: Handler<never>, options: ProcessOptions, stopping?: AbortSignal) {
     const { queue = 'default', concurrency = 1, max = Infinity } = options
-    const plan = planOf(handler, options)
-    const { lease } = plan
     const ends = stopping ? Infinity : clock() + inMilliseconds(options.time ?? '50s', 'time')
+    const plan = { ...planOf(handler, options), isWorkerEnding: () => stopping?.aborted || clock() >= ends }
+    const { lease } = plan
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()

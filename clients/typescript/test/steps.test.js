@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { connect, gate, passTime, stubNode } from './scripted-node.js'
+import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
 
 const secret = Buffer.alloc(32, 7)
 const refusal = (status, code) => ({ status, body: { code } })
@@ -17,7 +17,7 @@ const usualAnswers = {
 async function push(handler, { answers, job, options } = {}) {
   const routeOf = ({ path }) => path.replace('/v1/jobs/1/', '')
   const node = stubNode(request => ({ ...usualAnswers, ...answers })[routeOf(request)](request))
-  const [body, time] = [JSON.stringify({ id: '1', type: 'a', token: 't', ...job }), Math.floor(Date.now() / 1000)]
+  const [body, time] = [JSON.stringify({ id: '1', type: 'a', token: 't', attempt: 1, maxAttempts: 20, ...job }), Math.floor(Date.now() / 1000)]
   const signature = createHmac('sha256', secret).update(`1.${time}.${body}`).digest('base64')
   const headers = { 'webhook-id': '1', 'webhook-timestamp': time, 'webhook-signature': `v1,${signature}` }
   const key = `whsec_${secret.toString('base64')}`
@@ -30,6 +30,12 @@ async function push(handler, { answers, job, options } = {}) {
 const lasting = (test, answer) => () => {
   passTime(test, 15_000)
   return answer
+}
+
+/** Ends a run's waits of 20 seconds at once. */
+function skipLongTimers(test) {
+  const realTimeout = setTimeout
+  test.mock.method(globalThis, 'setTimeout', (action, time) => realTimeout(action, time === 20_000 ? 0 : time))
 }
 
 test('a job without steps asks for none', async () => {
@@ -50,6 +56,7 @@ test('a long push is answered with 202 only once it is released', async test => 
 })
 
 test('a long run is not released within a step', async test => {
+  skipLongTimers(test)
   assert.equal(await push(step => step.run('outer', async () => {
     await step.run('a', () => passTime(test, 20_000))
     await step.run('b', () => 1)
@@ -86,8 +93,7 @@ test('no step starts after the timeout', async test => {
 })
 
 test('a run ends even if a step is stopped within another', async test => {
-  const realTimeout = setTimeout
-  test.mock.method(globalThis, 'setTimeout', (action, time) => realTimeout(action, time === 20_000 ? 0 : time))
+  skipLongTimers(test)
   const answers = { step: () => refusal(409, 'lease_lost') }
   assert.equal(await push(step => step.run('outer', () => step.run('inner', () => 1)), { answers }), '500 steps step')
 })
@@ -97,4 +103,50 @@ test('notifyJob reads all pages, and rejects if some queues were left out', asyn
   const node = stubNode(() => ({ body: pages.shift() ?? { state: 'notified' } }))
   await assert.rejects(connect(node).notifyJob({ tag: 't' }, 'review'), { code: 'no_quorum' })
   assert.deepEqual(node.requests.map(({ path, query }) => query.cursor ?? path), ['/v1/jobs', 'more', '/v1/jobs/1/notify'])
+})
+
+test('a late step waits for the working ones, and the job is then released', async test => {
+  const called = test.mock.fn()
+  assert.equal(await push(step => {
+    const quick = step.run('quick', () => passTime(test, 20_000))
+    return Promise.all([step.run('slow', () => quick.then(nextTurn)), quick.then(() => step.run('late', called))])
+  }), '202 steps step step release')
+  assert.equal(called.mock.callCount(), 0)
+})
+
+test('parallel steps are saved one at a time', async () => {
+  const events = []
+  async function save(request) {
+    events.push(request.body.name)
+    events.push(await nextTurn('saved'))
+    return usualAnswers.step(request)
+  }
+  await push(step => Promise.all(['a', 'b'].map(name => step.run(name, () => 1))), { answers: { step: save } })
+  assert.deepEqual(events, ['a', 'saved', 'b', 'saved'])
+})
+
+test('a step that the job has no room for does not run', async test => {
+  const called = test.mock.fn()
+  const steps = Array.from({ length: 999 }, (_, index) => ({ name: `${index}`, state: 'done' }))
+  const handler = step => step.run('last', () => 1).then(() => step.run('over', called))
+  assert.equal(await push(handler, { answers: { steps: () => ({ body: { steps } }) } }), '410 steps step')
+  assert.equal(called.mock.callCount(), 0)
+})
+
+test('a result that JSON leaves empty gets a warning', async test => {
+  const warned = warnings(test)
+  await push(step => step.run('a', () => [{}, [], Object.create(null), new Map(), new Date()]))
+  assert.equal(warned(), '')
+  await push(step => step.run('a', () => new Response()))
+  assert.match(warned(), /Response/)
+})
+
+test('a job that waits for several events is put off until all nodes can do that', async test => {
+  warnings(test)
+  const unknown = { status: 422, body: { code: 'invalid_body', errors: [{ pointer: '/on', detail: 'unknown member "on"' }] } }
+  for (const answer of [refusal(503, 'upgrade_pending'), unknown]) {
+    const answers = { wait: () => answer, release: test.mock.fn(() => ({})) }
+    assert.equal(await push(step => step.waitForAny('a', ['b'], '1h'), { answers }), '202 steps wait release')
+    assert.equal(answers.release.mock.calls[0].arguments[0].body.retryIn, '1m')
+  }
 })
