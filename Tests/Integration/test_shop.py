@@ -150,6 +150,13 @@ def test_with_a_signing_key_mails_and_the_report_come_by_push():
         wait_until(lambda: ask(shop.mail_url)[1][-1]["subject"] == "Bookings so far: 5", "the report")
 
 
+def test_a_booking_of_a_full_tour_is_refunded(shop):
+    tour = ask(f"{shop.url}/tours", {"name": "The tower", "price": 10, "seats": 0})[1]
+    booking = ask(f"{shop.url}/bookings", {"tour": tour["id"], "email": f"1@{shop.domain}"})[1]
+    wait_until(lambda: shop.run_cron() == 200 and shop.payment(booking) == "refunded", "the refund", 30)
+    assert [charge["refunded"] for charge in ask(shop.payments_url)[1]] == [True]
+
+
 def test_health_is_public_and_the_admin_routes_need_the_shops_password(shop):
     assert ask(shop.url + ROUTES[0]) == (200, {"status": "healthy", "score": 100})
     assert [ask(shop.url + route)[0] for route in ROUTES[1:]] == [403, 403]

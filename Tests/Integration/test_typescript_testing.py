@@ -149,4 +149,21 @@ def test_the_example_of_the_manual_passes(tmp_path: Path) -> None:
 
 
 def test_the_unit_tests_of_the_shop_pass() -> None:
-    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 4
+    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 5
+
+
+@pytest.mark.parametrize("options, paid", [({}, 120), ({"replay": True}, 0)])
+def test_replay_shows_a_handler_that_keeps_an_outcome_in_a_variable(options: dict, paid: int) -> None:
+    with Application() as application:
+        assert application.run("""
+            const test = tribe.useTestTribe(options)
+            const payments = []
+            await tribe.enqueue('payout', null)
+            const { completed, failed } = await test.drain({ async payout(_, { step }) {
+              let total = 0
+              await step.run('add up', async () => {
+                for (const name of ['a', 'b']) total += await step.run(name, () => 60)
+              })
+              await step.run('pay', () => payments.push(total))
+            } })
+            return [payments, completed.length, failed]""", options=options) == [[paid], 1, []]

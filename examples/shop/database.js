@@ -13,8 +13,8 @@ export async function findTours() {
   return tours
 }
 
-export async function addTour({ name, price }) {
-  const tour = { id: tours.length + 1, name, price }
+export async function addTour({ name, price, seats }) {
+  const tour = { id: tours.length + 1, name, price, seats }
   tours.push(tour)
   return tour
 }
@@ -28,9 +28,18 @@ export async function findBooking(id) {
   return bookings.find(booking => booking.id === id)
 }
 
-export async function setPayment(booking, payment) {
+export async function setPayment(booking, payment, chargeId = booking.chargeId) {
   booking.payment = payment
+  booking.chargeId = chargeId
   return payment
+}
+
+/** False: the tour is full at that time. A booking takes one seat, however often it asks. */
+export async function takeSeat(booking) {
+  const { seats } = tours.find(tour => tour.name === booking.tour)
+  const taken = bookings.filter(other => other.hasSeat && other.tour === booking.tour && other.startsAt === booking.startsAt)
+  booking.hasSeat ||= taken.length < (seats ?? Infinity)
+  return booking.hasSeat
 }
 
 export async function countBookings() {

@@ -4,20 +4,20 @@ const post = (url, content, { idempotencyKey } = {}) => fetch(url, {
   method: 'POST', body: JSON.stringify(content), headers: idempotencyKey ? { 'Idempotency-Key': idempotencyKey } : {},
 })
 
-export const stripeAt = url => ({
-  charges: {
-    async create(charge, options) {
-      const response = await post(`${url}/charges`, charge, options)
-      const answer = await response.json()
-      if (response.ok) return answer
-      const { type, code, param, message } = answer.error
-      throw Object.assign(new Error(message), {
-        type: type === 'card_error' ? 'StripeCardError' : 'StripeAPIError', code, param, statusCode: response.status,
-        headers: Object.fromEntries(response.headers),
-      })
-    },
+const stripeResourceAt = url => ({
+  async create(content, options) {
+    const response = await post(url, content, options)
+    const answer = await response.json()
+    if (response.ok) return answer
+    const { type, code, param, message } = answer.error
+    throw Object.assign(new Error(message), {
+      type: type === 'card_error' ? 'StripeCardError' : 'StripeAPIError', code, param, statusCode: response.status,
+      headers: Object.fromEntries(response.headers),
+    })
   },
 })
+
+export const stripeAt = url => ({ charges: stripeResourceAt(`${url}/charges`), refunds: stripeResourceAt(`${url}/refunds`) })
 
 export const resendAt = url => ({
   emails: {

@@ -8,7 +8,7 @@ import { serve } from './serve.js'
  * `GET /` shows `list()`. After `POST /down` or `/hang` no request reaches `handle`. After `POST /late` they do, but
  * the promise that it gets as well is pending until `POST /up`.
  */
-function startService({ path, port, outage, list }, handle) {
+function startService({ paths, port, outage, list }, handle) {
   const modes = new EventEmitter().setMaxListeners(0)
   let mode = 'up'
 
@@ -23,9 +23,8 @@ function startService({ path, port, outage, list }, handle) {
     modes.emit(mode = name)
     return Response.json({ mode })
   }])
-  return serve({
-    'GET /': () => Response.json(list()), [`POST ${path}`]: receive, ...Object.fromEntries(switches),
-  }, port)
+  const calls = paths.map(path => [`POST ${path}`, receive])
+  return serve({ 'GET /': () => Response.json(list()), ...Object.fromEntries([...calls, ...switches]) }, port)
 }
 
 /**
@@ -49,13 +48,20 @@ export function startPayments(port) {
     return order.source === 'tok_serverError' ? outage : { status: 200, body: charges.at(-1) }
   }
 
-  const service = { path: '/charges', port, outage: outage.body, list: () => charges }
+  function refund(id) {
+    const found = charges.find(charge => charge.id === id)
+    if (!found || found.refunded) return failure(400, 'invalid_request_error', 'This charge cannot be refunded.')
+    found.refunded = true
+    return { status: 200, body: { id: randomUUID(), charge: id } }
+  }
+
+  const service = { paths: ['/charges', '/refunds'], port, outage: outage.body, list: () => charges }
   return startService(service, async (order, key, delay) => {
     const [first, parameters] = [requests.get(key), JSON.stringify(order)]
     if (first && first.parameters !== parameters) return respond(changed)
     if (first) return first.answer ? respond(first.answer, { 'Idempotent-Replayed': 'true' }) : respond(inUse)
     requests.set(key, { parameters })
-    const answer = charge(order)
+    const answer = order.charge ? refund(order.charge) : charge(order)
     await delay
     requests.set(key, { parameters, answer })
     return respond(answer)
@@ -68,7 +74,7 @@ export function startMail(port) {
   const outage = { statusCode: 500, name: 'application_error', message: 'Mail is down.' }
   const sent = new Map()
   let times = []
-  return startService({ path: '/emails', port, outage, list: () => [...sent.values()] }, async (mail, key, delay) => {
+  return startService({ paths: ['/emails'], port, outage, list: () => [...sent.values()] }, async (mail, key, delay) => {
     times = times.filter(time => Date.now() - time < 1000)
     if (times.length >= 2) return Response.json(tooMany, { status: 429, headers: { 'Retry-After': '1' } })
     times.push(Date.now())

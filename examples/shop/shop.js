@@ -28,8 +28,8 @@ const findTours = () =>
   cacheWithRefresh('tours', () => database.findTours(), { ttl: '1m', stale: '1h', tags: ['tours'] })
 
 export const addTour = withMetrics(async request => {
-  const { name, price } = await request.json()
-  const tour = await database.addTour({ name, price })
+  const { name, price, seats } = await request.json()
+  const tour = await database.addTour({ name, price, seats })
   await invalidate({ tag: 'tours' })
   return Response.json(tour, { status: 201 })
 })
@@ -47,15 +47,16 @@ export const book = withMetrics(async request => {
 
   const order = { amount: tour.price * 100, currency: 'eur', source: card, receipt_email: email }
   const details = { id: randomUUID(), tour: tour.name, email, bookedAt: Date.now(), startsAt }
-  let payment
+  let payment, chargeId
   try {
-    payment = await charge(order, details.id, null) ? 'paid' : 'due on arrival'
+    chargeId = (await charge(order, details.id, null))?.id
+    payment = chargeId ? 'paid' : 'due on arrival'
   } catch (error) {
     if (isRefused(error)) return Response.json({ error: error.message }, { status: 402 })
     // The card may have been charged, so the customer must not be asked to pay on arrival.
     payment = 'payment pending'
   }
-  await startJob(await database.addBooking({ ...details, order, payment }))
+  await startJob(await database.addBooking({ ...details, order, payment, chargeId }))
   return Response.json({ ...details, payment }, { status: 201 })
 })
 
@@ -76,8 +77,15 @@ export async function followBooking({ id }, { step }) {
     await enqueue('send_mail', { to: booking.email, subject }, { idempotencyKey: key })
   }
 
-  await step.run('confirm', mail(`Your booking: ${booking.tour}`))
-  await step.run('settle payment', () => settlePayment(booking))
+  await step.run('acknowledge', mail(`Your booking: ${booking.tour}`))
+  const payment = await step.run('settle payment', () => settlePayment(booking))
+  const { failure } = await step.try('confirm the seat', () => confirmSeat(booking))
+  if (failure) {
+    if (payment === 'paid') await step.run('refund', key => refund(booking, key))
+    await step.run('apologise', mail(`Cancelled: ${booking.tour}`))
+    return
+  }
+
   if (booking.startsAt - booking.bookedAt > day) {
     await step.sleep('the day before', new Date(booking.startsAt - day))
     await step.run('remind', mail(`Tomorrow: ${booking.tour}`))
@@ -110,14 +118,25 @@ async function settlePayment(booking) {
   if (booking.payment !== 'payment pending') return booking.payment
   if (Date.now() - booking.bookedAt > repeatTime) throw new Discard('Too late to repeat: look the charge up at Stripe.')
   try {
-    await charge(booking.order, booking.id)
-    return await database.setPayment(booking, 'paid')
+    const { id } = await charge(booking.order, booking.id)
+    return await database.setPayment(booking, 'paid', id)
   } catch (error) {
     if (isRefused(error)) return database.setPayment(booking, 'due on arrival')
     // Stripe has saved this error under the key, so further attempts would get it too.
     if (error.headers?.['idempotent-replayed']) throw new Discard('Look the charge up at Stripe.', { cause: error })
     throw error
   }
+}
+
+/** A full tour fails for good at once. Any other error gets three attempts. */
+async function confirmSeat(booking) {
+  if (!await database.takeSeat(booking)) throw new Discard('The tour is full.')
+}
+
+async function refund(booking, idempotencyKey) {
+  const create = () => stripe.refunds.create({ charge: booking.chargeId }, { idempotencyKey })
+  await safeStripeCall(create, undefined, { timeout: '10s' })
+  return database.setPayment(booking, 'refunded')
 }
 
 /**

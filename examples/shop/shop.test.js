@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
 import { useTestTribe } from '../../clients/typescript/dist/tribe.js'
-import { findPayouts } from './database.js'
+import { findBooking, findPayouts } from './database.js'
 import * as shop from './shop.js'
 
-const tribe = useTestTribe()
+const tribe = useTestTribe({ replay: true })
 beforeEach(() => tribe.reset())
 after(() => tribe.restore())
 
@@ -41,6 +41,19 @@ test('guests are reminded the day before, and the guide is paid after a review o
   await mailsAfter('3d')
   assert.deepEqual((await findPayouts()).slice(1), [{ booking: bob, hasBonus: false }])
   assert.equal((await shop.review(post('/reviews', { booking: bob, stars: 5 }))).status, 404)
+})
+
+test('a booking whose seat cannot be confirmed is refunded once, and goes no further', async ({ mock }) => {
+  const payments = mock.method(globalThis, 'fetch', async () => Response.json({ id: 'ch_1' }))
+  shop.connectTo({ payments: 'stub://payments' })
+  const tour = await (await shop.addTour(post('/tours', { name: 'The tower', price: 10, seats: 0 }))).json()
+  const { id } = await (await shop.book(post('/bookings', { tour: tour.id, email: 'ada@example.com' }))).json()
+
+  assert.deepEqual(await mailsAfter(0), ['Your booking: The tower', 'Cancelled: The tower'])
+  const calls = payments.mock.calls.map(({ arguments: [url, { body }] }) => [url, body])
+  assert.deepEqual(calls.slice(1), [['stub://payments/refunds', '{"charge":"ch_1"}']])
+  assert.equal((await findBooking(id)).payment, 'refunded')
+  assert.deepEqual(tribe.jobs, [])
 })
 
 test('a new tour shows at once, though the list was cached', async () => {
