@@ -82,6 +82,25 @@ def test_a_waiting_booking_shows_its_steps_and_run_now_completes_it(browser, nod
     assert page.errors == []
 
 
+def test_a_job_shows_the_events_of_its_wait_and_the_steps_that_failed(browser, node, client, axe):
+    job = enqueue(client, "default", "booking")
+    with Application(f"http://127.0.0.1:{node.port}") as application:
+        application.run("""tribe.worker('booking', async (_, { step }) => {
+            const fail = () => { throw new tribe.Discard('refused') }
+            await step.try('confirm', fail)
+            await step.waitForAny('decision', ['yes', 'no'], '3d')
+            await step.run(markup, fail)
+        })""", markup=MARKUP)
+        page = open_page(browser, node.port, f"jobs/{job}")
+        page.evaluate(f"{axe}; 0")
+        wait_for_text(page, "waits for yes or no, 3 days left", ".details .headline")
+        application.run("await tribe.notifyJob(job, 'no')", job=job)
+        for text in ("confirmFailed", "Events: yes, no. Ended by no.", f"{MARKUP}Failed", "after the previous step"):
+            wait_for_text(page, text, ".steps")
+        judge(page, "jobs-failed-step")
+    assert page.errors == []
+
+
 def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, client, axe):
     for queue, name in (("mail", "send_email"), ("mail", "send_email"), ("reports", MARKUP)):
         enqueue(client, queue, name)

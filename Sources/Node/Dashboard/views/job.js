@@ -27,8 +27,7 @@ export async function loadJob(id, signal) {
   try {
     return { ...job, steps: (await getExact(`${path}/steps`, signal)).steps }
   } catch (error) {
-    // No job has steps until all nodes are upgraded.
-    return { ...job, steps: [], stepsProblem: error.code === 'upgrade_pending' ? null : error }
+    return { ...job, steps: [], stepsProblem: error }
   }
 }
 
@@ -54,7 +53,7 @@ export function jobDetails(job, back, changed) {
     changed()
   }
   const over = isOver(found.state)
-  const steps = found.steps.map((step) => stepItem(step, over))
+  const steps = stepItems(found)
   const attempts = [...found.attempts].reverse()
   return section(
     found.type,
@@ -111,7 +110,7 @@ function openWait({ state: now, steps, attempts }) {
   const left = (Date.parse(wait.runAt) - Date.now()) / 1000
   // `span` rounds down, so a wait of three days would begin with two left.
   const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
-  const text = `waits for ${wait.name}, ${span(Math.round(left / unit) * unit)} left`
+  const text = `waits for ${wait.on?.join(' or ') ?? wait.name}, ${span(Math.round(left / unit) * unit)} left`
   return h.time({ datetime: wait.runAt, title: full(wait.runAt) }, text)
 }
 
@@ -119,18 +118,48 @@ const stepStates = {
   done: ['good', 'Done'],
   waiting: ['busy', 'Waiting'],
   notified: ['good', 'Notified'],
-  elapsed: ['idle', 'Elapsed']
+  elapsed: ['idle', 'Elapsed'],
+  failed: ['bad', 'Failed']
 }
 
-function stepItem({ name, state: now, at, runAt, result }, isJobOver) {
+function stepItems(job) {
+  const steps = [...job.steps.map(withSavedFailure), ...unsavedFailures(job)]
+  // A wait keeps its place in the list when it ends, so the times may be out of order.
+  let latest = 0
+  return steps.map((step) => {
+    const time = Date.parse(step.at)
+    const gap = latest > 0 && time >= latest ? time - latest : null
+    latest = Math.max(latest, time)
+    return stepItem(step, gap, isOver(job.state))
+  })
+}
+
+/** The client's `step.try` saves a failure as a result. */
+function withSavedFailure(step) {
+  const failure = step.state === 'done' && step.result?.['$tribe.failure']
+  return failure ? { ...step, state: 'failed', result: failure } : step
+}
+
+/** A step that fails its attempt is not saved, but the client names it at the end of the error. */
+function unsavedFailures({ steps, attempts }) {
+  const last = attempts.at(-1)
+  const name = /\(in the step '(.+)'(?: and \d+ more)?\)$/.exec(last?.error?.message ?? '')?.[1]
+  const isSaved = steps.some((step) => step.state === 'done' && step.name === name)
+  return name && !isSaved ? [{ name, state: 'failed', at: last.endedAt }] : []
+}
+
+/** gap: milliseconds since the step before, or null. */
+function stepItem({ name, state: now, at, runAt, result, on, event }, gap, isJobOver) {
   const isOpen = now === 'waiting'
   return h.li(
     h.p(
       h.b(name),
       isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(stepStates, now),
       h.time({ datetime: at, title: full(at) }, isOpen ? `since ${full(at)}` : ago(at)),
-      isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`)
+      isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`),
+      !isOpen && gap !== null && h.span(`${milliseconds(gap)} after the previous step`)
     ),
+    on && h.p({ class: 'awaited' }, `Events: ${on.join(', ')}.`, event && ` Ended by ${event}.`),
     result !== undefined && valueOf(result)
   )
 }
