@@ -529,7 +529,7 @@ result:e,notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.fi
 const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}endOpenWaits(){for(
 const e of this.steps.values())if(e.state==="waiting")e.state="elapsed"}findWait(e,t){const n=this.steps.get(stepLabel(
 true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){const t=stepLabel(e.state!=="done",e.name
-);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of([e.name,...e.on??[]].join("")
+);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of(e.name+(e.on?.join("\n")??"")
 ).length:0);if(s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);
 return e}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=(
 )=>(++lastSerial).toString(16).padStart(16,"0");const priorityOf=e=>e.given.priority??jobDefaults.priority;

@@ -3261,7 +3261,7 @@ class ImitatedSteps {
   private put(step: ImitatedStep): ImitatedStep {
     const label = stepLabel(step.state !== 'done', step.name)
     const isNew = !this.steps.has(label)
-    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of([step.name, ...step.on ?? []].join('')).length : 0)
+    const bytes = this.bytes + resultBytesOf(step.result) + (isNew ? utf8Of(step.name + (step.on?.join('\n') ?? '')).length : 0)
     if (bytes > stepBytesMax || isNew && this.steps.size >= stepsMax) throw tooManySteps()
     this.bytes = bytes
     this.steps.set(label, step)
