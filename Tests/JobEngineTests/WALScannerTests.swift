@@ -61,7 +61,7 @@ final class WALScannerTests {
         #expect(!found.isDamaged && found.validBytes == 32 + 2 * Self.frameBytes)
     }
 
-    /// The torn transaction overwrites old commits. A sector ends within the header of frame 41, after its commit field.
+    /// The torn transaction overwrites old commits. A sector ends in the header of frame 41, after its commit field.
     @Test(.optimisedOnly, arguments: [1, 19, 39, 41]) func noPowerCutLooksLikeDamage(soundFrames: Int) throws {
         _ = try commitFrames(60)
         try database?.checkpoint()

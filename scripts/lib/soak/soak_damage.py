@@ -148,8 +148,8 @@ def run_trial(seed: int) -> tuple[str, str]:
             outcome, detail = "FAILED", f"{error!r}\n{victim.output()[-2_000:]}"
     finally:
         cluster.end()
-    print(f"seed {seed}, {len(cluster.nodes)} nodes, {harm.way} of {harm.file.name} at {harm.start}: {outcome} {detail}",
-          file=sys.stderr)
+    print(f"seed {seed}, {len(cluster.nodes)} nodes, {harm.way} of {harm.file.name} at {harm.start}: "
+          f"{outcome} {detail}", file=sys.stderr)
     return kind_of(harm.file), outcome
 
 

@@ -27,8 +27,8 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, version 7 adds
-    /// the steps of jobs, and version 8 their checksums and events. Never raise the lower bound: a peer takes a bound of
-    /// 5 or more to mean that the cluster has switched to durable groups.
+    /// the steps of jobs, and version 8 their checksums and events. Never raise the lower bound: a peer takes a bound
+    /// of 5 or more to mean that the cluster has switched to durable groups.
     package static let versionsSpoken: ClosedRange<UInt16> = 4...8
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.

@@ -2,8 +2,8 @@ package import Cluster
 import Reactor
 
 /// Verifies the job files of a backup, and counts the keys of their durable databases. The backup's own checksums show
-/// only that it has the bytes that were on the node's disk. So each file is put together in a temporary folder, one at a
-/// time, and opened. All of it blocks.
+/// only that it has the bytes that were on the node's disk. So each file is put together in a temporary folder, one at
+/// a time, and opened. All of it blocks.
 package final class BackupInspection {
     /// By database number. Databases that were never used are missing.
     package private(set) var keys: [UInt8: Int] = [:]

@@ -64,7 +64,7 @@ final class JobStorage: @unchecked Sendable {
     private var mayCompact = true
     /// There may be a ring to delete once no mark is stored.
     private var mayHaveRing = true
-    /// The database file must show the mark and the members even if its write-ahead log is lost (Job rule 61). Otherwise
+    /// The database must show the mark and the members even if its write-ahead log is lost (Job rule 61). Otherwise
     /// it would hide its ring, or a founder would elect itself. A file that was just opened may lack either.
     private var isCheckpointDue = true
     /// The last entry that changed the members, as of the last checkpoint.
