@@ -25,7 +25,10 @@ THREE_NODES = "3-nodes"
 DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 2)}
 # These start first, longest first, so that no worker is left with one when the others have finished.
 # `scripts/test --integration` prints the current ten.
-LONGEST_FILES = ["test_groups.py"]
+LONGEST_FILES = [f"test_{name}.py" for name in (
+    "shop_day", "package", "typescript_cache", "page", "page_incident", "alerts", "jobs_redo", "redis_failover",
+    "jobs_splits", "bytes_across_protocols", "typescript_services", "typescript_real_world", "typescript_logic",
+    "production_page", "shop", "sweep")]
 
 
 def pytest_configure(config):
@@ -133,6 +136,14 @@ def start_cluster():
     yield start
     for cluster in clusters:
         cluster.end()
+
+
+@pytest.fixture(scope="module")
+def shared_cluster():
+    """Three nodes for those tests of a file that harm no node, and leave nothing that another would see."""
+    nodes = AsOneNode(loops=2)
+    yield nodes.cluster
+    nodes.end()
 
 
 @pytest.fixture

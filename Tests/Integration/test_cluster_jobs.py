@@ -42,8 +42,8 @@ def complete(node, job: dict) -> int:
     return post(node, f"/v1/jobs/{job['id']}/complete", {"token": job["token"]}).status
 
 
-def test_a_job_enqueued_at_one_node_is_leased_at_another_and_settled_at_a_third(cluster):
-    first, second, third = cluster.nodes
+def test_a_job_enqueued_at_one_node_is_leased_at_another_and_settled_at_a_third(shared_cluster):
+    first, second, third = shared_cluster.nodes
     for queue in QUEUES:
         job_id = enqueue(first, queue, {"queue": queue})
         (job,) = lease(second, queue)
@@ -52,14 +52,14 @@ def test_a_job_enqueued_at_one_node_is_leased_at_another_and_settled_at_a_third(
         assert lease(first, queue) == []
 
 
-def test_a_worker_that_waits_at_any_node_gets_a_job_as_soon_as_there_is_one(cluster):
+def test_a_worker_that_waits_at_any_node_gets_a_job_as_soon_as_there_is_one(shared_cluster):
     with ThreadPoolExecutor(3) as pool:
         for queue in QUEUES[:4]:
-            waiting = pool.submit(lease, cluster.nodes[1], *QUEUES, wait="10s")
+            waiting = pool.submit(lease, shared_cluster.nodes[1], *QUEUES, wait="10s")
             # A worker that has not asked yet finds the job at once, which is as good.
-            enqueue(cluster.nodes[2], queue, 1)
+            enqueue(shared_cluster.nodes[2], queue, 1)
             (job,) = waiting.result()
-            assert complete(cluster.nodes[0], job) == 200
+            assert complete(shared_cluster.nodes[0], job) == 200
 
 
 def test_what_was_acknowledged_survives_a_killed_leader_and_what_was_settled_stays_so(cluster):

@@ -119,8 +119,8 @@ def test_events_tell_of_conditions(cluster):
 
 
 @pytest.mark.parametrize("unknown", ["1-1", "nonsense", "ffffffffffffffff-0"])
-def test_an_unknown_place_in_the_events_begins_anew(cluster, unknown):
-    with EventStream(cluster["n1"].port, "/v1/events", unknown) as stream:
+def test_an_unknown_place_in_the_events_begins_anew(shared_cluster, unknown):
+    with EventStream(shared_cluster["n1"].port, "/v1/events", unknown) as stream:
         assert stream.next_event().name == "reset"
 
 

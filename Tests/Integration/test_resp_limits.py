@@ -172,6 +172,7 @@ def test_strings_that_are_only_announced_evict_nothing(start_node):
         assert present(client, 3_000) == 3_000
 
 
+@pytest.mark.timed
 def test_strings_under_way_take_a_part_of_the_memory(start_node):
     """Thirty clients send most of 32 MiB: those for whom there is no memory are told so when all has come.
 

@@ -12,7 +12,7 @@ def write(report, *cases):
 
 def test_failures_and_crashes_stand_out_from_the_progress():
     trouble = ["✘ Test b() recorded an issue\n", "↳ seed 7\n", "Fatal error: Index out of range\n"]
-    lines = ["◇ Test a() started.\n", "✔ Test a() passed.\n"] * 40 + trouble
+    lines = ["◇ Test a() started.\n", "\x1b[92m✔\x1b[0m Test a() passed.\n"] * 40 + trouble
     assert "".join(condense(lines, UNIT_PROGRESS)) == "..\n" + "".join(trouble)
 
 

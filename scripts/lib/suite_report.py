@@ -13,8 +13,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 BUILD_PROGRESS = re.compile(r"\[\d+/\d+\] ")
-# Swift Testing opens each line with a symbol. These three are for tests that start, pass or are skipped.
-UNIT_PROGRESS = re.compile(r"[◇✔➜] ")
+# Swift Testing opens each line with a symbol, maybe in colour. These are for tests that start, pass or are skipped.
+UNIT_PROGRESS = re.compile(r"(\x1b\[\d+m)?[◇✔➜]")
 LINES_PER_DOT = {BUILD_PROGRESS: 5, UNIT_PROGRESS: 40}
 DOTS_PER_LINE = 80
 # The comment of the trait in Tests/TestSupport/SlowTests.swift.

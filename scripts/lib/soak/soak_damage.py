@@ -144,7 +144,7 @@ def run_trial(seed: int) -> tuple[str, str]:
                 outcome, detail = judge(cluster, others[0], ledger, harm)
             else:
                 outcome, detail = "reported", victim.output().strip()
-        except (OSError, RuntimeError, ValueError, BrokenAnswer, BrokenReply) as error:
+        except (AssertionError, OSError, RuntimeError, ValueError, BrokenAnswer, BrokenReply) as error:
             outcome, detail = "FAILED", f"{error!r}\n{victim.output()[-2_000:]}"
     finally:
         cluster.end()
