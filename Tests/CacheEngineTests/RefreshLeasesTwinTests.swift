@@ -226,7 +226,7 @@ private struct Duel {
 }
 
 struct RefreshLeasesTwinTests {
-    @Test(arguments: 1...8 as ClosedRange<UInt64>, [1, 10])
+    @Test(.optimisedOnly, arguments: 1...8 as ClosedRange<UInt64>, [1, 10])
     func leasesAgreeWithTheNaiveOnes(seed: UInt64, scale: Int) {
         var duel = Duel(seed: seed, scale: scale)
         for number in 0..<3_000 { duel.step(number) }

@@ -64,7 +64,7 @@ struct TagStampsTests {
         #expect(stamps.invalidBefore(60_000) == 60_001)
     }
 
-    @Test(arguments: [(16 << 20, 1), (16 << 20, 4), (256 << 20, 4), (16 << 30, 2)])
+    @Test(.optimisedOnly, arguments: [(16 << 20, 1), (16 << 20, 4), (256 << 20, 4), (16 << 30, 2)])
     func tagsTakeASixteenthOfTheBudgetAtMost(budget: Int, shards: Int) {
         let most = TagStamps.countMax(budget: budget, shards: shards)
         #expect(most <= TagStamps.countMax)

@@ -88,7 +88,7 @@ struct CronTests {
     ])
     func onlyZonesAreRead(_ name: String) { #expect(ZoneRules.read([name]).isEmpty) }
 
-    @Test func damagedZoneFilesAreRefusedOrUsable() throws {
+    @Test(.optimisedOnly) func damagedZoneFilesAreRefusedOrUsable() throws {
         let sound = try HostFile.contents(of: ZoneRules.folder + "/Australia/Lord_Howe", bytesMax: 1 << 20)
         let (cron, start) = (try Cron("30 2 * * *"), time("2040-01-01T00:00:00Z"))
         var random = SeededRandom(seed: 8536)

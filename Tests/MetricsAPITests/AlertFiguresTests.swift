@@ -1,4 +1,5 @@
 import Cluster
+import TestSupport
 import Testing
 import Web
 
@@ -39,7 +40,7 @@ struct AlertFiguresTests {
         return fired
     }
 
-    @Test func aQueueThatCronEmptiesEveryFiveMinutesRaisesNothing() { #expect(day() == [:]) }
+    @Test(.optimisedOnly) func aQueueThatCronEmptiesEveryFiveMinutesRaisesNothing() { #expect(day() == [:]) }
 
     @Test(arguments: [(count: 1, median: 20.0, figure: 0.0), (12, 0.05, 0.05), (12, 3, 2), (100, 0.05, 2)])
     func aSlowAverageOfFewRequestsNeedsASlowMedian(count: Int, median: Double, figure: Double) {
@@ -50,9 +51,9 @@ struct AlertFiguresTests {
         #expect(figures.read([average, requests, percentiles], []).first?.value == figure)
     }
 
-    @Test func aPausedQueueRaisesNothing() { #expect(day(cronStopsAt: 0, isPaused: true) == [:]) }
+    @Test(.optimisedOnly) func aPausedQueueRaisesNothing() { #expect(day(cronStopsAt: 0, isPaused: true) == [:]) }
 
-    @Test func aQueueWhoseCronHasStoppedDoes() {
+    @Test(.optimisedOnly) func aQueueWhoseCronHasStoppedDoes() {
         #expect(day(cronStopsAt: 3_600) == ["jobs-without-workers": 71, "jobs-late": 75])
     }
 

@@ -17,7 +17,7 @@ import Testing
         return try #require(document["results"] as? [[String: Any]])
     }
 
-    @Test(arguments: [TestNode.ofOneLoop, TestNode.ofFourLoops])
+    @Test(.optimisedOnly, arguments: [TestNode.ofOneLoop, TestNode.ofFourLoops])
     func getsThatDoNotFitIntoTheAnswerAreRefusedAndTheOthersAreAnswered(_ node: NodeRuntime) throws {
         let client = try node.client()
         for name in ["large", "small"] {

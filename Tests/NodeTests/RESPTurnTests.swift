@@ -71,7 +71,7 @@ import Testing
         #expect((1...UInt64(2 * ((1 << 20) / size + 2))).contains(most))
     }
 
-    @Test func commandsForLongWorkAreRunInShares() throws {
+    @Test(.optimisedOnly) func commandsForLongWorkAreRunInShares() throws {
         try set("long", size: 1 << 20)
         let most = try pipeline("BITCOUNT long", count: 100, size: 100 * ":4194304\r\n".utf8.count)
         #expect((1...60).contains(most))

@@ -1,9 +1,10 @@
 import Simulator
+import TestSupport
 import Testing
 
 struct RaftSearchTests {
     /// Half a million states: 7 s of processor time where the search is optimised. A debug build takes fewer entries.
-    @Test func threeNodesInTwoTermsAreSafeInEveryState() {
+    @Test(.optimisedOnly) func threeNodesInTwoTermsAreSafeInEveryState() {
         var search = RaftSearch(voters: 3)
         #if DEBUG
             search.entries = 1

@@ -84,7 +84,7 @@ import Testing
     }
 
     /// Redis before 7.0.9 took longer than anybody can wait for this.
-    @Test func aHostilePatternCostsAtMostTheProductOfTheLengths() {
+    @Test(.optimisedOnly) func aHostilePatternCostsAtMostTheProductOfTheLengths() {
         let pattern = Array(String(repeating: "a*", count: 50).utf8) + Array("b".utf8)
         let text = Array(repeating: UInt8(ascii: "a"), count: 10_000)
         var (attempt, work) = (GlobPattern.Attempt(), pattern.count * text.count)

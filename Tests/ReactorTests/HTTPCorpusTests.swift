@@ -1,5 +1,6 @@
 import Foundation
 import Reactor
+import TestSupport
 import Testing
 
 @Suite struct HTTPCorpusTests {
@@ -10,7 +11,9 @@ import Testing
         #expect(transcript(of: bytes, cuts: []) == (try String(contentsOf: file, encoding: .utf8)))
     }
 
-    @Test(arguments: HTTPCorpus.validNames.map { "valid/\($0)" } + HTTPCorpus.smugglingNames.map { "smuggling/\($0)" })
+    @Test(
+        .optimisedOnly,
+        arguments: HTTPCorpus.validNames.map { "valid/\($0)" } + HTTPCorpus.smugglingNames.map { "smuggling/\($0)" })
     func howTheBytesAreCutChangesNothing(path: String) throws {
         let bytes = try HTTPCorpus.bytes(path)
         let whole = transcript(of: bytes, cuts: [])

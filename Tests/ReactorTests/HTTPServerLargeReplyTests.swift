@@ -85,7 +85,7 @@ import Testing
 
     /// An unsafe request holds the line until it is answered, so the connection does not read when its answer comes;
     /// that answer is over the mark, and nothing behind it has arrived yet.
-    @Test func aLargeAnswerToARequestThatHeldTheLineDoesNotEndTheReading() throws {
+    @Test(.optimisedOnly) func aLargeAnswerToARequestThatHeldTheLineDoesNotEndTheReading() throws {
         let size = 16 * TCPConnection.congestedMin
         let parked = Monitor<[HTTPExchange]>([])
         let server = try HTTPTestServer { exchange, _ in

@@ -4,7 +4,7 @@ import Testing
 
 /// The decoder against a naive reader of heads, and against noise.
 @Suite struct HTTPTwinTests {
-    @Test func aNaiveReaderAgreesOnMutatedHeads() throws {
+    @Test(.optimisedOnly) func aNaiveReaderAgreesOnMutatedHeads() throws {
         let seed = UInt64.random(in: 0...UInt64.max)
         var generator = SeededRandom(seed: seed)
         var accepted = 0

@@ -72,7 +72,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Seeds.upTo(30)) func whatIsSentIsReceivedHoweverItIsMadeUp(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(30)) func whatIsSentIsReceivedHoweverItIsMadeUp(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let pair = makePair()
         pair.exchange()

@@ -4,7 +4,7 @@ import Testing
 
 /// A trap would end the process, and with it these tests.
 struct LyingReplicaTests {
-    @Test(arguments: 0..<5 as Range<UInt64>) func noMessageOfReplicationEndsANode(_ seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<5 as Range<UInt64>) func noMessageOfReplicationEndsANode(_ seed: UInt64) {
         let network = ReplicaNetwork(nodes: 3, copies: 2, seed: seed) {
             $0.compareInterval = 500
             $0.markTime = 2_000

@@ -84,7 +84,7 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
     }
 
     /// Records and views change at random, and what was counted before is used again.
-    @Test func aCensusThatIsKeptIsThatOfEachPartition() {
+    @Test(.optimisedOnly) func aCensusThatIsKeptIsThatOfEachPartition() {
         var random = SeededRandom(seed: 3)
         var (view, records) = (makeView(), RecordTable())
         var seen: PartitionStates?

@@ -65,7 +65,7 @@ struct RecentWritesTests {
     }
 
     /// Against a naive twin: a list.
-    @Test(arguments: 0..<10 as Range<UInt64>) func aTableOfRandomWritesIsAListOfThem(_ seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<10 as Range<UInt64>) func aTableOfRandomWritesIsAListOfThem(_ seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let countMax = Int.random(in: 1...300, using: &random)
         var recent = RecentWrites(countMax: countMax)

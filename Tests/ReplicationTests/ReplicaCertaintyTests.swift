@@ -1,5 +1,6 @@
 import Cluster
 import Replication
+import TestSupport
 import Testing
 
 /// Primaries that may lack contents. n0 and n1 are the home owners, n0 the first.
@@ -16,7 +17,8 @@ struct ReplicaCertaintyTests {
     }
 
     /// Cache rule 38. n2 is no home owner, but may have been the last to stop.
-    @Test(arguments: [true, false]) func afterAStopOfAllTheLeaseWaitsForEveryNode(returns: Bool) throws {
+    @Test(.optimisedOnly, arguments: [true, false]) func afterAStopOfAllTheLeaseWaitsForEveryNode(returns: Bool) throws
+    {
         let network = try ReplicaNetwork.settled()
         let kept = (0..<3).map { network.kept($0) }
         for place in 0..<3 { network.kill(place) }

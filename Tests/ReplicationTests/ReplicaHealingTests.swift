@@ -1,6 +1,7 @@
 import Cluster
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// How copies become equal, and what has ended is forgotten: cache rules 17 to 21.
@@ -277,7 +278,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: a mark that comes late is older than those that all know of already.
-    @Test func aMarkThatCameLateIsKeptForThoseWhoAreAway() throws {
+    @Test(.optimisedOnly) func aMarkThatCameLateIsKeptForThoseWhoAreAway() throws {
         let network = try ReplicaNetwork.settled(nodes: 4) {
             $0.compareInterval = 1_000
             $0.markTime = 3_000
@@ -297,7 +298,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: an answer to a comparison names marks that are forgotten while it is on its way.
-    @Test func marksThatAreForgottenDuringAComparisonDoNotComeBack() throws {
+    @Test(.optimisedOnly) func marksThatAreForgottenDuringAComparisonDoNotComeBack() throws {
         let network = try ReplicaNetwork.settled {
             $0.markTime = 1_000
             $0.compareInterval = 10

@@ -1,6 +1,7 @@
 import Cluster
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Tests expiry, eviction, and copies for which there is no room: cache rules 19 and 22. In each scenario n0 and n1 are
@@ -34,7 +35,7 @@ struct ReplicaMemoryTests {
     }
 
     /// Cache rule 14: its answer says that another node holds all of it.
-    @Test func aStandInGetsAllRecordsOfAWrite() throws {
+    @Test(.optimisedOnly) func aStandInGetsAllRecordsOfAWrite() throws {
         let network = try ReplicaNetwork.settled()
         network.cut(0, 1)
         let count = ReplicaRecord.entriesMax + 10
@@ -52,7 +53,7 @@ struct ReplicaMemoryTests {
     }
 
     /// Cache rule 19: the copy was to hear of the end, and had not even heard of the new value.
-    @Test(arguments: [DropReason.evicted, .expired])
+    @Test(.optimisedOnly, arguments: [DropReason.evicted, .expired])
     func anOldValueDoesNotComeBackAfterItsSuccessorEndedUnheard(_ reason: DropReason) throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
@@ -111,7 +112,7 @@ struct ReplicaMemoryTests {
     }
 
     /// But not before the next one that stands in has it.
-    @Test func aStandInWithoutRoomDropsWhatItHolds() throws {
+    @Test(.optimisedOnly) func aStandInWithoutRoomDropsWhatItHolds() throws {
         let network = try ReplicaNetwork.settled(nodes: 4)
         network.kill(1)
         network.run(for: 50)

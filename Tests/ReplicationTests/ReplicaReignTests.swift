@@ -1,6 +1,7 @@
 import Cluster
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Whose record is in force, who serves and who is complete: cache rules 1 to 8.
@@ -269,7 +270,7 @@ struct ReplicaReignTests {
     }
 
     /// Cache rule 7: there is always something on the way to it.
-    @Test func aCopyThatWasLateIsCompleteAgainUnderLoad() throws {
+    @Test(.optimisedOnly) func aCopyThatWasLateIsCompleteAgainUnderLoad() throws {
         let network = try ReplicaNetwork.settled(copies: 3)
         network.pause(1, for: 450)
         var wasStruck = false

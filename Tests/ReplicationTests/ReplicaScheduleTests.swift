@@ -7,7 +7,7 @@ import Testing
 struct ReplicaScheduleTests {
     static let seeds = Seeds.upTo(60)
 
-    @Test(arguments: Self.seeds) func nothingAcknowledgedIsLost(_ seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Self.seeds) func nothingAcknowledgedIsLost(_ seed: UInt64) {
         ReplicaSchedule(seed: seed, withSplits: seed % 3 == 0).run()
     }
 }

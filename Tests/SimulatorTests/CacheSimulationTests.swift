@@ -1,9 +1,10 @@
 import Simulator
+import TestSupport
 import Testing
 
 /// Nodes that hold copies, with clients, in a world.
 struct CacheSimulationTests {
-    @Test func aSeedIsGreenAndTheSameRunTwice() {
+    @Test(.optimisedOnly) func aSeedIsGreenAndTheSameRunTwice() {
         let simulation = ClusterSimulation(seed: 1, plane: .cache, families: [.crash])
         let outcome = simulation.run()
         #expect(outcome.violation == nil)
@@ -12,35 +13,35 @@ struct CacheSimulationTests {
     }
 
     /// Without leases, a deposed primary replaced acknowledged elements under these faults.
-    @Test func listsSurviveAPrimaryThatLosesItsVotersUnawares() {
+    @Test(.optimisedOnly) func listsSurviveAPrimaryThatLosesItsVotersUnawares() {
         #expect(ClusterSimulation(seed: 112, plane: .structures).run().violation == nil)
     }
 
     /// A stand-in got an entry from the log that had expired meanwhile, and was left with a mark that nobody else had.
-    @Test func aLateFollowerIsToldOfTheExpiryOfWhatItIsSent() {
+    @Test(.optimisedOnly) func aLateFollowerIsToldOfTheExpiryOfWhatItIsSent() {
         #expect(ClusterSimulation(seed: 875, plane: .structures).run().violation == nil)
     }
 
     /// The base of the edit is in an exchange that the follower ignores, since a newer comparison has overtaken it.
-    @Test func aFollowerDoesNotConfirmAnEditWithoutItsBase() {
+    @Test(.optimisedOnly) func aFollowerDoesNotConfirmAnEditWithoutItsBase() {
         #expect(ClusterSimulation(seed: 3_633, nodes: 3, plane: .structures).run().violation == nil)
     }
 
-    @Test(arguments: Mutant.allCases.filter { $0.plane == .structures })
+    @Test(.optimisedOnly, arguments: Mutant.allCases.filter { $0.plane == .structures })
     func aMutantOfStructuresIsKilled(_ mutant: Mutant) {
         let outcomes = (1...40).lazy.map { ClusterSimulation(seed: $0, plane: .structures, mutant: mutant).run() }
         #expect(outcomes.contains { $0.violation != nil })
     }
 
     /// These seeds have `FaultSchedule.slowCopy`, with three copies and with two by turns.
-    @Test(arguments: [Mutant.strikeWithoutWait, .reignWithoutWait])
+    @Test(.optimisedOnly, arguments: [Mutant.strikeWithoutWait, .reignWithoutWait])
     func aPrimaryThatDoesNotWaitForReadLeasesIsFound(_ mutant: Mutant) {
         let seeds = stride(from: 6 as UInt64, to: 400, by: 10)
         let outcomes = seeds.lazy.map { ClusterSimulation(seed: $0, plane: .cache, mutant: mutant).run() }
         #expect(outcomes.contains { $0.violation?.invariant == .freshCopies })
     }
 
-    @Test func aLeaseThatIsCountedFromItsGrantIsFound() {
+    @Test(.optimisedOnly) func aLeaseThatIsCountedFromItsGrantIsFound() {
         let outcomes = (1...40).lazy.map {
             ClusterSimulation(seed: $0, plane: .cache, families: [.delay], mutant: .leaseFromGrant).run()
         }

@@ -1,9 +1,10 @@
 import Simulator
+import TestSupport
 import Testing
 
 /// Whole nodes in a world. `scripts/simulate` runs more of them, in a release build.
 struct ClusterSimulationTests {
-    @Test(arguments: [1, 10] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: [1, 10] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
         let simulation = ClusterSimulation(seed: seed)
         let outcome = simulation.run()
         #expect(outcome.violation == nil)
@@ -12,14 +13,14 @@ struct ClusterSimulationTests {
         #expect(simulation.run().hash == outcome.hash)
     }
 
-    @Test func aSeededBugIsFoundAndItsFaultsAreShrunk() throws {
+    @Test(.optimisedOnly) func aSeededBugIsFoundAndItsFaultsAreShrunk() throws {
         let simulation = ClusterSimulation(seed: 3, nodes: 3, mutant: .seedPlacementPerNode)
         let violation = try #require(simulation.run().violation)
         #expect(violation.invariant == .equalTables)
         #expect(simulation.shrunk(violation).faults.isEmpty)
     }
 
-    @Test func whoGoesOnAfterAPauseIsAliveAtOnce() {
+    @Test(.optimisedOnly) func whoGoesOnAfterAPauseIsAliveAtOnce() {
         let pause = FaultSchedule([Fault(start: 30_000, duration: 8_000, kind: .pause(1))])
         #expect(ClusterSimulation(seed: 2, nodes: 3).with(pause).run().violation == nil)
         let slow = ClusterSimulation(seed: 2, nodes: 3, mutant: .returnSlowly).with(pause).run()
@@ -27,7 +28,7 @@ struct ClusterSimulationTests {
     }
 
     /// A machine that stood still still hears the node which was wiped meanwhile, and refuses the new one; later not.
-    @Test func aWipedNodeIsAnsweredOnceItsPredecessorIsForgotten() {
+    @Test(.optimisedOnly) func aWipedNodeIsAnsweredOnceItsPredecessorIsForgotten() {
         let faults = FaultSchedule([
             Fault(start: 122_426, duration: 12_237, kind: .suspend(2)),
             Fault(start: 132_484, duration: 39_771, kind: .stop(0)),

@@ -1,9 +1,10 @@
 import Simulator
+import TestSupport
 import Testing
 
 /// Groups that keep copies of a log, with clients, in a world.
 struct RaftSimulationTests {
-    @Test(arguments: [2] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: [2] as [UInt64]) func aSeedIsGreenAndTheSameRunTwice(seed: UInt64) {
         let simulation = ClusterSimulation(seed: seed, plane: .jobs)
         let outcome = simulation.run()
         #expect(outcome.violation == nil)
@@ -11,23 +12,25 @@ struct RaftSimulationTests {
         #expect(simulation.run().hash == outcome.hash)
     }
 
-    @Test func aSnapshotThatArrivesWhileANewNodeWritesItsIdentityIsSentAgain() {
+    @Test(.optimisedOnly) func aSnapshotThatArrivesWhileANewNodeWritesItsIdentityIsSentAgain() {
         #expect(ClusterSimulation(seed: 1_543, plane: .jobs).run().violation == nil)
     }
 
-    @Test func termsAreNotRepeatedByARestoreAfterAClockWasAhead() {
+    @Test(.optimisedOnly) func termsAreNotRepeatedByARestoreAfterAClockWasAhead() {
         #expect(ClusterSimulation(seed: 41, plane: .jobs).run().violation == nil)
     }
 
-    @Test(arguments: [
-        (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
-    ])
+    @Test(
+        .optimisedOnly,
+        arguments: [
+            (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
+        ])
     func mishapsFindTheirBugs(mutant: Mutant, invariant: Invariant) {
         let outcomes = (1...20).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: mutant).run() }
         #expect(outcomes.contains { $0.violation?.invariant == invariant })
     }
 
-    @Test func entriesThatWereCutTooEarlyAreMissed() {
+    @Test(.optimisedOnly) func entriesThatWereCutTooEarlyAreMissed() {
         let outcomes = (1...10).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: .cutLogEarly).run() }
         #expect(outcomes.contains { $0.violation?.invariant == .keptCommands })
     }

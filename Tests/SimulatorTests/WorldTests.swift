@@ -1,5 +1,6 @@
 import Cluster
 import Simulator
+import TestSupport
 import Testing
 
 /// Tests how a world treats its processes, using a toy process.
@@ -84,7 +85,7 @@ struct WorldTests {
 
     // MARK: Machines
 
-    @Test func aDialToADeadProcessIsRefusedAndToADeadMachineUnanswered() throws {
+    @Test(.optimisedOnly) func aDialToADeadProcessIsRefusedAndToADeadMachineUnanswered() throws {
         let crash = try toy(run([Fault(start: 2_000, duration: 10_000, kind: .crash(1))]), 0)
         #expect(count("dial refused", crash) > 10)
         #expect(count("dial timedOut", crash) == 0)
@@ -167,7 +168,7 @@ struct WorldTests {
 
     // MARK: Determinism
 
-    @Test(arguments: 1...5 as ClosedRange<UInt64>) func aSeedIsARun(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 1...5 as ClosedRange<UInt64>) func aSeedIsARun(seed: UInt64) {
         func hash(of seed: UInt64) -> UInt64 {
             let world = toyWorld(
                 seed: seed, machines: 5, shape: NetworkShape(latency: 300, jitter: 5_000, lossPermille: 5))

@@ -82,7 +82,7 @@ struct ElementsTests {
     }
 
     /// Elements are a key of 1 byte, a name of 1 byte and a value. Those with one key span several leaves.
-    @Test func aPutInOneDescentMakesTheSameSplicesAsASearchAndASplice() {
+    @Test(.optimisedOnly) func aPutInOneDescentMakesTheSameSplicesAsASearchAndASplice() {
         var random = SeededRandom(seed: 1)
         var (quick, plain) = (Elements(), Elements())
         (quick.journal, plain.journal) = (Journal(base: Self.base), Journal(base: Self.base))

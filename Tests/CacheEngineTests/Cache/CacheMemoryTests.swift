@@ -75,7 +75,7 @@ import Testing
         harness.table.audit()
     }
 
-    @Test func smallerBudgetIsReachedByPutsAlone() throws {
+    @Test(.optimisedOnly) func smallerBudgetIsReachedByPutsAlone() throws {
         var harness = try TableHarness(budget: 32 << 20)
         _ = try Self.fill(&harness, "a", length: 200, count: 60_000)
         harness.account.budget = 31 << 20

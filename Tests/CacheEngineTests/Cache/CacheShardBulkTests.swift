@@ -70,7 +70,7 @@ import Testing
         #expect(cache.entryCount == 20_000)
     }
 
-    @Test(arguments: [1, 4])
+    @Test(.optimisedOnly, arguments: [1, 4])
     func removingAPrefixTakesItsKeysAndNoOthers(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         for number in 0..<10_000 {

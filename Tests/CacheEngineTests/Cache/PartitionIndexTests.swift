@@ -13,7 +13,7 @@ import Testing
         #endif
     }
 
-    @Test func growingMovesABoundedNumberOfSlotsPerInsert() {
+    @Test(.optimisedOnly) func growingMovesABoundedNumberOfSlotsPerInsert() {
         var index = PartitionIndex()
         var generator = SeededRandom(seed: 5)
         var most: UInt64 = 0
@@ -29,7 +29,7 @@ import Testing
         #expect(index.moved < UInt64(Self.many) * 6)
     }
 
-    @Test func everyHashIsFoundWhileTheIndexGrowsAndShrinks() {
+    @Test(.optimisedOnly) func everyHashIsFoundWhileTheIndexGrowsAndShrinks() {
         var index = PartitionIndex()
         var generator = SeededRandom(seed: 6)
         var twin: [(hash: UInt32, ref: UInt32)] = []
@@ -78,7 +78,7 @@ import Testing
         #expect(Self.refs(of: 100_000 &* 0x9E37_79B1, in: index) == [100_000])
     }
 
-    @Test(arguments: [false, true]) func aWalkThatDeletesCrowdsNoSlots(isBackwards: Bool) {
+    @Test(.optimisedOnly, arguments: [false, true]) func aWalkThatDeletesCrowdsNoSlots(isBackwards: Bool) {
         var index = PartitionIndex()
         var generator = SeededRandom(seed: 7)
         let hashes = (0..<50_000).map { _ in UInt32.random(in: 0 ... .max, using: &generator) }
@@ -93,7 +93,7 @@ import Testing
         #expect(index.bytes < 40_000)
     }
 
-    @Test func hashesThatArriveInOrderAreFoundInTheirLongRun() {
+    @Test(.optimisedOnly) func hashesThatArriveInOrderAreFoundInTheirLongRun() {
         var index = PartitionIndex()
         for number in 1...20_000 as ClosedRange<UInt32> { index.insert(number * 2, number) }
         for number in 1...20_000 as ClosedRange<UInt32> {
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func oneHashForAllOverflowsTheTailAndIsStillFound() {
+    @Test(.optimisedOnly) func oneHashForAllOverflowsTheTailAndIsStillFound() {
         var index = PartitionIndex()
         for number in 1...1_000 as ClosedRange<UInt32> {
             index.insert(.max, number)

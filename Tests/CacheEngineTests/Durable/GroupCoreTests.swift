@@ -43,8 +43,9 @@ struct GroupCoreTests {
     }
 
     /// Each request reads the length of a list, and some push to it.
-    @Test(arguments: UInt64(1)...10) func twoPrimariesOnALossyLogAnswerNothingStaleAndNothingTwice(seed: UInt64) throws
-    {
+    @Test(.optimisedOnly, arguments: UInt64(1)...10) func twoPrimariesOnALossyLogAnswerNothingStaleAndNothingTwice(
+        seed: UInt64
+    ) throws {
         var random = SeededRandom(seed: seed)
         let (log, primaries) = (NaiveLog(), [try Primary(), try Primary()])
         var underWay: [() -> Void] = []

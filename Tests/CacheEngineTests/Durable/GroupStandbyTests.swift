@@ -61,7 +61,9 @@ struct GroupStandbyTests {
     }
 
     /// The roles change in the middle of records and of compactions, and some calls of the standby fail.
-    @Test(arguments: UInt64(1)...6) func aStandbyTakesOverWithWholeRequestsAndAllThatWereAnswered(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: UInt64(1)...6) func aStandbyTakesOverWithWholeRequestsAndAllThatWereAnswered(
+        seed: UInt64
+    ) throws {
         var random = SeededRandom(seed: seed)
         var (primary, standby, warm) = (primary, standby, 0)
         for round in 0..<20 {

@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct CacheShardReservationTests {
     /// Each of them releases within its call, which would run the next.
-    @Test func aHundredThousandWhoWaitForAPartitionCostNoStackAndComeInTheirOrder() throws {
+    @Test(.optimisedOnly) func aHundredThousandWhoWaitForAPartitionCostNoStackAndComeInTheirOrder() throws {
         let cache = try TestCache(loops: 1)
         let order = Monitor<[Int]>([])
         cache.on("key") { shard in

@@ -132,7 +132,7 @@ extension ShardKeyspace {
 }
 
 @Suite struct KeyspaceTwinTests {
-    @Test func entriesOfALoopAndCopiesOfThemAnswerTheSame() throws {
+    @Test(.optimisedOnly) func entriesOfALoopAndCopiesOfThemAnswerTheSame() throws {
         let cache = try TestCache(loops: 1)
         let (shard, first) = (cache.directory.shards[0], UInt64.random(in: 0...UInt64.max))
         for seed in (0..<8).map({ first &+ $0 }) {

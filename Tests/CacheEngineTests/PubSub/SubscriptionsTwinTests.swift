@@ -38,7 +38,7 @@ private struct NaiveSubscriptions {
 @Suite struct SubscriptionsTwinTests {
     private static let names = ["a", "b", "ab", "ba", "a*", "*b", "?", "[ab]", "*", "", "abc"].map { Array($0.utf8) }
 
-    @Test(arguments: Seeds.upTo(5).map { $0 + 1 })
+    @Test(.optimisedOnly, arguments: Seeds.upTo(5).map { $0 + 1 })
     func doesWhatAPlainListDoes(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         var (subscriptions, naive) = (Subscriptions(), NaiveSubscriptions())

@@ -78,7 +78,7 @@ struct CacheTableTreesTests {
         #expect(left == [0, 0, 0, 0])
     }
 
-    @Test func aPushToALongListTravelsAsItsElementAndOnlyOntoItsBase() throws {
+    @Test(.optimisedOnly) func aPushToALongListTravelsAsItsElementAndOnlyOntoItsBase() throws {
         var primary = try TableHarness.replicated(isPrimary: true)
         var copy = try TableHarness.replicated(isPrimary: false)
         try primary.push(key, count: 20_000)

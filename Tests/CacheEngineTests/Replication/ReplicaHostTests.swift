@@ -20,7 +20,7 @@ struct ReplicaHostTests {
     /// One on each loop.
     private static let partitions = [PartitionID(rawValue: 400), PartitionID(rawValue: 401)]
 
-    @Test(arguments: [1, 2, 3]) func everyPartitionHasOnePrimaryThatAllName(count: Int) throws {
+    @Test(.optimisedOnly, arguments: [1, 2, 3]) func everyPartitionHasOnePrimaryThatAllName(count: Int) throws {
         let cluster = try settled(count)
         cluster.stop()
     }
@@ -50,7 +50,7 @@ struct ReplicaHostTests {
 
     // MARK: Writes
 
-    @Test func writeIsAnsweredWhenAnotherNodeHoldsIt() throws {
+    @Test(.optimisedOnly) func writeIsAnsweredWhenAnotherNodeHoldsIt() throws {
         let cluster = try settled(3)
         for partition in Self.partitions {
             #expect(cluster.put(7, [1, 2, 3], partition) == .held(copies: 2))
@@ -71,7 +71,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func moreCopiesThanThereAreIsRefused() throws {
+    @Test(.optimisedOnly) func moreCopiesThanThereAreIsRefused() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[1]
         let other = cluster.primary(of: partition) == Self.n1 ? Self.n2 : Self.n1
@@ -84,7 +84,7 @@ struct ReplicaHostTests {
     }
 
     /// Cache rule 16: on whatever node it is asked again.
-    @Test func outcomeOfAWriteIsKnownToItsCopies() throws {
+    @Test(.optimisedOnly) func outcomeOfAWriteIsKnownToItsCopies() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[1]
         let id = WriteID(high: 3, low: 4)
@@ -104,7 +104,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func whatIsEvictedGoesFromTheCopy() throws {
+    @Test(.optimisedOnly) func whatIsEvictedGoesFromTheCopy() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         #expect(cluster.put(7, [1], partition) == .held(copies: 2))
@@ -119,7 +119,7 @@ struct ReplicaHostTests {
     }
 
     /// Cache rule 19: a node that is away is waited for only while the marks have room.
-    @Test func marksGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
+    @Test(.optimisedOnly) func marksGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
         let owners = cluster.owners(of: partition)
@@ -139,7 +139,7 @@ struct ReplicaHostTests {
     }
 
     /// A value that goes in over a thousand parts, on links where the host has to cut nothing.
-    @Test func longValueIsReplicated() throws {
+    @Test(.optimisedOnly) func longValueIsReplicated() throws {
         let cluster = try settled(2)
         let value = [UInt8](repeating: 5, count: 20 << 20)
         #expect(cluster.put(7, value, Self.partitions[0]) == .held(copies: 2))
@@ -147,7 +147,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func recordOfMoreEntriesThanOneMayHaveIsCut() throws {
+    @Test(.optimisedOnly) func recordOfMoreEntriesThanOneMayHaveIsCut() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         let count = UInt64(ReplicaRecord.entriesMax) * 2 + 10
@@ -170,7 +170,7 @@ struct ReplicaHostTests {
 
     // MARK: Failures
 
-    @Test func copyTakesOverWithAllThatWasAcknowledged() throws {
+    @Test(.optimisedOnly) func copyTakesOverWithAllThatWasAcknowledged() throws {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
         #expect(cluster.put(7, [1], partition) == .held(copies: 2))
@@ -184,7 +184,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func nodeThatStartsEmptyHasItsPartitionsBack() throws {
+    @Test(.optimisedOnly) func nodeThatStartsEmptyHasItsPartitionsBack() throws {
         let cluster = try settled(3)
         for partition in Self.partitions { #expect(cluster.put(7, [1], partition) == .held(copies: 2)) }
         for id in [Self.n1, Self.n2, Self.n3] {
@@ -200,7 +200,7 @@ struct ReplicaHostTests {
     }
 
     /// Messages in flight are lost. The copy counts again once it has been found equal over the new link.
-    @Test func brokenLinkCostsNoWrite() throws {
+    @Test(.optimisedOnly) func brokenLinkCostsNoWrite() throws {
         let cluster = try settled(2)
         for round in 1...20 as ClosedRange<UInt64> {
             let partition = Self.partitions[Int(round) % 2]
@@ -217,7 +217,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func whatCannotBeReadIsPassedOver() throws {
+    @Test(.optimisedOnly) func whatCannotBeReadIsPassedOver() throws {
         let cluster = try settled(2)
         var random = SeededRandom(seed: 3)
         let peer = cluster.node(Self.n2).identity
@@ -238,7 +238,9 @@ struct ReplicaHostTests {
     // MARK: Stalls
 
     /// Cache rule 11, on the first loop, without which a node hears of nobody, and on another.
-    @Test(arguments: [0, 1], [1, 2]) func loopThatStoodStillMistrustsItselfIfItHasPeers(index: Int, nodes: Int) throws {
+    @Test(.optimisedOnly, arguments: [0, 1], [1, 2]) func loopThatStoodStillMistrustsItselfIfItHasPeers(
+        index: Int, nodes: Int
+    ) throws {
         let cluster = try ReplicaCluster(nodes: nodes)
         #expect(cluster.waitUntilSettled())
         let partition = PartitionID(rawValue: UInt16(index))
@@ -256,7 +258,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func otherLoopsMistrustWhatTheyKnowWhileTheFirstStandsStill() throws {
+    @Test(.optimisedOnly) func otherLoopsMistrustWhatTheyKnowWhileTheFirstStandsStill() throws {
         let cluster = try ReplicaCluster(nodes: 2)
         #expect(cluster.waitUntilSettled())
         let isReleased = Monitor(false)
@@ -269,7 +271,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test func writeAfterTheReignIsLostIsNotAnswered() throws {
+    @Test(.optimisedOnly) func writeAfterTheReignIsLostIsNotAnswered() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         let copy = cluster.owners(of: partition)[1]
@@ -285,7 +287,7 @@ struct ReplicaHostTests {
     }
 
     /// The notification lets parked requests resume.
-    @Test func changeOfARouteIsTold() throws {
+    @Test(.optimisedOnly) func changeOfARouteIsTold() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         let copy = cluster.owners(of: partition)[1]

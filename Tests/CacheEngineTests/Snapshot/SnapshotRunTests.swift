@@ -44,8 +44,9 @@ import Testing
 
     private static func text(_ number: Int) -> String { String(repeating: "\(number) ", count: 1 + number % 50) }
 
-    @Test(arguments: [(1, 4), (4, 1), (4, 4)]) func theCacheIsTheSameWhateverTheNumberOfLoops(from: Int, to: Int) throws
-    {
+    @Test(.optimisedOnly, arguments: [(1, 4), (4, 1), (4, 4)]) func theCacheIsTheSameWhateverTheNumberOfLoops(
+        from: Int, to: Int
+    ) throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: from)
         for number in 0..<5_000 { cache.put("key \(number)", Self.text(number)) }

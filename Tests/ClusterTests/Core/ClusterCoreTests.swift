@@ -1,4 +1,5 @@
 import Cluster
+import TestSupport
 import Testing
 
 /// Whole nodes: links, membership, roster, clock and placement together.
@@ -266,7 +267,7 @@ struct ClusterCoreTests {
     }
 
     /// Cache rule 18: what only they hold has to reach others first. n4 is there until nobody needs it, n3 for good.
-    @Test func removedNodesStayLinkedUntilTheyDepart() {
+    @Test(.optimisedOnly) func removedNodesStayLinkedUntilTheyDepart() {
         let network = Self.started(4, departureTime: 20_000)
         network.give("n1", .file(Self.roster(2, 2)))
         network.run(for: 3_000)

@@ -21,7 +21,7 @@ struct MembershipHighestTests {
         network.ids.prefix(3).allSatisfy { network.state(of: id, at: $0) == .alive }
     }
 
-    @Test(arguments: [0, 1, 2] as [UInt64], [MemberState.suspect, .unreachable, .left])
+    @Test(.optimisedOnly, arguments: [0, 1, 2] as [UInt64], [MemberState.suspect, .unreachable, .left])
     func memberThatWasGoneIsAliveAgainWhateverIsClaimedOfIt(distance: UInt64, state: MemberState) throws {
         let network = MembershipNetwork(nodes: 4)
         let victim = network.ids[0]
@@ -44,7 +44,8 @@ struct MembershipHighestTests {
     }
 
     /// Random claims up to the top, without end, beside a pause.
-    @Test(arguments: 1...20 as ClosedRange<UInt64>) func liarHoldsNobodyUnreachable(seed: UInt64) throws {
+    @Test(.optimisedOnly, arguments: 1...20 as ClosedRange<UInt64>) func liarHoldsNobodyUnreachable(seed: UInt64) throws
+    {
         var random = SeededRandom(seed: seed)
         let network = MembershipNetwork(nodes: 4, seed: seed)
         let victim = network.ids[0]

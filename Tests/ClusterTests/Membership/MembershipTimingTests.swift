@@ -46,7 +46,9 @@ struct MembershipTimingTests {
         #expect(network.seen.allSatisfy { $0.time < stopped || $0.event.id == silent })
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>) func memberThatGoesOnIsAliveWithinASecond(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 1...20 as ClosedRange<UInt64>) func memberThatGoesOnIsAliveWithinASecond(
+        seed: UInt64
+    ) {
         let network = Self.started(3, seed: seed)
         let silent = network.ids[Int(seed % 3)]
         network.pause(silent, for: 10_000)
@@ -59,7 +61,7 @@ struct MembershipTimingTests {
     }
 
     /// A short pause must not cause a failover (ScyllaDB #5677, Aerospike 6504).
-    @Test(arguments: [3, 5]) func pausesOfOneSecondMakeNobodyUnreachable(count: Int) {
+    @Test(.optimisedOnly, arguments: [3, 5]) func pausesOfOneSecondMakeNobodyUnreachable(count: Int) {
         let network = Self.started(count, seed: 3)
         for pause in 0..<50 {
             network.pause(network.ids[pause * 7 % count], for: 1_000)

@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    @Test func theUpstashFrontAsksForTheSameRoles() throws {
+    @Test(.optimisedOnly) func theUpstashFrontAsksForTheSameRoles() throws {
         var (calls, refused) = (0, 0)
         for role in RoleName.allCases {
             let client = try Self.node.client()

@@ -29,7 +29,7 @@ import Testing
     }
 
     /// However many fail elsewhere, nobody is told to wait who has not failed that often himself.
-    @Test func manyAddressesLockOutNobodyElse() {
+    @Test(.optimisedOnly) func manyAddressesLockOutNobodyElse() {
         let logins = make()
         var random = SeededRandom(seed: 3)
         for _ in 0..<1_000_000 { _ = logins.note(.random(in: .min ... .max, using: &random), now: 10) }
@@ -39,7 +39,7 @@ import Testing
     }
 
     /// One who has failed often keeps his place among many who have failed once.
-    @Test func manyAddressesDoNotMakeItForgetWhoFailsOften() {
+    @Test(.optimisedOnly) func manyAddressesDoNotMakeItForgetWhoFailsOften() {
         let logins = make()
         for _ in 0..<61 { _ = logins.note(7, now: 10) }
         var random = SeededRandom(seed: 3)
@@ -47,7 +47,7 @@ import Testing
         #expect(logins.note(7, now: 11) == 59)
     }
 
-    @Test func countsAreThoseOfATableWithoutBounds() {
+    @Test(.optimisedOnly) func countsAreThoseOfATableWithoutBounds() {
         let logins = make()
         var twin: [UInt64: (since: UInt64, count: UInt64)] = [:]
         var (random, now) = (SeededRandom(seed: 9), UInt64(1 << 24) - 600)

@@ -75,7 +75,7 @@ import Testing
         #expect(answer.status == (query.hasPrefix("verbose") ? 200 : 422))
     }
 
-    @Test func aRouteIsForThoseWhoHaveItsRole() throws {
+    @Test(.optimisedOnly) func aRouteIsForThoseWhoHaveItsRole() throws {
         var (requests, refused) = (0, 0)
         for path in Self.paths {
             for method in Self.methods {

@@ -16,7 +16,7 @@ import Testing
         return try client.answer().text
     }
 
-    @Test func keySetAtOneNodeIsReadAtEachOther() throws {
+    @Test(.optimisedOnly) func keySetAtOneNodeIsReadAtEachOther() throws {
         let clients = try clients()
         for primary in 0..<3 {
             for size in [0, 1, 100, 20_000, 100_000] {
@@ -33,7 +33,7 @@ import Testing
     }
 
     /// These nodes copy nothing, so that a copy is told from the primary by what it lacks.
-    @Test func readsAreOfTheNodesOwnCopyAfterREADONLY() throws {
+    @Test(.optimisedOnly) func readsAreOfTheNodesOwnCopyAfterREADONLY() throws {
         let key = cluster.key(of: 1, "readonly")
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("SET", key, "v") == "+OK")
@@ -48,7 +48,7 @@ import Testing
         #expect(try client.ask("STRLEN", key) == ":1")
     }
 
-    @Test func pipelinedRepliesComeInTheOrderOfTheirCommands() throws {
+    @Test(.optimisedOnly) func pipelinedRepliesComeInTheOrderOfTheirCommands() throws {
         let client = try RESPLineClient(cluster.nodes[0])
         var random = SeededRandom(seed: 11)
         var counts: [String: Int] = [:]
@@ -71,7 +71,7 @@ import Testing
         #expect(try client.lines(expected.count) == expected)
     }
 
-    @Test func nodesCountTogether() throws {
+    @Test(.optimisedOnly) func nodesCountTogether() throws {
         let clients = try clients()
         let keys = (0..<3).map { cluster.key(of: $0, "together") }
         for _ in 0..<100 {
@@ -81,7 +81,7 @@ import Testing
         for key in keys { #expect(try clients[0].ask("INCR", key) == ":301") }
     }
 
-    @Test func commandsOverSeveralPartitionsAreDoneInPartsOrNotAtAll() throws {
+    @Test(.optimisedOnly) func commandsOverSeveralPartitionsAreDoneInPartsOrNotAtAll() throws {
         let clients = try clients()
         let keys = (0..<12).map { "many-\($0)" }
         #expect(try clients[0].ask(["MSET"] + keys.flatMap { [$0, "v\($0)"] }) == "+OK")
@@ -108,7 +108,7 @@ import Testing
         #expect(try clients[2].ask("EXISTS", "{m}1", "{m}2", "{m}3") == ":2")
     }
 
-    @Test func transactionsRunAtThePrimaryOfTheirKeys() throws {
+    @Test(.optimisedOnly) func transactionsRunAtThePrimaryOfTheirKeys() throws {
         let clients = try clients()
         for primary in 0..<3 {
             let tag = "{\(cluster.key(of: primary, "tx"))}"
@@ -138,7 +138,7 @@ import Testing
         return try client.lines(lines)
     }
 
-    @Test func transactionsOverSeveralPartitionsAnswerInOrder() throws {
+    @Test(.optimisedOnly) func transactionsOverSeveralPartitionsAnswerInOrder() throws {
         let clients = try clients()
         for client in clients {
             let commands = [
@@ -159,7 +159,7 @@ import Testing
     }
 
     /// A command that cannot run atomically with the rest is refused before more commands are queued.
-    @Test func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
+    @Test(.optimisedOnly) func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
         let client = try clients()[0]
         for (watched, words) in [
             ([], ["RENAME", "q-1", "q-2"]), (["WATCH", "q-1"], ["SET", "q-2", "x"]), (["WATCH", "q-1"], ["DBSIZE"]),
@@ -176,7 +176,7 @@ import Testing
     }
 
     /// A client sends all of a transaction again if it hears CLUSTERDOWN, which must not be said when a part was done.
-    @Test func whatFollowsAPartThatNobodyCouldDoIsNotBegun() throws {
+    @Test(.optimisedOnly) func whatFollowsAPartThatNobodyCouldDoIsNotBegun() throws {
         let client = try clients()[0]
         let (result, lock) = (cluster.key(of: 0, "result"), cluster.key(of: 1, "lock"))
         #expect(try client.ask("SET", lock, "mine") == "+OK")
@@ -192,7 +192,7 @@ import Testing
         #expect(try client.ask("EXISTS", "behind") == ":0")
     }
 
-    @Test func whatATransactionPublishesLeavesWhenItsKeysAreChanged() throws {
+    @Test(.optimisedOnly) func whatATransactionPublishesLeavesWhenItsKeysAreChanged() throws {
         let clients = try clients()
         let subscriber = try RESPLineClient(cluster.nodes[0])
         try subscriber.send(["SUBSCRIBE", "tx-news"])
@@ -217,7 +217,7 @@ import Testing
         #expect(try subscriber.lines(7).last == "next")
     }
 
-    @Test func watchedKeysAreThoseOfThePrimary() throws {
+    @Test(.optimisedOnly) func watchedKeysAreThoseOfThePrimary() throws {
         let clients = try clients()
         let key = cluster.key(of: 2, "watch")
         for isChanged in [true, false] {
@@ -232,7 +232,7 @@ import Testing
     }
 
     /// A long value that is named often asks for any amount of memory. What was done stands.
-    @Test func repliesHaveNoMoreBytesThanGoFromNodeToNode() throws {
+    @Test(.optimisedOnly) func repliesHaveNoMoreBytesThanGoFromNodeToNode() throws {
         let client = try clients()[0]
         let tag = cluster.key(of: 1, "long")
         let (key, count) = ("{\(tag)}", "{\(tag)}-count")
@@ -247,7 +247,7 @@ import Testing
     }
 
     /// As clients send it whose function decides to change nothing.
-    @Test(arguments: 0..<3) func transactionThatOnlyWatchesIsOne(primary: Int) throws {
+    @Test(.optimisedOnly, arguments: 0..<3) func transactionThatOnlyWatchesIsOne(primary: Int) throws {
         let client = try clients()[0]
         let key = cluster.key(of: primary, "watch-only")
         for (commands, replies) in [([], ["*0"]), (["PING"], ["*1", "+PONG"])] {
@@ -259,7 +259,7 @@ import Testing
         }
     }
 
-    @Test func upstashAsksThePrimaries() throws {
+    @Test(.optimisedOnly) func upstashAsksThePrimaries() throws {
         let keys = (0..<3).map { cluster.key(of: $0, "up") }
         for (node, key) in keys.enumerated() {
             #expect(try upstash(node, "/", "[\"SET\",\"\(key)\",\"v\"]") == "{\"result\":\"OK\"}")
@@ -280,7 +280,7 @@ import Testing
         }
     }
 
-    @Test func whatIsUnderWayToALostPrimaryIsDoneOnceByTheNext() throws {
+    @Test(.optimisedOnly) func whatIsUnderWayToALostPrimaryIsDoneOnceByTheNext() throws {
         let key = cluster.key(of: 1, "lost")
         let partition = cluster.partition(of: key)
         let client = try RESPLineClient(cluster.nodes[0])
@@ -295,7 +295,7 @@ import Testing
         cluster.setPrimary(1, of: partition)
     }
 
-    @Test func retriedWriteIsAnsweredAndNotRepeated() throws {
+    @Test(.optimisedOnly) func retriedWriteIsAnsweredAndNotRepeated() throws {
         let key = cluster.key(of: 1, "retry")
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("INCR", key) == ":1")

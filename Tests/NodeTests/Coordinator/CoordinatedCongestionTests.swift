@@ -27,7 +27,7 @@ import Testing
     }
 
     /// The value is nowhere else once it was deleted.
-    @Test func whatAChangeHasAnsweredIsKeptThoughMemoryIsFull() throws {
+    @Test(.optimisedOnly) func whatAChangeHasAnsweredIsKeptThoughMemoryIsFull() throws {
         let (kept, deleted) = (try setValue("kept", at: 1), try setValue("deleted", at: 1))
         let client = try RESPLineClient(cluster.nodes[0])
         let account = cluster.nodes[0].context.cache.account
@@ -40,7 +40,7 @@ import Testing
         #expect(try client.ask("EXISTS", deleted) == ":0")
     }
 
-    @Test func onlyReadsWaitForAPeerThatTakesItsAnswersSlowly() throws {
+    @Test(.optimisedOnly) func onlyReadsWaitForAPeerThatTakesItsAnswersSlowly() throws {
         let key = try setValue("long", at: 0)
         let (short, written) = (cluster.key(of: 0, "short"), cluster.key(of: 0, "written"))
         let own = try RESPLineClient(cluster.nodes[0])

@@ -47,7 +47,7 @@ import Web
         return (answer.status, answer.text)
     }
 
-    @Test(arguments: [0, 1, 40, 3_000]) func allNodesSeeTheSameKeys(count: Int) throws {
+    @Test(.optimisedOnly, arguments: [0, 1, 40, 3_000]) func allNodesSeeTheSameKeys(count: Int) throws {
         let keys = (0..<count).map { "k-\($0)" }
         try fill(keys)
         for client in try clients() {
@@ -64,7 +64,7 @@ import Web
         }
     }
 
-    @Test(arguments: ["1", "10", "5000"]) func aScanGoesOnAtAnotherNode(count: String) throws {
+    @Test(.optimisedOnly, arguments: ["1", "10", "5000"]) func aScanGoesOnAtAnotherNode(count: String) throws {
         let keys = (0..<700).map { "s-\($0)" }
         try fill(keys)
         let clients = try clients()
@@ -79,7 +79,7 @@ import Web
         #expect(turn <= 2 + 1_024 / Int(count)!)
     }
 
-    @Test func aListingGoesOnAtAnotherNodeAndItsPagesAreNoLongerThanAskedFor() throws {
+    @Test(.optimisedOnly) func aListingGoesOnAtAnotherNodeAndItsPagesAreNoLongerThanAskedFor() throws {
         try fill((0..<300).map { "list-\($0)" } + (0..<300).map { "other-\($0)" })
         var (cursor, found, turn) = ("", 0, 0)
         while true {
@@ -96,7 +96,7 @@ import Web
         #expect(found == 300 && turn >= 5)
     }
 
-    @Test func aPrefixIsRemovedOnAllNodes() throws {
+    @Test(.optimisedOnly) func aPrefixIsRemovedOnAllNodes() throws {
         try fill((0..<2_000).map { "\($0 % 2 == 0 ? "gone" : "kept")-\($0)" })
         #expect(try http(1, "DELETE", "/v1/cache?prefix=gone-") == (200, "{\"pending\":[]}\n"))
         for client in try clients() {
@@ -107,7 +107,7 @@ import Web
         #expect(try clients()[0].ask("DBSIZE") == ":0")
     }
 
-    @Test func whatNobodyAnswersForIsAnErrorAndNoShortList() throws {
+    @Test(.optimisedOnly) func whatNobodyAnswersForIsAnErrorAndNoShortList() throws {
         try fill(["here"])
         let partition = PartitionID(rawValue: 500)
         var settings = cluster.nodes[0].context.settings
@@ -130,7 +130,7 @@ import Web
 
 /// A token that is bound to keys sees and removes no others, wherever they are.
 @Suite struct BoundWalkTests {
-    @Test func aBoundTokenWalksThroughItsOwnKeys() throws {
+    @Test(.optimisedOnly) func aBoundTokenWalksThroughItsOwnKeys() throws {
         let cluster = CoordinatedNodes(
             count: 2, loops: 1,
             tokens: [

@@ -62,7 +62,7 @@ import Testing
         }
     }
 
-    @Test func aPlainPutIsRefusedForAStrayKeyAndBeyondItsLimits() {
+    @Test(.optimisedOnly) func aPlainPutIsRefusedForAStrayKeyAndBeyondItsLimits() {
         let (key, long) = (Self.cluster.key(of: 0), String(repeating: "x", count: CacheMetadata.contentTypeMax + 1))
         let cases: [(String, UInt64, String, Bool)] = [
             (key, 1, "", false), (stray, 1, "", true), (key, .max, "", true), (key, 1, long, true),

@@ -1,8 +1,9 @@
 import Reactor
+import TestSupport
 import Testing
 
 @Suite struct TranscriptTests {
-    @Test(arguments: Transcript.all.filter { TranscriptPlayer.plays($0) && !$0.hasPauses })
+    @Test(.optimisedOnly, arguments: Transcript.all.filter { TranscriptPlayer.plays($0) && !$0.hasPauses })
     func commandsOnOneLoopAnswerAsWritten(transcript: Transcript) {
         let (two, three) = (
             TranscriptPlayer.playOnShard(transcript, .two), TranscriptPlayer.playOnShard(transcript, .three)
@@ -10,7 +11,8 @@ import Testing
         compare(transcript, transcript.rewritten(two, three))
     }
 
-    @Test(arguments: Transcript.all.filter(TranscriptPlayer.plays)) func commandsOnCopiesOfSeveralLoopsAnswerAsWritten(
+    @Test(.optimisedOnly, arguments: Transcript.all.filter(TranscriptPlayer.plays))
+    func commandsOnCopiesOfSeveralLoopsAnswerAsWritten(
         transcript: Transcript
     ) {
         let (two, three) = (

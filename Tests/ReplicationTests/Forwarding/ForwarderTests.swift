@@ -387,7 +387,7 @@ struct ForwarderTests {
         #expect(bench.changeRoute(to: .execute) == stride(from: 1, to: 1_000, by: 10).map { .execute($0) })
     }
 
-    @Test(arguments: 0..<50) func everyRequestEndsOnceAndNothingIsLeft(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: 0..<50) func everyRequestEndsOnceAndNothingIsLeft(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let bench = Bench()
         var (begun, ended): (UInt64, Set<Int>) = (0, [])
