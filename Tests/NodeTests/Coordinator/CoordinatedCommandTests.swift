@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// Commands at nodes that are not the primary of their keys.
-@Suite(.serialized) struct CoordinatedCommandTests {
+@Suite(.serialized, .optimisedOnly) struct CoordinatedCommandTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
@@ -16,7 +16,7 @@ import Testing
         return try client.answer().text
     }
 
-    @Test(.optimisedOnly) func keySetAtOneNodeIsReadAtEachOther() throws {
+    @Test func keySetAtOneNodeIsReadAtEachOther() throws {
         let clients = try clients()
         for primary in 0..<3 {
             for size in [0, 1, 100, 20_000, 100_000] {
@@ -33,7 +33,7 @@ import Testing
     }
 
     /// These nodes copy nothing, so that a copy is told from the primary by what it lacks.
-    @Test(.optimisedOnly) func readsAreOfTheNodesOwnCopyAfterREADONLY() throws {
+    @Test func readsAreOfTheNodesOwnCopyAfterREADONLY() throws {
         let key = cluster.key(of: 1, "readonly")
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("SET", key, "v") == "+OK")
@@ -48,7 +48,7 @@ import Testing
         #expect(try client.ask("STRLEN", key) == ":1")
     }
 
-    @Test(.optimisedOnly) func pipelinedRepliesComeInTheOrderOfTheirCommands() throws {
+    @Test func pipelinedRepliesComeInTheOrderOfTheirCommands() throws {
         let client = try RESPLineClient(cluster.nodes[0])
         var random = SeededRandom(seed: 11)
         var counts: [String: Int] = [:]
@@ -71,7 +71,7 @@ import Testing
         #expect(try client.lines(expected.count) == expected)
     }
 
-    @Test(.optimisedOnly) func nodesCountTogether() throws {
+    @Test func nodesCountTogether() throws {
         let clients = try clients()
         let keys = (0..<3).map { cluster.key(of: $0, "together") }
         for _ in 0..<100 {
@@ -81,7 +81,7 @@ import Testing
         for key in keys { #expect(try clients[0].ask("INCR", key) == ":301") }
     }
 
-    @Test(.optimisedOnly) func commandsOverSeveralPartitionsAreDoneInPartsOrNotAtAll() throws {
+    @Test func commandsOverSeveralPartitionsAreDoneInPartsOrNotAtAll() throws {
         let clients = try clients()
         let keys = (0..<12).map { "many-\($0)" }
         #expect(try clients[0].ask(["MSET"] + keys.flatMap { [$0, "v\($0)"] }) == "+OK")
@@ -108,7 +108,7 @@ import Testing
         #expect(try clients[2].ask("EXISTS", "{m}1", "{m}2", "{m}3") == ":2")
     }
 
-    @Test(.optimisedOnly) func transactionsRunAtThePrimaryOfTheirKeys() throws {
+    @Test func transactionsRunAtThePrimaryOfTheirKeys() throws {
         let clients = try clients()
         for primary in 0..<3 {
             let tag = "{\(cluster.key(of: primary, "tx"))}"
@@ -138,7 +138,7 @@ import Testing
         return try client.lines(lines)
     }
 
-    @Test(.optimisedOnly) func transactionsOverSeveralPartitionsAnswerInOrder() throws {
+    @Test func transactionsOverSeveralPartitionsAnswerInOrder() throws {
         let clients = try clients()
         for client in clients {
             let commands = [
@@ -159,7 +159,7 @@ import Testing
     }
 
     /// A command that cannot run atomically with the rest is refused before more commands are queued.
-    @Test(.optimisedOnly) func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
+    @Test func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
         let client = try clients()[0]
         for (watched, words) in [
             ([], ["RENAME", "q-1", "q-2"]), (["WATCH", "q-1"], ["SET", "q-2", "x"]), (["WATCH", "q-1"], ["DBSIZE"]),
@@ -176,7 +176,7 @@ import Testing
     }
 
     /// A client sends all of a transaction again if it hears CLUSTERDOWN, which must not be said when a part was done.
-    @Test(.optimisedOnly) func whatFollowsAPartThatNobodyCouldDoIsNotBegun() throws {
+    @Test func whatFollowsAPartThatNobodyCouldDoIsNotBegun() throws {
         let client = try clients()[0]
         let (result, lock) = (cluster.key(of: 0, "result"), cluster.key(of: 1, "lock"))
         #expect(try client.ask("SET", lock, "mine") == "+OK")
@@ -192,7 +192,7 @@ import Testing
         #expect(try client.ask("EXISTS", "behind") == ":0")
     }
 
-    @Test(.optimisedOnly) func whatATransactionPublishesLeavesWhenItsKeysAreChanged() throws {
+    @Test func whatATransactionPublishesLeavesWhenItsKeysAreChanged() throws {
         let clients = try clients()
         let subscriber = try RESPLineClient(cluster.nodes[0])
         try subscriber.send(["SUBSCRIBE", "tx-news"])
@@ -217,7 +217,7 @@ import Testing
         #expect(try subscriber.lines(7).last == "next")
     }
 
-    @Test(.optimisedOnly) func watchedKeysAreThoseOfThePrimary() throws {
+    @Test func watchedKeysAreThoseOfThePrimary() throws {
         let clients = try clients()
         let key = cluster.key(of: 2, "watch")
         for isChanged in [true, false] {
@@ -232,7 +232,7 @@ import Testing
     }
 
     /// A long value that is named often asks for any amount of memory. What was done stands.
-    @Test(.optimisedOnly) func repliesHaveNoMoreBytesThanGoFromNodeToNode() throws {
+    @Test func repliesHaveNoMoreBytesThanGoFromNodeToNode() throws {
         let client = try clients()[0]
         let tag = cluster.key(of: 1, "long")
         let (key, count) = ("{\(tag)}", "{\(tag)}-count")
@@ -247,7 +247,7 @@ import Testing
     }
 
     /// As clients send it whose function decides to change nothing.
-    @Test(.optimisedOnly, arguments: 0..<3) func transactionThatOnlyWatchesIsOne(primary: Int) throws {
+    @Test(arguments: 0..<3) func transactionThatOnlyWatchesIsOne(primary: Int) throws {
         let client = try clients()[0]
         let key = cluster.key(of: primary, "watch-only")
         for (commands, replies) in [([], ["*0"]), (["PING"], ["*1", "+PONG"])] {
@@ -259,7 +259,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func upstashAsksThePrimaries() throws {
+    @Test func upstashAsksThePrimaries() throws {
         let keys = (0..<3).map { cluster.key(of: $0, "up") }
         for (node, key) in keys.enumerated() {
             #expect(try upstash(node, "/", "[\"SET\",\"\(key)\",\"v\"]") == "{\"result\":\"OK\"}")
@@ -280,7 +280,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func whatIsUnderWayToALostPrimaryIsDoneOnceByTheNext() throws {
+    @Test func whatIsUnderWayToALostPrimaryIsDoneOnceByTheNext() throws {
         let key = cluster.key(of: 1, "lost")
         let partition = cluster.partition(of: key)
         let client = try RESPLineClient(cluster.nodes[0])
@@ -295,7 +295,7 @@ import Testing
         cluster.setPrimary(1, of: partition)
     }
 
-    @Test(.optimisedOnly) func retriedWriteIsAnsweredAndNotRepeated() throws {
+    @Test func retriedWriteIsAnsweredAndNotRepeated() throws {
         let key = cluster.key(of: 1, "retry")
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("INCR", key) == ":1")

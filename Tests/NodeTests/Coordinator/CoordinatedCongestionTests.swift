@@ -6,7 +6,7 @@ import Testing
 @testable import Node
 
 /// Long answers of other nodes, when there is no room for them on the way or at their end.
-@Suite(.serialized) struct CoordinatedCongestionTests {
+@Suite(.serialized, .optimisedOnly) struct CoordinatedCongestionTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
     private static let size = 4 << 20
@@ -27,7 +27,7 @@ import Testing
     }
 
     /// The value is nowhere else once it was deleted.
-    @Test(.optimisedOnly) func whatAChangeHasAnsweredIsKeptThoughMemoryIsFull() throws {
+    @Test func whatAChangeHasAnsweredIsKeptThoughMemoryIsFull() throws {
         let (kept, deleted) = (try setValue("kept", at: 1), try setValue("deleted", at: 1))
         let client = try RESPLineClient(cluster.nodes[0])
         let account = cluster.nodes[0].context.cache.account
@@ -40,7 +40,7 @@ import Testing
         #expect(try client.ask("EXISTS", deleted) == ":0")
     }
 
-    @Test(.optimisedOnly) func onlyReadsWaitForAPeerThatTakesItsAnswersSlowly() throws {
+    @Test func onlyReadsWaitForAPeerThatTakesItsAnswersSlowly() throws {
         let key = try setValue("long", at: 0)
         let (short, written) = (cluster.key(of: 0, "short"), cluster.key(of: 0, "written"))
         let own = try RESPLineClient(cluster.nodes[0])

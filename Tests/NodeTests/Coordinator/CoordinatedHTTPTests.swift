@@ -10,7 +10,7 @@ import Testing
 @testable import Node
 
 /// Requests by HTTP at nodes that are not the primary of their key.
-@Suite(.serialized) struct CoordinatedHTTPTests {
+@Suite(.serialized, .optimisedOnly) struct CoordinatedHTTPTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
@@ -22,7 +22,7 @@ import Testing
         return try client.answer(to: method)
     }
 
-    @Test(.optimisedOnly) func keyPutAtOneNodeIsReadAtEachOther() throws {
+    @Test func keyPutAtOneNodeIsReadAtEachOther() throws {
         let everyByte = String(decoding: (0..<128 as Range<UInt8>).map { $0 }, as: UTF8.self)
         for (index, value) in ["", "v", everyByte, String(repeating: "x", count: 3_000_000)].enumerated() {
             for primary in 0..<3 {
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func everyNodeDeletesTouchesAndCounts() throws {
+    @Test func everyNodeDeletesTouchesAndCounts() throws {
         let key = cluster.key(of: 0, "change")
         var sum = 0
         for round in 1...9 {
@@ -68,7 +68,7 @@ import Testing
     }
 
     /// The URL names the node that was asked, not the one that answers.
-    @Test(.optimisedOnly) func aTargetMayBeAWholeURLWhereverTheKeyIs() throws {
+    @Test func aTargetMayBeAWholeURLWhereverTheKeyIs() throws {
         for primary in 0..<3 {
             let target = "http://localhost/v1/cache/\(cluster.key(of: primary, "whole-url"))"
             #expect(try ask(0, "PUT", target + "?ttl=60s", body: "v").status == 201)
@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func conditionsHoldForTheStoredVersionWhereverItIs() throws {
+    @Test func conditionsHoldForTheStoredVersionWhereverItIs() throws {
         let key = cluster.key(of: 2, "condition")
         let first = try ask(0, "PUT", "/v1/cache/\(key)", "If-None-Match: *\r\n", body: "1")
         #expect(first.status == 201)
@@ -89,7 +89,7 @@ import Testing
         #expect(try ask(0, "DELETE", "/v1/cache/\(key)", "If-Match: \(tag)\r\n").status == 412)
     }
 
-    @Test(.optimisedOnly) func faultsAreAnsweredAsOnOneNode() throws {
+    @Test func faultsAreAnsweredAsOnOneNode() throws {
         let key = cluster.key(of: 1, "fault")
         #expect(try ask(0, "PUT", "/v1/cache/\(key)?tll=5s", body: "1").status == 422)
         #expect(try ask(0, "GET", "/v1/cache/\(key)?refresh=0s").status == 422)
@@ -99,7 +99,7 @@ import Testing
         #expect(try ask(2, "POST", "/v1/cache/\(key)/increment").status == 409)
     }
 
-    @Test(.optimisedOnly) func leaseOfThePrimaryIsGivenOnceInTheCluster() throws {
+    @Test func leaseOfThePrimaryIsGivenOnceInTheCluster() throws {
         let key = cluster.key(of: 0, "lease")
         let lease = try ask(1, "GET", "/v1/cache/\(key)?refresh=30s")
         #expect(lease.status == 404)
@@ -156,7 +156,7 @@ import Testing
     }
 
     /// Cache rule 23: leases are the primary's, and those who wait follow them.
-    @Test(.optimisedOnly) func whoWaitsForALoadAsksTheNextPrimary() throws {
+    @Test func whoWaitsForALoadAsksTheNextPrimary() throws {
         let key = cluster.key(of: 0, "moves")
         let partition = cluster.partition(of: key)
         defer { cluster.setPrimary(0, of: partition) }
@@ -182,7 +182,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func operationsOfABatchGoEachToItsPrimary() throws {
+    @Test func operationsOfABatchGoEachToItsPrimary() throws {
         let keys = (0..<3).map { cluster.key(of: $0, "batch") }
         let puts = keys.map { "{\"op\":\"put\",\"key\":\"\($0)\",\"value\":\"dg==\",\"ttl\":\"1h\",\"tags\":[\"t\"]}" }
         let gets = (keys + ["batch-none"]).map { "{\"op\":\"get\",\"key\":\"\($0)\"}" }
@@ -200,7 +200,7 @@ import Testing
         #expect(try ask(0, "POST", "/v1/cache/batch", body: "{\"operations\":[]}").text == "{\"results\":[]}\n")
     }
 
-    @Test(.optimisedOnly) func copiesThatWereAskedForAreDemandedOfThePrimary() throws {
+    @Test func copiesThatWereAskedForAreDemandedOfThePrimary() throws {
         let key = cluster.key(of: 1, "acks")
         for node in cluster.nodes {
             let roster = node.context.clusterAtStart.snapshot.roster
@@ -222,7 +222,7 @@ import Testing
         cluster.board.state.withLock { $0.isPartial = false }
     }
 
-    @Test(.optimisedOnly) func changesThatMayHaveWaitedInASocketAreNotBegun() throws {
+    @Test func changesThatMayHaveWaitedInASocketAreNotBegun() throws {
         let key = cluster.key(of: 0, "stale")
         cluster.board.state.withLock { $0.stale = [0] }
         defer { cluster.board.state.withLock { $0.stale = [] } }
@@ -236,7 +236,7 @@ import Testing
     }
 
     /// A node that was removed from the roster must not make its clients wait five seconds.
-    @Test(.optimisedOnly) func whoIsNoneOfTheClusterSaysSoAtOnce() throws {
+    @Test func whoIsNoneOfTheClusterSaysSoAtOnce() throws {
         let key = cluster.key(of: 1, "outside")
         cluster.board.state.withLock { $0.outside = [0] }
         defer { cluster.board.state.withLock { $0.outside = [] } }
@@ -251,7 +251,7 @@ import Testing
     }
 
     /// The answer takes the exchange home, where the next request may have it already.
-    @Test(.optimisedOnly) func whatHadToWaitForAPrimaryIsAnsweredAndNotTouchedAgain() throws {
+    @Test func whatHadToWaitForAPrimaryIsAnsweredAndNotTouchedAgain() throws {
         let keys = (0..<8).map { cluster.key(of: 0, "parked\($0)") }
         let clients = try keys.map { _ in try cluster.nodes[0].client() }
         for _ in 0..<50 {
@@ -266,7 +266,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func whatNobodyTakesIsAnsweredInTime() throws {
+    @Test func whatNobodyTakesIsAnsweredInTime() throws {
         let key = cluster.key(of: 1, "nobody")
         let partition = cluster.partition(of: key)
         cluster.setPrimary(nil, of: partition)

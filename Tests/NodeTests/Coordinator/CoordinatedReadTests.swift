@@ -11,7 +11,7 @@ import Testing
 @testable import RedisAPI
 
 /// Reads that go to their primaries.
-@Suite(.serialized) struct CoordinatedReadTests {
+@Suite(.serialized, .optimisedOnly) struct CoordinatedReadTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
@@ -32,7 +32,7 @@ import Testing
     }
 
     /// A client that never waits for all its replies, as those which share a connection.
-    @Test(.optimisedOnly) func readsShowWhatTheirClientWroteBeforeAndNothingLater() throws {
+    @Test func readsShowWhatTheirClientWroteBeforeAndNothingLater() throws {
         var random = SeededRandom(seed: 5)
         for node in 0..<3 {
             let client = try RESPLineClient(cluster.nodes[node])
@@ -60,7 +60,7 @@ import Testing
     }
 
     /// Some are here and some are not, and none of them is copied before its turn.
-    @Test(.optimisedOnly) func longValuesOfSeveralNodesComeInTheirOrder() throws {
+    @Test func longValuesOfSeveralNodesComeInTheirOrder() throws {
         let client = try RESPLineClient(cluster.nodes[0])
         let keys = (0..<12).map { "long-\($0)" }
         let values = keys.map { key in String(repeating: "\(key).", count: 12_000) }
@@ -71,7 +71,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func aReadThatHasToWaitAtThePrimaryHoldsUpNoOther() throws {
+    @Test func aReadThatHasToWaitAtThePrimaryHoldsUpNoOther() throws {
         let (held, free) = (cluster.key(of: 1, "held"), cluster.key(of: 1, "free"))
         let (client, other) = (try RESPLineClient(cluster.nodes[0]), try RESPLineClient(cluster.nodes[0]))
         for key in [held, free] { #expect(try client.ask("SET", key, key) == "+OK") }
@@ -84,7 +84,7 @@ import Testing
         #expect(try (0..<3).map { _ in try value(client) } == [held, free, held])
     }
 
-    @Test(.optimisedOnly) func readsGoToTheNextPrimary() throws {
+    @Test func readsGoToTheNextPrimary() throws {
         let cluster = CoordinatedNodes(count: 3, loops: 2)
         let key = cluster.key(of: 2, "next")
         let (partition, client) = (cluster.partition(of: key), try RESPLineClient(cluster.nodes[0]))
@@ -114,7 +114,7 @@ import Testing
     }
 
     /// Asked again it would show the write behind it.
-    @Test(.optimisedOnly) func answersThatFindNoRoomAreSentAgainAsTheyWere() throws {
+    @Test func answersThatFindNoRoomAreSentAgainAsTheyWere() throws {
         let key = cluster.key(of: 1, "room")
         let client = try RESPLineClient(cluster.nodes[0])
         #expect(try client.ask("SET", key, "before") == "+OK")
@@ -132,7 +132,7 @@ import Testing
         cluster.board.state.withLock { $0.refusals = [:] }
     }
 
-    @Test(.optimisedOnly) func repliesAreThoseOfTheClientsProtocol() throws {
+    @Test func repliesAreThoseOfTheClientsProtocol() throws {
         let (old, new) = (try RESPLineClient(cluster.nodes[0]), try RESPLineClient(cluster.nodes[0]))
         var line = try new.ask("HELLO", "3")
         #expect(line.hasPrefix("%"))
@@ -150,7 +150,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func errorsOfOtherNodesAreCountedWhereTheClientIs() throws {
+    @Test func errorsOfOtherNodesAreCountedWhereTheClientIs() throws {
         let client = try RESPLineClient(cluster.nodes[0])
         func count() throws -> Int {
             try client.send(["INFO", "errorstats"])
@@ -170,7 +170,7 @@ import Testing
         #expect(try count() == before + 3)
     }
 
-    @Test(.optimisedOnly) func thousandsOfReadsMayWaitAtOnePrimary() throws {
+    @Test func thousandsOfReadsMayWaitAtOnePrimary() throws {
         let key = cluster.key(of: 1, "many")
         let clients = try (0..<4).map { _ in try RESPLineClient(cluster.nodes[0]) }
         #expect(try clients[0].ask("SET", key, "v") == "+OK")
@@ -184,7 +184,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func aClientThatLeavesLeavesNothingBehind() throws {
+    @Test func aClientThatLeavesLeavesNothingBehind() throws {
         let key = cluster.key(of: 1, "gone")
         try cluster.holding(key, at: 1) {
             for _ in 0..<50 {

@@ -9,7 +9,7 @@ import Web
 @testable import Node
 
 /// Commands and routes about all keys, on three nodes of which each has a third of the partitions.
-@Suite(.serialized) struct CoordinatedWalkTests {
+@Suite(.serialized, .optimisedOnly) struct CoordinatedWalkTests {
     private static let cluster = CoordinatedNodes(count: 3, loops: 2)
     private var cluster: CoordinatedNodes { Self.cluster }
 
@@ -47,7 +47,7 @@ import Web
         return (answer.status, answer.text)
     }
 
-    @Test(.optimisedOnly, arguments: [0, 1, 40, 3_000]) func allNodesSeeTheSameKeys(count: Int) throws {
+    @Test(arguments: [0, 1, 40, 3_000]) func allNodesSeeTheSameKeys(count: Int) throws {
         let keys = (0..<count).map { "k-\($0)" }
         try fill(keys)
         for client in try clients() {
@@ -64,7 +64,7 @@ import Web
         }
     }
 
-    @Test(.optimisedOnly, arguments: ["1", "10", "5000"]) func aScanGoesOnAtAnotherNode(count: String) throws {
+    @Test(arguments: ["1", "10", "5000"]) func aScanGoesOnAtAnotherNode(count: String) throws {
         let keys = (0..<700).map { "s-\($0)" }
         try fill(keys)
         let clients = try clients()
@@ -79,7 +79,7 @@ import Web
         #expect(turn <= 2 + 1_024 / Int(count)!)
     }
 
-    @Test(.optimisedOnly) func aListingGoesOnAtAnotherNodeAndItsPagesAreNoLongerThanAskedFor() throws {
+    @Test func aListingGoesOnAtAnotherNodeAndItsPagesAreNoLongerThanAskedFor() throws {
         try fill((0..<300).map { "list-\($0)" } + (0..<300).map { "other-\($0)" })
         var (cursor, found, turn) = ("", 0, 0)
         while true {
@@ -96,7 +96,7 @@ import Web
         #expect(found == 300 && turn >= 5)
     }
 
-    @Test(.optimisedOnly) func aPrefixIsRemovedOnAllNodes() throws {
+    @Test func aPrefixIsRemovedOnAllNodes() throws {
         try fill((0..<2_000).map { "\($0 % 2 == 0 ? "gone" : "kept")-\($0)" })
         #expect(try http(1, "DELETE", "/v1/cache?prefix=gone-") == (200, "{\"pending\":[]}\n"))
         for client in try clients() {
@@ -107,7 +107,7 @@ import Web
         #expect(try clients()[0].ask("DBSIZE") == ":0")
     }
 
-    @Test(.optimisedOnly) func whatNobodyAnswersForIsAnErrorAndNoShortList() throws {
+    @Test func whatNobodyAnswersForIsAnErrorAndNoShortList() throws {
         try fill(["here"])
         let partition = PartitionID(rawValue: 500)
         var settings = cluster.nodes[0].context.settings
@@ -129,8 +129,8 @@ import Web
 }
 
 /// A token that is bound to keys sees and removes no others, wherever they are.
-@Suite struct BoundWalkTests {
-    @Test(.optimisedOnly) func aBoundTokenWalksThroughItsOwnKeys() throws {
+@Suite(.optimisedOnly) struct BoundWalkTests {
+    @Test func aBoundTokenWalksThroughItsOwnKeys() throws {
         let cluster = CoordinatedNodes(
             count: 2, loops: 1,
             tokens: [

@@ -12,7 +12,7 @@ import Testing
 
 /// A node that takes a key for one of another partition, as one with another seed would. Whoever is asked has no place
 /// for it, and may not even be its primary.
-@Suite struct StrayKeyTests {
+@Suite(.optimisedOnly) struct StrayKeyTests {
     private static let cluster = CoordinatedNodes(count: 2, loops: 2)
     private let partition: PartitionID
     /// Its partition is on another loop than `partition`.
@@ -62,7 +62,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly) func aPlainPutIsRefusedForAStrayKeyAndBeyondItsLimits() {
+    @Test func aPlainPutIsRefusedForAStrayKeyAndBeyondItsLimits() {
         let (key, long) = (Self.cluster.key(of: 0), String(repeating: "x", count: CacheMetadata.contentTypeMax + 1))
         let cases: [(String, UInt64, String, Bool)] = [
             (key, 1, "", false), (stray, 1, "", true), (key, .max, "", true), (key, 1, long, true),
