@@ -16,6 +16,12 @@ def test_failures_and_crashes_stand_out_from_the_progress():
     assert "".join(condense(lines, UNIT_PROGRESS)) == "..\n" + "".join(trouble)
 
 
+def test_arguments_with_line_breaks_are_hidden_but_not_a_crash_behind_them():
+    start = '◇ Test case passing 1 argument text → "a\n'
+    lines = [start, 'b" to a(text:) started.\n', start, "Fatal error\n"]
+    assert "".join(condense(lines, UNIT_PROGRESS)) == "Fatal error\n"
+
+
 def test_the_total_sums_up_all_suites(tmp_path):
     write(tmp_path / "unit.xml", "", "", "<skipped/>")
     write(tmp_path / "integration.xml", "", "<failure/>", "<error/>")

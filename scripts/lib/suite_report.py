@@ -22,11 +22,25 @@ SLOW_REASON = "slow without optimisation"
 SLOWEST_FILES = 10
 
 
+def join_arguments(lines: Iterable[str]) -> Iterator[str]:
+    """The start of a case quotes its arguments, which may have line breaks. Yields such a message as one piece."""
+    pending: list[str] = []
+    for line in lines:
+        if UNIT_PROGRESS.match(line) or "✘" in line:
+            yield from pending
+            pending = []
+        pending.append(line)
+        if "Test case passing" not in pending[0] or line.endswith(" started.\n"):
+            yield "".join(pending)
+            pending = []
+    yield from pending
+
+
 def condense(lines: Iterable[str], progress: re.Pattern[str]) -> Iterator[str]:
     """Turns lines of progress into dots, and keeps all others, such as a failure or a crash."""
     hidden = 0
     dots = 0
-    for line in lines:
+    for line in join_arguments(lines):
         if not progress.match(line) or "Test run with" in line:
             yield f"\n{line}" if dots % DOTS_PER_LINE else line
             dots = 0
