@@ -88,7 +88,10 @@ def status_says(node, words: str) -> str:
         status = tribe("status", "--url", node.url)
         text = " ".join(status.stdout.split())
         return text if status.returncode == 1 and words in text else None
-    return wait_until(look, f"tribe status says '{words}'", 30, 0.2)
+    try:
+        return wait_until(look, f"tribe status says '{words}'", 30, 0.2)
+    except TimeoutError as error:
+        raise TimeoutError(f"{error}; it says:\n{tribe('status', '--url', node.url).stdout}") from None
 
 
 def wait_until_all_is_well(node):

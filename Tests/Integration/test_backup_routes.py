@@ -32,7 +32,8 @@ def test_a_backup_goes_into_a_pipe_and_fails_with_its_output(origin, tmp_path):
     piped = subprocess.run(words, capture_output=True, cwd=tmp_path, timeout=60, check=True)
     assert not list(tmp_path.iterdir())
     (tmp_path / "piped").write_bytes(piped.stdout)
-    assert succeed(origin, "backup", "--check", tmp_path / "piped") == json.loads(piped.stderr)
+    checked = succeed(origin, "backup", "--check", tmp_path / "piped")
+    assert checked["verified"] and json.loads(piped.stderr) == checked | {"verified": False}
     with open("/dev/full", "wb") as full:
         failed = subprocess.run(words, stdout=full, stderr=subprocess.PIPE, timeout=60, check=False)
     assert failed.returncode == 1 and b"no whole backup" in failed.stderr

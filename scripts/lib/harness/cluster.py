@@ -55,10 +55,11 @@ class ClusterMember(Tribe):
 
     def issues(self) -> list[str]:
         """Why the cluster has not settled, as this node sees it."""
-        with Connection(self.port, self.entry["host"]) as client:
-            status = client.request("GET", "/v1/cluster/status")
-        # A node that has just started may be too busy to answer in time.
-        issues = [status.json()["detail"]] if status.status == 503 else status.json()["issues"]
+        try:
+            issues = self.get("/v1/cluster/status")["issues"]
+        except AssertionError as refusal:
+            # A node that has just started may be too busy to answer in time.
+            issues = [str(refusal)]
         if not issues and not self.get("/v1/cluster/partitions")["jobs"]:
             issues = ["jobs have not begun"]
         return [f"{self.id} says: {issue}" for issue in issues]
