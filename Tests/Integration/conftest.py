@@ -26,8 +26,8 @@ DURABLE = {"durable-alone": (1, 3), f"durable-{THREE_NODES}": (3, 2)}
 # These start first, longest first, so that no worker is left with one when the others have finished.
 # `scripts/test --integration` prints the current ten.
 LONGEST_FILES = [f"test_{name}.py" for name in (
-    "shop_day", "package", "typescript_cache", "page", "page_incident", "alerts", "jobs_redo", "redis_failover",
-    "jobs_splits", "bytes_across_protocols", "typescript_services", "typescript_real_world", "typescript_logic",
+    "shop_day", "package", "typescript_cache", "jobs_splits", "jobs_redo", "alerts", "page", "bytes_across_protocols",
+    "page_jobs", "redis_failover", "page_incident", "typescript_services", "typescript_real_world", "typescript_logic",
     "production_page", "shop", "sweep")]
 
 
