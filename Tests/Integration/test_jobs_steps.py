@@ -166,3 +166,23 @@ def test_a_job_that_lost_a_step_is_dead_after_a_salvage(harm):
             check_resumes(client, sound)
             notify(client, hurt, "review")
             assert lease(client, hurt["queue"]) == [] and look(client, hurt["id"])["state"] == "dead"
+
+
+def test_a_copy_with_a_damaged_step_is_replaced_and_the_job_goes_on():
+    with running(jobPartitions=1, loops=2) as cluster:
+        node = cluster[groups(cluster["n1"])[0]["leader"]]
+        with Connection(node.port) as client:
+            job = waiting_booking(client)
+        wait_until_copied(cluster)
+        node.stop()
+        with closing(sqlite3.connect(data(node) / "jobs-00.sqlite")) as database, database:
+            database.execute("UPDATE steps SET result = zeroblob(length(result)) WHERE name = 'charge'")
+        node.start()
+        cluster.wait_until_settled()
+
+        with Connection(node.port) as client:
+            assert wait_until(lambda: steps(client, job), "a copy answers", 30)[0] == ("charge", "done", {"é": 1})
+            check_resumes(client, job)
+        wait_until(lambda: list(data(node).glob("*.damaged")), "the copy is set aside", 30)
+        cluster.wait_until_settled()
+        assert not [file for other in cluster.others(node) for file in data(other).glob("*.sqlite.d*")]
