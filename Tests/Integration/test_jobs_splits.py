@@ -1,6 +1,7 @@
 """Data directories that are restored, half deleted or copied: no job is lost in silence, and no history is split."""
 import shutil
 import sqlite3
+import time
 from contextlib import closing
 
 import pytest
@@ -52,6 +53,8 @@ def test_a_copy_from_a_later_snapshot_is_set_aside_and_new_jobs_stay(tmp_path):
         second.start()
         wait_for_leaders(first)
         new = fill(first)
+        # A later leader probes beyond the end of the differing log.
+        time.sleep(1)
         latest.start()
         new |= fill(first, each=50)
         assert "docs/job-store.md" in status_says(first, "n3: 4 of its job files differed from the other copies")

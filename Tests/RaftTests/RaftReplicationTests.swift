@@ -119,6 +119,25 @@ struct RaftReplicationTests {
         #expect(Set(bench.members.map(\.store.machine)).count == 1)
     }
 
+    @Test func aProbeThatIsRefusedTwiceCostsNoSnapshot() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        bench.crash("n3")
+        _ = bench.propose("x", to: "n1")
+        bench.run(1_000)
+        bench["n2"].store.compact(through: index(1))
+        bench.with("n2") { $0.compacted(through: index(1), at: $1) }
+        _ = bench.with("n1") { $0.handOver(at: $1) }
+        bench.deliver()
+        #expect(bench.leaders == ["n2"])
+
+        bench.start("n3")
+        bench.wire += bench.wire
+        bench.run(500)
+        #expect(bench["n3"].store.base.index == .zero)
+        #expect(Set(bench.members.map(\.store.machine)).count == 1)
+    }
+
     @Test func entriesStayWhileAFollowerThatIsThereNeedsThem() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)

@@ -135,7 +135,8 @@ package struct RaftProgress: Hashable, Sendable {
         // Answers may overtake each other: only one to a message that was sent after `match` rose tells of a loss.
         if last < match, number > matchedAt { (hasLostEntries, match) = (true, .zero) }
         switch phase {
-        case .probing: probe(from: max(min(next.previous, shared.next), match.next))
+        // A probe may be refused twice. A further step back could pass the log's start, and cost a snapshot.
+        case .probing: probe(from: max(min(next, shared.next), match.next))
         case .replicating: probe(from: match == .zero ? shared.next : match.next)
         case .snapshot: break
         }
