@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import tribe
+from http_client import Connection
 from job_clusters import QUEUES, all_jobs, data, fill, planned, takes_jobs, try_to_fill
 from resp_client import Error
 from test_backup import succeed
@@ -53,6 +54,18 @@ def test_a_server_that_was_tried_under_another_name_waits_until_it_is_confirmed(
     wait_until(lambda: not (data(node) / "renamed").exists(), "the confirmation is kept")
     node.kill()
     assert takes_jobs(node.start()) and ask(node, ("GET", "hello")) == [b"1"]
+
+
+def test_every_request_that_runs_out_of_time_says_why(cluster):
+    node = start_alone(cluster)
+    grow(cluster, node)
+    assert_refuses(node)
+    with Connection(node.port) as client:
+        # The deadlines fall on all phases of the connections' sweep.
+        for time in range(1, 100, 3):
+            headers = {"X-Request-Timeout": f"{time}ms", "Content-Type": "application/json"}
+            answer = client.request("POST", "/v1/jobs", body=b'{"type": "t"}', headers=headers)
+            assert "tribe jobs begin" in answer.json()["detail"]
 
 
 def test_an_unused_server_whose_roster_grows_by_reload_waits_for_its_peers(cluster):

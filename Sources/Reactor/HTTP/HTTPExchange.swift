@@ -159,6 +159,11 @@ extension HTTPExchange {
         deadline = loop.monotonicNow + milliseconds
     }
 
+    /// Puts the deadline off, for a handler that has a deadline and a better answer of its own. On the home loop.
+    package func expireLater(by milliseconds: UInt64) {
+        deadline += min(milliseconds, .max - deadline)
+    }
+
     var output: OutputBuffer {
         if let detached { return detached }
         if holder === loop, let connection { return connection.output(for: self) }

@@ -16,13 +16,21 @@ struct JobCall: Sendable {
     /// The caller's token, if it may not have every queue.
     private let bound: Token?
 
+    /// Milliseconds by which the connection's deadline follows `time`. The job plane's answer says why a request is
+    /// late, so it must come first.
+    private static let graceTime: UInt64 = 500
+
     init(_ service: APIService, _ exchange: HTTPExchange) {
         self.exchange = exchange
         node = service.node
         jobs = JobService.of(service.node)
         time = service.requestTime(of: exchange.head) ?? service.node.live.requestTime
         bound = service.access.isUnguarded ? nil : Self.bound(exchange)
+        exchange.expireLater(by: Self.graceTime)
     }
+
+    /// Lets the request last `wait` milliseconds longer than usual.
+    func allow(wait: UInt64) { exchange.expire(after: time + wait + Self.graceTime) }
 
     private static func bound(_ exchange: HTTPExchange) -> Token? {
         guard let token = exchange.caller as? Token, !token.hasAllQueues else { return nil }

@@ -12,7 +12,7 @@ enum JobHandlers {
         var query = QueryFields(head.query)
         let wait = query.duration("wait", in: JobRanges.wait) ?? 0
         guard query.finish(exchange) else { return }
-        exchange.expire(after: call.time + wait)
+        call.allow(wait: wait)
         call.perform { try await call.watch(id, for: wait) }
     }
 

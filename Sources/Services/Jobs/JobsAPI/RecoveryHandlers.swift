@@ -63,7 +63,7 @@ enum RecoveryHandlers {
             return call.exchange.respond(
                 .forbidden, "This affects all queues, but the token is limited to some.")
         }
-        call.exchange.expire(after: call.time + time)
+        call.allow(wait: time)
         let home = call.exchange.loop
         call.jobs.tellLater { jobs in
             guard let parts = jobs.parts else { preconditionFailure("a request before the start") }

@@ -20,7 +20,7 @@ enum WorkerHandlers {
         let exchange = call.exchange
         let lease = exchange.readJSON(body, isOptional: queue != nil) { LeaseBody.read(&$0, queue: queue) }
         guard let lease, call.admits(lease.request.queues) else { return }
-        exchange.expire(after: call.time + lease.wait)
+        call.allow(wait: lease.wait)
         let (workers, address) = (WorkerService.of(call.node), exchange.peerAddress)
         workers.note(lease.request, from: address, jobs: 0, on: exchange.loop)
         let ticket = call.jobs.lease(lease.request, wait: lease.wait, on: exchange.loop, time: call.time) { reply in
