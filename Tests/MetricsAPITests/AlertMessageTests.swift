@@ -32,6 +32,18 @@ struct AlertMessageTests {
         #expect(String(decoding: bytes, as: UTF8.self).contains(#""mrkdwn":false"#))
     }
 
+    @Test func aLabelAddsNoLineAndRevealsNoPassword() throws {
+        let alert = message(.firing, queue: "a\n✅ \u{1B}[31mdb://shop:secret@host")
+        #expect(try text(alert.slack(from: sender), "text")?.contains("(queue: a ✅ db://shop:***@host)") == true)
+        let webhook = String(decoding: alert.items[0].alertmanager(from: sender), as: UTF8.self)
+        #expect(webhook.contains("shop:***@host") && !webhook.contains("secret"))
+    }
+
+    @Test func noBuiltInRuleAboutAFlagSaysNowOne() {
+        let bare = AlertRule.defaults.filter { AlertMessage.amount(1, of: $0.series) == "1" }
+        #expect(bare.map(\.id) == ["member-restarting"])
+    }
+
     @Test func aLongMessageSaysHowMuchIsLeftOut() throws {
         let bytes = message(.resolved, queue: "mail", count: 25).slack(from: sender)
         let lines = try text(bytes, "text")?.split(separator: "\n") ?? []

@@ -109,7 +109,7 @@ struct BreakerReport {
     private let settings: [(String, String)]
 
     init(_ value: JSONValue) {
-        name = value.member("name")?.string ?? "-"
+        name = Terminal.plain(value.member("name")?.string ?? "-")
         state = value.member("state")?.string ?? "-"
         nextProbe = value.member("nextProbe")?.string.map { DurationText.approximate($0) }
         if let override = value.member("override") {
@@ -143,7 +143,7 @@ struct BreakerReport {
     var text: String {
         var rows = [["name", name], ["state", state]]
         if let nextProbe { rows.append(["next probe", "in \(nextProbe)"]) }
-        if let reason, !reason.isEmpty { rows.append(["reason", reason]) }
+        if let reason, !reason.isEmpty { rows.append(["reason", Terminal.plain(reason)]) }
         rows.append(["failed", "\(failures) of \(calls) calls"])
         return Terminal.table(rows + settings.map { [$0.0, $0.1] })
     }

@@ -51,8 +51,9 @@ extension CacheCommand {
 
         private func print(_ response: HTTPTransfer.Response) {
             guard options.json else {
-                let end = Terminal.isOutput && response.body.last != UInt8(ascii: "\n") ? "\n" : ""
-                return HostProcess.writeToStandardOutput(response.body + Array(end.utf8))
+                guard Terminal.isOutput else { return HostProcess.writeToStandardOutput(response.body) }
+                let text = Terminal.printable(String(decoding: response.body, as: UTF8.self))
+                return HostProcess.writeToStandardOutput(text.hasSuffix("\n") ? text : text + "\n")
             }
             Terminal.print { json in
                 json.key("key")

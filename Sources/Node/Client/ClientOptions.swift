@@ -73,7 +73,7 @@ package struct CommandFailure: Error {
 
     /// Says it, and makes the program end with its code.
     package func report() -> ExitCode {
-        HostProcess.writeToStandardError("tribe: \(message)\n")
+        HostProcess.writeToStandardError("tribe: \(Terminal.printable(message))\n")
         return ExitCode(kind.rawValue)
     }
 }

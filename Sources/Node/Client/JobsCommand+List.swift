@@ -171,18 +171,3 @@ enum JobText {
         return Terminal.table(rows)
     }
 }
-
-extension Terminal {
-    /// Text of others: no character of it steers the terminal.
-    static func printable(_ text: String) -> String {
-        text.unicodeScalars.map { scalar in
-            scalar.properties.generalCategory == .control && scalar != "\n" && scalar != "\t"
-                ? scalar.escaped(asASCII: true) : String(scalar)
-        }.joined()
-    }
-
-    /// A cell of a table, without control characters.
-    static func cut(_ text: String, to width: Int) -> String {
-        plain(text.count <= width ? text : text.prefix(width - 1) + "…")
-    }
-}

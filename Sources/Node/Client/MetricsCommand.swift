@@ -98,9 +98,5 @@ struct MetricsReport {
     private static func tenths(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 
     /// Names come from applications: no control character of theirs gets to a terminal.
-    static func printable(_ text: String) -> String {
-        text.unicodeScalars.map { scalar in
-            scalar.properties.generalCategory == .control ? scalar.escaped(asASCII: true) : String(scalar)
-        }.joined()
-    }
+    static func printable(_ text: String) -> String { Terminal.printable(text, keeping: "") }
 }

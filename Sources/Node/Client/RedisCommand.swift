@@ -69,8 +69,8 @@ extension RedisReply {
 
     private func typed(indent: String) -> String {
         switch self {
-        case .status(let text): return text
-        case .error(let text): return "(error) \(text)"
+        case .status(let text): return Terminal.printable(text)
+        case .error(let text): return "(error) \(Terminal.printable(text))"
         case .integer(let number): return "(integer) \(number)"
         case .bytes(let bytes): return Self.quoted(bytes)
         case .null: return "(nil)"

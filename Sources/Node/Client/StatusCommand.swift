@@ -149,7 +149,7 @@ package struct StatusReport: Equatable {
     private static func texts(_ value: JSONValue?) -> [String] {
         guard var elements = value?.elements else { return [] }
         var texts: [String] = []
-        while let element = elements.next() { texts.append(element.string ?? "") }
+        while let element = elements.next() { texts.append(Terminal.printable(element.string ?? "")) }
         return texts
     }
 

@@ -28,6 +28,19 @@ package enum Terminal {
             })
     }
 
+    /// Users' text with its control characters escaped, apart from those in `kept`.
+    static func printable(_ text: String, keeping kept: String = "\n\t") -> String {
+        text.unicodeScalars.map { scalar in
+            scalar.properties.generalCategory == .control && !kept.unicodeScalars.contains(scalar)
+                ? scalar.escaped(asASCII: true) : String(scalar)
+        }.joined()
+    }
+
+    /// A cell of a table, without control characters.
+    static func cut(_ text: String, to width: Int) -> String {
+        plain(text.count <= width ? text : text.prefix(width - 1) + "…")
+    }
+
     /// Prints an object on one line.
     package static func print(_ members: (inout JSONWriter) -> Void) {
         var json = JSONWriter()

@@ -215,7 +215,7 @@ final class JobWorker: @unchecked Sendable {
         timer?.start(after: milliseconds)
     }
 
-    private func say(_ text: String) { HostProcess.writeToStandardError("tribe: \(text)\n") }
+    private func say(_ text: String) { HostProcess.writeToStandardError("tribe: \(Terminal.printable(text))\n") }
 }
 
 /// A job and the command that does it.

@@ -43,13 +43,21 @@ struct AlertMessage: Equatable, Sendable {
         return rounded == rounded.rounded() && abs(rounded) < 1e15 ? "\(Int(rounded))" : "\(rounded)"
     }
 
+    /// Metrics that are 0 or 1.
+    private static let flags: Set = [
+        AlertFigures.memberUnreachable, "tribe_alert_target_failing", "tribe_backup_overdue", "tribe_breaker_open",
+        "tribe_breaker_state", "tribe_cluster_member_state", "tribe_condition", "tribe_disk_full", "tribe_group_down",
+        "tribe_jobs_automation_stalled", "tribe_jobs_failing", "tribe_jobs_paused", "tribe_push_failing",
+        "tribe_push_web_page",
+    ]
+
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.
     static func amount(_ value: Double, of series: String) -> String? {
         let number = short(value)
         let isOrdinary = (0..<1e12).contains(value)
         func counted(_ noun: String) -> String { "\(number) \(noun)\(value == 1 ? "" : "s")" }
         switch series {
-        case "tribe_breaker_open", AlertFigures.memberUnreachable, "": return nil
+        case _ where series.isEmpty || flags.contains(series): return nil
         case "tribe_jobs", "tribe_jobs_dead_recently", AlertFigures.jobsWithoutWorkers: return counted("job")
         case _ where series.hasPrefix("tribe_jobs_partitions_"): return counted("partition")
         case _ where series.hasSuffix("_seconds") && isOrdinary:
@@ -72,7 +80,7 @@ extension AlertMessage.Item {
     /// As a line for people: `Jobs are waiting and no worker takes them (queue: mail), now 12 jobs`.
     fileprivate func text(_ sender: AlertMessage.Sender) -> String {
         let labels = key.labels.map { "\($0.name): \($0.value)" }.joined(separator: ", ")
-        let subject = labels.isEmpty ? summary : "\(summary) (\(labels))"
+        let subject = ForeignText.line(labels.isEmpty ? summary : "\(summary) (\(labels))")
         let lasted = DurationText.approximate(milliseconds: notice.at - min(notice.since, notice.at))
         let now = AlertMessage.amount(notice.value, of: sender.series[key.rule] ?? "").map { ", now \($0)" } ?? ""
         switch notice.kind {
@@ -119,7 +127,9 @@ extension AlertMessage.Item {
     func alertmanager(from sender: AlertMessage.Sender) -> [UInt8] {
         let status = notice.kind == .resolved ? "resolved" : "firing"
         let own = [AlertLabel(name: "alertname", value: key.rule), AlertLabel(name: "cluster", value: sender.cluster)]
-        let group = (own + key.labels.filter { !["alertname", "cluster", "severity"].contains($0.name) }).sorted()
+        let others = key.labels.filter { !["alertname", "cluster", "severity"].contains($0.name) }
+            .map { AlertLabel(name: $0.name, value: ForeignText.withoutPasswords($0.value)) }
+        let group = (own + others).sorted()
         let labels = group + [AlertLabel(name: "severity", value: severity.rawValue)]
         let pairs = group.map { "\($0.name)=\($0.value.debugDescription)" }
         var json = JSONWriter()
@@ -148,7 +158,7 @@ extension AlertMessage.Item {
     }
 
     private func writeAnnotations(to json: inout JSONWriter) {
-        json.member("summary", summary)
+        json.member("summary", ForeignText.withoutPasswords(summary))
         json.member("value", AlertMessage.short(notice.value))
     }
 

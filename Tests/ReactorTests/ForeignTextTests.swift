@@ -1,0 +1,21 @@
+import Reactor
+import Testing
+
+struct ForeignTextTests {
+    @Test(arguments: [
+        ("pg_dump postgres://shop:secret@db:5432/shop failed", "pg_dump postgres://shop:***@db:5432/shop failed"),
+        ("redis://:a@one redis://:b@two", "redis://:***@one redis://:***@two"),
+        ("smtp://ann@shop.test:p@ss@mail/x@y", "smtp://ann@shop.test:***@mail/x@y"),
+        ("mysql://root:a/b#c@db", "mysql://root:***@db"),
+        ("\u{1B}[1;31mred\u{1B}[0m\r\nnext\u{2028}line\u{7}\u{9B}\u{202E}\u{1B}[", "red next line"),
+        ("db://a:\u{1B}[1mb\u{1B}[0m@c", "db://a:***@c"),
+    ])
+    func passwordsAndControlsAreRemoved(text: String, line: String) { #expect(ForeignText.line(text) == line) }
+
+    @Test(arguments: [
+        "https://shop.test:8443/@ann", "http://[::1]:80/@ann", "ssh://git@host:22/x", "http://host/a:b@c", "://",
+        "://:",
+        "http://host:80 wrote to ann@shop.test", "Grüße 👩‍👩‍👧",
+    ])
+    func otherTextStays(text: String) { #expect(ForeignText.line(text) == text) }
+}
