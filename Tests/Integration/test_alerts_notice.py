@@ -59,6 +59,18 @@ def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
         assert not failing(client, queue)
 
 
+def test_a_restart_is_no_all_clear():
+    with running(1, loops=2) as cluster:
+        node = cluster["n1"]
+        with Connection(node.port) as client:
+            for _ in range(2):
+                enqueue(client, "mail")
+                settle(client, lease(client, "mail")[0], "fail", error=ERROR, retryIn="1h")
+        node.kill()
+        with Connection(node.start().port) as client:
+            wait_until(lambda: failing(client, "mail"), "the queue is still failing")
+
+
 def test_the_alert_names_the_queue_and_the_latest_error_which_only_admins_see(node):
     assert send(node, "PUT", f"{ALERTS}/rules/jobs-failing", {"for": "0s"}).status == 200
     with Connection(node.port) as client:
@@ -68,7 +80,7 @@ def test_the_alert_names_the_queue_and_the_latest_error_which_only_admins_see(no
             settle(client, lease(client, queue)[0], "fail", error=error, retryIn="1h")
         (alert,) = wait_until(lambda: firing(node, "jobs-failing"), "it fires", 30, 0.2)
         assert alert["labels"] == {"queue": queue}
-        assert "latest error: TypeError: mailer is undefined" in alert["summary"]
+        assert "(type " in alert["summary"] and "latest error: TypeError: mailer is undefined" in alert["summary"]
         wait_until(lambda: node.get("/api/health")["score"] <= 85, "the score is lower")
         for path in ("/metrics", "/metrics?scope=cluster", "/api/health", "/v1/metrics/figures"):
             body = client.request("GET", path).body

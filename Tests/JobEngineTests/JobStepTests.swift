@@ -46,19 +46,6 @@ struct JobStepTests {
         #expect(jobs.count(.ready) == 1)
     }
 
-    @Test func aWaitEndsTheFailuresOfItsQueue() throws {
-        let queue = jobs.machine.queues.rows[0].name
-        // A queue without ready jobs would forget its failures anyway.
-        try jobs.enqueue([.make { $0.timeout = 1_000 }])
-        for id in [JobID.lowest, job.id] {
-            jobs.machine.failures.noteFailure(of: id, in: queue, JobError(kind: "", message: "down"))
-        }
-        try step("a", .save(job.token, result: nil))
-        #expect(jobs.machine.failures.error(of: queue) == "down")
-        try step("b", .wait(job.token, until: .after(60_000)))
-        #expect(jobs.machine.failures.error(of: queue) == nil)
-    }
-
     @Test func aRemovedJobLeavesNoRow() throws {
         try step("a", .save(job.token, result: [49]))
         try jobs.settle(job)

@@ -51,6 +51,16 @@ struct AlertFiguresTests {
         #expect(figures.read([average, requests, percentiles], []).first?.value == figure)
     }
 
+    @Test func aJobThatBeginsAWaitCountsAsWork() {
+        var figures = AlertFigures()
+        let unattended = [0, 1, 1].map { count in
+            var waits = MetricFamily("tribe_jobs_waits_total", .counter, "")
+            waits.add(count, ("queue", "mail"))
+            return figures.read(families(ready: 3) + [waits], []).last?.value
+        }
+        #expect(unattended == [3, 0, 3])
+    }
+
     @Test(.optimisedOnly) func aPausedQueueRaisesNothing() { #expect(day(cronStopsAt: 0, isPaused: true) == [:]) }
 
     @Test(.optimisedOnly) func aQueueWhoseCronHasStoppedDoes() {

@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A job of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"}
       - alert: TribeJobsWithoutWorkers
-        expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0 unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0 unless max by (queue) (tribe_jobs_paused) > 0"
+        expr: "sum by (queue) (tribe_jobs{state=\"ready\"}) > 0 unless sum by (queue) (tribe_jobs{state=\"leased\"}) > 0 unless sum by (queue) (tribe_jobs_waiting_workers) > 0 unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_waits_total[2m])) > 0 unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0 unless max by (queue) (tribe_jobs_paused) > 0"
         for: 10m
         labels: {severity: critical}
         annotations: {summary: "No worker takes the jobs of {{ $labels.queue }}"}

@@ -71,6 +71,7 @@ ALERTS = [
           'sum by (queue) (tribe_jobs{state="ready"}) > 0 unless sum by (queue) (tribe_jobs{state="leased"}) > 0'
           " unless sum by (queue) (tribe_jobs_waiting_workers) > 0"
           " unless sum by (queue) (increase(tribe_jobs_completed_total[2m])) > 0"
+          " unless sum by (queue) (increase(tribe_jobs_waits_total[2m])) > 0"
           " unless sum by (queue) (increase(tribe_jobs_failed_total[2m])) > 0" + NOT_PAUSED, "10m",
           "critical", "No worker takes the jobs of {{ $labels.queue }}"),
     Alert("TribePushFailing", "max by (queue) (tribe_push_failing) > 0", "30s",

@@ -62,10 +62,10 @@ extension JobService {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
         let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
         let rows = named.map { Row(name: $0.name, queues: [$0]) }
-        var families = Self.sizes(rows, .highest, now: loop.now) + Self.totals(rows, .highest) + failing(rows)
+        var families = Self.sizes(rows, .highest, now: loop.now) + totals(rows, .highest) + failing(rows)
         if !others.isEmpty {
             let rest = [Row(name: "(others)", queues: Array(others))]
-            families += Self.sizes(rest, .sum, now: loop.now) + Self.totals(rest, .sum) + failing(rest)
+            families += Self.sizes(rest, .sum, now: loop.now) + totals(rest, .sum) + failing(rest)
         }
         return families + [waiting(Set(named.map(\.name)))]
     }
@@ -92,7 +92,12 @@ extension JobService {
         return [jobs, ages, dead, paused]
     }
 
-    private static func totals(_ rows: [Row], _ merging: MetricFamily.Merging) -> [MetricFamily] {
+    private var ledCopies: [QueuePartition.OpenCopy] {
+        parts?.held.all.map(\.status).filter(\.isLeader).compactMap(\.copy) ?? []
+    }
+
+    private func totals(_ rows: [Row], _ merging: MetricFamily.Merging) -> [MetricFamily] {
+        let waits = ledCopies.map(\.waitCounts)
         func counter(_ name: String, _ help: String, _ value: (QueueFigures) -> UInt64) -> MetricFamily {
             var family = MetricFamily(name, .counter, help, merging: merging)
             for row in rows { family.add(row.queues.reduce(0) { $0 + value($1) }, ("queue", row.name)) }
@@ -102,34 +107,33 @@ extension JobService {
             counter("tribe_jobs_enqueued_total", "Jobs enqueued.") { $0.enqueued },
             counter("tribe_jobs_completed_total", "Jobs completed.") { $0.completed },
             counter("tribe_jobs_failed_total", "Attempts that failed.") { $0.failed },
+            counter("tribe_jobs_waits_total", "Runs that ended in a wait, since the queue's leader started.") { queue in
+                waits.reduce(0) { $0 + $1[queue.name, default: 0] }
+            },
         ]
     }
 
     private func failing(_ rows: [Row]) -> [MetricFamily] {
-        var family = MetricFamily(
-            "tribe_jobs_failing", .gauge, "1 while the jobs of a queue with workers keep failing, else 0.",
-            merging: .highest)
+        let failures = ledCopies.map(\.failures)
         var details = MetricFamily.alertDetails
-        let failures = parts?.held.all.map(\.status).filter(\.isLeader).compactMap(\.copy?.failures) ?? []
-        for row in rows {
-            let worked = row.queues.filter { $0.setup?.rules.isPushed != true }
-            guard !worked.isEmpty else { continue }
-            let error = worked.flatMap { queue in failures.compactMap { $0.error(of: queue.name) } }.first
-            family.add(error == nil ? 0 : 1, ("queue", row.name))
-            guard let error, !error.isEmpty else { continue }
-            details.add(detail: "latest error: \(error)", to: family.name, ("queue", row.name))
+        func summary(of queue: QueueFigures) -> String? {
+            failures.compactMap { $0.summary(of: queue.name) }.first ?? parts?.pusher.failures.summary(of: queue.name)
         }
-        return [family, details, failingPushes(rows)]
-    }
-
-    private func failingPushes(_ rows: [Row]) -> MetricFamily {
-        var family = MetricFamily(
-            "tribe_push_failing", .gauge, "1 while the pushes of a queue keep failing, else 0.", merging: .highest)
-        for row in rows where row.queues.contains(where: { $0.setup?.rules.isPushed == true }) {
-            let isFailing = row.queues.contains { parts?.pusher.failures.isFailing($0.name) == true }
-            family.add(isFailing ? 1 : 0, ("queue", row.name))
+        func gauge(_ name: String, _ help: String, isPushed: Bool) -> MetricFamily {
+            var family = MetricFamily(name, .gauge, help, merging: .highest)
+            for row in rows {
+                let queues = row.queues.filter { ($0.setup?.rules.isPushed == true) == isPushed }
+                guard !queues.isEmpty else { continue }
+                let detail = queues.compactMap(summary).first
+                family.add(detail == nil ? 0 : 1, ("queue", row.name))
+                if let detail { details.add(detail: detail, to: name, ("queue", row.name)) }
+            }
+            return family
         }
-        return family
+        let worked = gauge(
+            "tribe_jobs_failing", "1 while the jobs of a queue with workers keep failing, else 0.", isPushed: false)
+        let pushed = gauge("tribe_push_failing", "1 while the pushes of a queue keep failing, else 0.", isPushed: true)
+        return [worked, details, pushed]
     }
 
     private func waiting(_ named: Set<String>) -> MetricFamily {

@@ -82,7 +82,7 @@ extension JobMachine {
         try tables.update(job)
         let place = queues.place(of: job.queue)
         queues[place].completed += 1
-        failures.noteSuccess(in: queues.rows[place].name)
+        try noteSuccess(of: job)
         try followUp(job, result: result)
         try makeRoom(place)
         return .done(.completed, expiresAt: nil)
@@ -95,7 +95,7 @@ extension JobMachine {
         job.lostCount = 0
         queues[queues.place(of: job.queue)].failed += 1
         // A worker that gives a job up is working.
-        if !isFinal { failures.noteFailure(of: job.id, in: queues.name(of: job.queue), error) }
+        if !isFinal { try noteFailure(of: job, error, isFirstAttempt: job.attempt == 1) }
         if isFinal || job.attempt >= job.head.attemptsMax {
             try bury(&job, error)
         } else {

@@ -15,6 +15,8 @@ final class JobMachine {
     let lists: JobLists
     var queues: QueueTable
     var failures = QueueFailures()
+    /// By queue: the runs that have ended in a wait since the file was opened.
+    var waitCounts: [String: UInt64] = [:]
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
     /// Nil until a group is claimed.
@@ -281,7 +283,11 @@ extension JobMachine {
         queues[place].remove(job)
         (job.state, job.rank) = (state, rank)
         queues[place].add(job)
-        if state == .ready { noteReady(job, place) }
+        switch state {
+        case .ready: noteReady(job, place)
+        case .held, .leased, .retrying: break
+        case .scheduled, .completed, .dead, .cancelled: forgetFailures(of: job)
+        }
         if job.extras.contains(.limit) { try automation?.keys.update(job) }
     }
 
@@ -324,6 +330,7 @@ extension JobMachine {
         if job.extras.contains(.limit) { try automation?.keys.remove(job) }
         if job.extras.contains(.steps) { try steps?.delete(of: job.id) }
         noteVacancy(job)
+        forgetFailures(of: job)
         try tables.delete(job.id)
         queues[queues.place(of: job.queue)].remove(job)
     }

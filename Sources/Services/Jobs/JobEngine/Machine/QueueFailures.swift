@@ -1,38 +1,81 @@
-/// Tells a broken worker from a job that fails by itself, long before any job dies. A pure core.
+import Reactor
+
+/// Tells broken work from a job that fails by itself, long before any job dies. A pure core.
 ///
-/// Every copy of a partition keeps this in memory as it applies settlements, so a new leader knows it too.
+/// Failures are judged for each kind of work, so that sound job types and sound steps cannot hide a broken one. Every
+/// copy of a partition keeps this in memory as it applies settlements, so a new leader knows it too.
 package struct QueueFailures: Sendable {
+    struct Kind: Equatable {
+        let type: String
+        let finishedSteps: Int
+    }
+
+    /// The failures of one kind since its last success.
     private struct Streak {
-        /// The first job that failed since the last success.
-        let first: JobID
-        /// The latest error, once another job has failed too.
+        let kind: Kind
+        /// The latest jobs that have failed and may still run.
+        var jobs: [JobID]
+        /// The latest error. Nil until two different jobs have failed their first attempt.
         var error: String?
     }
 
-    private var streaks: [String: Streak] = [:]
+    /// By queue, with the latest failure last.
+    private var streaks: [String: [Streak]] = [:]
 
-    /// Characters of an error that are kept.
+    private static let streaksMax = 64
+    private static let jobsMax = 8
+    /// Unicode scalars of an error that are kept, and those that are first searched for passwords.
     private static let errorMax = 200
+    private static let errorSearchedMax = 2_500
 
-    /// The latest error, if at least two jobs of the queue have failed since its last success.
-    package func error(of queue: String) -> String? { streaks[queue]?.error }
+    var isEmpty: Bool { streaks.isEmpty }
 
-    mutating func noteFailure(of job: JobID, in queue: String, _ error: JobError) {
-        let text = [error.kind, error.message].filter { !$0.isEmpty }.joined(separator: ": ")
-        var streak = streaks[queue] ?? Streak(first: job)
-        if job != streak.first || streak.error != nil {
-            streak.error = String(text.prefix(Self.errorMax).map { $0.isNewline ? " " : $0 })
-        }
-        streaks[queue] = streak
+    /// Names the failing work of a queue and its latest error. Nil if no kind of work keeps failing.
+    package func summary(of queue: String) -> String? {
+        let failing = streaks[queue, default: []].filter { $0.error != nil }
+        guard let latest = failing.last, let error = latest.error else { return nil }
+        let steps = latest.kind.finishedSteps
+        let others = Set(failing.map(\.kind.type)).count - 1
+
+        var text = "type \(latest.kind.type)"
+        if steps > 0 { text += " after \(steps) \(steps == 1 ? "step" : "steps")" }
+        if others > 0 { text += " and \(others) more" }
+        return error.isEmpty ? text : "\(text), latest error: \(error)"
     }
 
-    mutating func noteSuccess(in queue: String) { if !streaks.isEmpty { streaks[queue] = nil } }
+    func watches(type: String, in queue: String) -> Bool { streaks[queue]?.contains { $0.kind.type == type } == true }
 
-    /// A queue without jobs to run has no way to prove that its workers are well again.
-    mutating func forgetIdle(among queues: QueueTable) {
-        for name in streaks.keys {
-            let row = queues.place(of: name).map { queues.rows[$0] }
-            if [.ready, .leased, .retrying].allSatisfy({ row?[$0] ?? 0 == 0 }) { streaks[name] = nil }
+    mutating func noteFailure(of job: JobID, _ kind: Kind, in queue: String, _ error: JobError, isFirstAttempt: Bool) {
+        var all = streaks[queue] ?? []
+        var streak = all.firstIndex { $0.kind == kind }.map { all.remove(at: $0) } ?? Streak(kind: kind, jobs: [])
+        guard isFirstAttempt || streak.error != nil else { return }
+
+        streak.jobs = streak.jobs.filter { $0 != job }.suffix(Self.jobsMax - 1) + [job]
+        if streak.jobs.count > 1 || streak.error != nil { streak.error = Self.text(of: error) }
+        all.append(streak)
+        if all.count > Self.streaksMax { all.remove(at: all.firstIndex { $0.error == nil } ?? 0) }
+        streaks[queue] = all
+    }
+
+    mutating func noteSuccess(_ kind: Kind, in queue: String) { removeStreaks(of: queue) { $0.kind == kind } }
+
+    /// The job will not run soon. A streak without jobs to run ends, because nothing could prove its work sound again.
+    mutating func forget(_ job: JobID, in queue: String) {
+        while let index = streaks[queue]?.firstIndex(where: { $0.jobs.contains(job) }) {
+            streaks[queue]?[index].jobs.removeAll { $0 == job }
+            removeStreaks(of: queue, where: \.jobs.isEmpty)
         }
+    }
+
+    private mutating func removeStreaks(of queue: String, where isOver: (Streak) -> Bool) {
+        streaks[queue]?.removeAll(where: isOver)
+        if streaks[queue]?.isEmpty == true { streaks[queue] = nil }
+    }
+
+    /// Cuts last, because a password is recognised by the `@` after it.
+    private static func text(of error: JobError) -> String {
+        let whole = [error.kind, error.message].filter { !$0.isEmpty }.joined(separator: ": ")
+        let line = ForeignText.line(String(whole.unicodeScalars.prefix(errorSearchedMax)))
+        return String(line.unicodeScalars.prefix(errorMax))
     }
 }

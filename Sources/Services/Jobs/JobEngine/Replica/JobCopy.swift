@@ -105,7 +105,6 @@ extension JobCopy {
         if !wasAlone, log.state != before || results.write != nil { needsSave = true }
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
         results.ready = try machine.takeReady()
-        machine.failures.forgetIdle(among: machine.queues)
         results.status = try status()
         return results
     }
@@ -152,8 +151,8 @@ extension JobCopy {
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
-            failures: machine.failures, groups: machine.groups?.rows ?? [:], hasSteps: machine.steps != nil,
-            areStepsRaised: machine.steps?.isRaised == true)
+            failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.groups?.rows ?? [:],
+            hasSteps: machine.steps != nil, areStepsRaised: machine.steps?.isRaised == true)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {

@@ -60,6 +60,8 @@ package struct JobCopyStatus: Sendable {
     package var isUsed = false
     package var automation = AutomationStatus()
     package var failures = QueueFailures()
+    /// See `JobMachine.waitCounts`.
+    package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable groups that have been queried.
     var groups: [UInt8: GroupTables.Row] = [:]
     /// The tables have version 5 or later.

@@ -45,7 +45,7 @@ extension JobMachine {
         var job = try namedJob(id)
         // Only after the renewal, which takes a lost lease out of both counts.
         (job.attempt, job.lostCount) = (1, 0)
-        return try store(JobStep(name: name, state: .done, at: time, result: result), in: job)
+        return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 
     private func wait(_ request: StepRequest, until: UInt64, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
@@ -75,12 +75,11 @@ extension JobMachine {
         }
 
         let job = try namedJob(id)
-        let answer = try store(step, over: known, in: job)
+        let answer = try store(step, over: known, in: job, isProgress: known == nil)
         guard case .steps = answer else { return answer }
         if step.state == .waiting {
             _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline - time)))
-            // The run has ended well, although the job may not complete for days.
-            failures.noteSuccess(in: queues.name(of: job.queue))
+            waitCounts[queues.name(of: job.queue), default: 0] += 1
         }
         return .steps([step.withResultOfEvent(among: waits)])
     }
@@ -127,13 +126,18 @@ extension JobMachine {
     }
 
     /// Writes both rows or neither, and wakes a job whose wait this ends.
-    private func store(_ step: JobStep, over old: StepRow? = nil, in job: JobRow) throws(DatabaseFault) -> JobAnswer {
+    ///
+    /// - Parameter isProgress: the job's handler has reached this step for the first time.
+    private func store(
+        _ step: JobStep, over old: StepRow? = nil, in job: JobRow, isProgress: Bool = false
+    ) throws(DatabaseFault) -> JobAnswer {
         let table = try stepsForWriting()
         let growth = step.size - (old?.step.size ?? 0)
         let totals = try table.totals(of: job.id)
         guard old != nil || totals.count < JobLimits.stepsMax, totals.bytes + growth <= JobLimits.stepBytesMax else {
             return .refused(.tooManySteps)
         }
+        if isProgress { try noteSuccess(of: job) }
         let number = beginChange()
         var row = old ?? StepRow(job: job.id, number: number, step: step)
         row.step = step

@@ -12,6 +12,7 @@ final class StepTable {
     private let selectAll: Statement
     private let selectLaterResult: Statement
     private let selectExpectedBytes: Statement
+    private let countFinished: Statement
     private let measure: Statement
     private let deleteAll: Statement
 
@@ -40,6 +41,8 @@ final class StepTable {
             SELECT size - length(payload) - ifnull(length(result), 0)
             FROM jobs JOIN bodies USING (id) LEFT JOIN notes USING (id) WHERE id = ? AND NOT (\(JobTables.isLost))
             """)
+        countFinished = try database.prepare(
+            "SELECT count(*) FROM steps WHERE job = ? AND NOT \(Self.isWaiting) AND (is_wait = 0 OR until IS NOT NULL)")
         measure = try database.prepare(
             """
             SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result))
@@ -60,6 +63,11 @@ final class StepTable {
 
     func hasResult(of id: JobID, since token: JobToken) throws(DatabaseFault) -> Bool {
         try selectLaterResult.bind(id.rawValue).bind(token.rawValue).first { _ in true } ?? false
+    }
+
+    /// Counts results and ended waits. A notification that came before its wait says nothing of the job's progress.
+    func finishedCount(of id: JobID) throws(DatabaseFault) -> Int {
+        try countFinished.bind(id.rawValue).first { $0.int(0) } ?? 0
     }
 
     /// `bytes`: the sum of `JobStep.size`.

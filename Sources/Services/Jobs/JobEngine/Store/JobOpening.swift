@@ -58,6 +58,8 @@ package struct JobOpening: Sendable {
         try JobStoreFault.catching {
             try file?.prepare()
             let copy = try JobCopy(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
+            // A damaged job is reported when it is used. It must not keep the others from being served.
+            try? copy.machine.rebuildFailures()
             if let file, copy.storedMark != nil { try copy.replay(try file.readRing()) }
             guard copy.log.state.log != log else { return copy }
             wasUsed = copy.isUsed

@@ -330,7 +330,7 @@ extension JobStorage {
     }
 
     private func compact(_ file: JobFile) throws {
-        guard let partition = copy?.machine.partition else { return }
+        guard let partition = copy?.machine.partition, let status = try copy?.status() else { return }
         mayCompact = false
         defer { file.compacted.remove() }
         do {
@@ -346,6 +346,8 @@ extension JobStorage {
         copy = nil
         try file.replace(with: file.compacted)
         copy = try JobCopy(try Database(file.path, settings.database(isInMemory: false)), partition)
+        copy?.machine.failures = status.failures
+        copy?.machine.waitCounts = status.waitCounts
         logFileBytes = 0
     }
 }

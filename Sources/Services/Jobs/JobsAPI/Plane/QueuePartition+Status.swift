@@ -21,6 +21,7 @@ extension QueuePartition {
         let term: Term
         let automation: AutomationStatus
         let failures: QueueFailures
+        let waitCounts: [String: UInt64]
         let statistics: JobStoreStatistics
         let hasCaughtUp: Bool
         let isDiskHung: Bool
@@ -42,8 +43,8 @@ extension QueuePartition {
         return store.read { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
-                failures: $0.status.failures, statistics: statistics, hasCaughtUp: $0.hasCaughtUp,
-                isDiskHung: $0.isDiskHung,
+                failures: $0.status.failures, waitCounts: $0.status.waitCounts, statistics: statistics,
+                hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
                 hasSteps: $0.status.hasSteps)
         }

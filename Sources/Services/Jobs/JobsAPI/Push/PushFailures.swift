@@ -1,28 +1,25 @@
 import JobEngine
 
-/// Tells a broken target from a job that fails by itself, long before any job dies. A pure core.
+/// Notices a target whose route is wrong, from a single call. `QueueFailures` judges its handlers. A pure core.
 struct PushFailures {
-    /// By queue, since its last success.
-    private var strikes: [String: Int] = [:]
+    /// By queue: the latest error of its route, if no call has succeeded since.
+    private var errors: [String: String] = [:]
     /// By queue: when a web page last completed one of its jobs, in monotonic milliseconds.
     private var webPages: [String: UInt64] = [:]
 
-    private static let strikesMax = 2
     private static let webPageTime: UInt64 = 3_600_000
     private static let webPagesMax = 100
     /// These errors and redirects come from the route, whatever the job.
     private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address"]
 
-    func isFailing(_ queue: String) -> Bool { strikes[queue] == Self.strikesMax }
+    /// Nil while the route works.
+    func summary(of queue: String) -> String? { errors[queue] }
 
     mutating func note(_ outcome: Settlement.Outcome, of job: LeasedJob) {
         switch outcome {
-        case .complete: strikes[job.queue] = nil
+        case .complete: errors[job.queue] = nil
         case .fail(let error, _, _) where Self.routeErrors.contains(error.kind) || error.kind.hasPrefix("http_3"):
-            strikes[job.queue] = Self.strikesMax
-        // A handler that discards its job is working.
-        case .fail(_, _, isFinal: false) where job.attempt == 1:
-            strikes[job.queue] = min(Self.strikesMax, strikes[job.queue, default: 0] + 1)
+            errors[job.queue] = "type \(job.type), latest error: \(error.kind)"
         case .fail, .release, .extend: break
         }
     }
@@ -40,9 +37,9 @@ struct PushFailures {
     /// A queue without jobs to push has no way to prove that its target is back.
     mutating func forgetIdle(among queues: [QueueFigures]) {
         for queue in queues where [.ready, .leased, .retrying].allSatisfy({ queue.count(of: $0) == 0 }) {
-            strikes[queue.name] = nil
+            errors[queue.name] = nil
         }
     }
 
-    mutating func keep(where isPushedHere: (String) -> Bool) { strikes = strikes.filter { isPushedHere($0.key) } }
+    mutating func keep(where isPushedHere: (String) -> Bool) { errors = errors.filter { isPushedHere($0.key) } }
 }

@@ -100,7 +100,7 @@ struct AlertFigures {
             case ("tribe_jobs", "ready"): queues[queue, default: (0, 0, 0)].ready = figure.value
             case ("tribe_jobs", "leased"), ("tribe_jobs_waiting_workers", _):
                 queues[queue, default: (0, 0, 0)].workers += figure.value
-            case ("tribe_jobs_completed_total", _), ("tribe_jobs_failed_total", _):
+            case ("tribe_jobs_completed_total", _), ("tribe_jobs_failed_total", _), ("tribe_jobs_waits_total", _):
                 queues[queue, default: (0, 0, 0)].attempts += figure.value
             default: break
             }
