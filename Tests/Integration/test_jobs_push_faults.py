@@ -43,6 +43,16 @@ def test_the_retries_of_one_job_do_not_make_its_queue_failing(node):
         assert not failing(node, queue)
 
 
+@pytest.mark.parametrize("error, message, detail", [
+    ({"detail": "€" * 6_000, "class": "RangeError", "message": "mailbox is full"}, "mailbox is full", "€" * 5_461),
+    ("no such user", "no such user", '{"error": "no such user"}'),
+    ({"message": 7}, "The target answered 500.", '{"error": {"message": 7}}')], ids=["object", "text", "neither"])
+def test_a_pushed_job_has_the_error_of_its_handler(node, error, message, detail):
+    with Receiver(lambda _: Reply(500, json.dumps({"error": error}).encode())) as target:
+        job = job_in(node, enqueue(node, pushed(node, target.url), maxAttempts=1), "dead")
+    assert job["attempts"][0]["error"] == {"class": "http_500", "message": message, "detail": detail}
+
+
 def test_a_test_call_prints_the_answer_and_leaves_no_job_behind(node):
     def push(*words):
         return tribe("queues", "push", "trial", *words, "--url", node.url)

@@ -55,7 +55,8 @@ struct PushTrial {
     private static func requireSuccess(of attempt: JSONValue) throws {
         let outcome = attempt.member("outcome")?.string ?? ""
         guard outcome != "completed" else { return }
-        let reason = attempt.member("error")?.member("message")?.string ?? "it was \(outcome)"
+        let words = ["class", "message"].compactMap { attempt.member("error")?.member($0)?.string }
+        let reason = words.isEmpty ? "it was \(outcome)" : words.joined(separator: ": ")
         let detail = attempt.member("error")?.member("detail")?.string ?? ""
         let excerpt = detail.isEmpty ? "" : "\n  " + Terminal.cut(detail, to: 200)
         throw CommandFailure(kind: .negative, message: "the test job failed: " + Terminal.plain(reason) + excerpt)

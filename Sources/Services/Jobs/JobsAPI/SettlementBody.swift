@@ -55,13 +55,7 @@ enum SettlementBody {
 extension JSONShape where Output == String {
     /// Cut to what is kept: an error's stack trace is no reason to refuse the report.
     fileprivate static var errorText: JSONShape {
-        JSONShape { value, faults in
-            guard let text = JSONShape.string.read(value, faults) else { return nil }
-            guard text.utf8.count > JobLimits.errorBytesMax else { return text }
-            var end = text.utf8.index(text.startIndex, offsetBy: JobLimits.errorBytesMax)
-            while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
-            return String(text[..<end])
-        }
+        JSONShape { value, faults in JSONShape.string.read(value, faults).map(JobError.cut) }
     }
 }
 

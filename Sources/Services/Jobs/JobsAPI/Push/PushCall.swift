@@ -51,9 +51,10 @@ struct PushCall: Sendable {
             return .complete(result: isJSON ? response.body : nil)
         case .success(let response):
             let detail = String(decoding: response.body.prefix(Self.excerptMax), as: UTF8.self)
+            var error = JobError(response, detail: detail)
+            error.adoptHandlerError(in: response.body)
             return .fail(
-                JobError(response, detail: detail),
-                retryIn: response.retryAfter(at: now).map { max($0, order.backoff) },
+                error, retryIn: response.retryAfter(at: now).map { max($0, order.backoff) },
                 isFinal: response.status == 410)
         }
     }
@@ -98,6 +99,21 @@ extension JobError {
         let hint = (300..<400).contains(response.status) ? "\(place), and redirects are not followed" : ""
         self.init(
             kind: "http_\(response.status)", message: "The target answered \(response.status)\(hint).", detail: detail)
+    }
+
+    /// Takes the words of the body's `error`: an object as a worker reports it, or a text.
+    fileprivate mutating func adoptHandlerError(in body: [UInt8]) {
+        guard let document = try? JSONDocument(body), let error = document.root.member("error") else { return }
+        if let text = error.string ?? error.member("message")?.string, !text.isEmpty { message = Self.cut(text) }
+        if let text = error.member("detail")?.string { detail = Self.cut(text) }
+    }
+
+    /// Cuts a part of an error to the length that is kept.
+    static func cut(_ text: String) -> String {
+        guard text.utf8.count > JobLimits.errorBytesMax else { return text }
+        var end = text.utf8.index(text.startIndex, offsetBy: JobLimits.errorBytesMax)
+        while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
+        return String(text[..<end])
     }
 }
 
