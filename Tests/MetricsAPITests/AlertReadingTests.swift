@@ -11,6 +11,7 @@ struct AlertReadingTests {
         var alerts: [Alert] = []
         var sources = ["n1", "n2"]
         var now: UInt64 = 0
+        var isComplete = true
 
         /// Evaluates once a minute, and returns whether an alert fires after each value.
         mutating func see(_ values: Double?...) -> [Bool] {
@@ -18,8 +19,9 @@ struct AlertReadingTests {
                 now += 60_000
                 let labels = [AlertLabel(name: "operation", value: "stripe")]
                 let input = AlertBook.Input(
-                    rules: [rule], figures: value.map { [AlertFigure("calls", labels, $0)] } ?? [],
-                    sources: Set(sources.compactMap(NodeID.init)), repeatInterval: .max, message: "m",
+                    rules: [rule], figures: value.map { [AlertFigure(rule.series, labels, $0)] } ?? [],
+                    sources: Set(sources.compactMap(NodeID.init)), isComplete: isComplete, repeatInterval: .max,
+                    message: "m",
                     own: NodeID("n1")!, now: Moment(monotonic: now, wall: now))
                 for directive in book.evaluate(input, alerts) {
                     switch directive {
@@ -49,6 +51,26 @@ struct AlertReadingTests {
         #expect(world.see(100, 103, 1, 3) == [false, false, false, true])
         world = World(rule: Self.fiveInThreeMinutes)
         #expect(world.see(nil, 5) == [false, true])
+    }
+
+    @Test(arguments: [("calls", true, true), ("calls", false, false), ("tribe_jobs_failed_total", true, false)])
+    func aCounterThatVanishesBeginsAgainAtZero(series: String, isComplete: Bool, fires: Bool) {
+        var world = World(rule: AlertRule("rate", "Fails", series: series, over: 180_000, threshold: 4))
+        world.isComplete = isComplete
+        #expect(world.see(20, nil, 8) == [false, false, fires])
+    }
+
+    @Test(arguments: [nil, 7.0], [AlertRule.Missing.ends, .keeps])
+    func anAbsentCounterStandsStillUntilItRises(first: Double?, missing: AlertRule.Missing) {
+        let rule = AlertRule(
+            "quiet", "Quiet", series: "calls", over: 180_000, comparison: .below, threshold: 1, missing: missing)
+        var world = World(rule: rule)
+        #expect(world.see(first, nil, nil, nil) == [false, false, false, true])
+        let alert = world.alerts.map(\.key)
+        for _ in 0..<70 { _ = world.see(nil) }
+        world.book = AlertBook()
+        #expect(world.see(nil) == [true] && world.alerts.map(\.key) == alert)
+        #expect(world.see(1) == [false])
     }
 
     @Test func aNodeThatReturnsWithItsCountsAddsNothing() {

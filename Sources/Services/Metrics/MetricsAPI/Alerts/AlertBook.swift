@@ -65,6 +65,7 @@ struct AlertBook {
     private var held: [Instance: UInt64] = [:]
     /// By rule, for those with `over`.
     private var increases: [String: CounterIncreases] = [:]
+    private var hasEvaluated = false
 
     /// While so many alerts fire, no others begin.
     static let alertsMax = 500
@@ -74,6 +75,7 @@ struct AlertBook {
 
     /// `alerts`: those in the registry.
     mutating func evaluate(_ input: Input, _ alerts: [Alert]) -> [Directive] {
+        if !hasEvaluated { takeOver(alerts, input) }
         var directives: [Directive] = []
         var known: [Instance: Alert] = [:]
         // The oldest first: after a split, the one that began first speaks for both sides.
@@ -106,25 +108,37 @@ struct AlertBook {
         var values: [Instance: Reading] = [:]
         for rule in rules {
             let matching = input.figures.filter(rule.watches)
-            if rule.missing == .fires, !matching.isEmpty || input.isComplete {
-                values[Instance(rule: rule.id, labels: rule.labels)] = matching.isEmpty ? .absent : .present
+            let whole = Instance(rule: rule.id, labels: rule.labels)
+            if !matching.isEmpty, rule.missing == .fires || rule.watchesStandstill { values[whole] = .present }
+            for (labels, reading) in readings(of: matching, for: rule, input) {
+                values[Instance(rule: rule.id, labels: labels)] = reading
             }
-            for (figure, reading) in zip(matching, readings(of: matching, for: rule, input)) {
-                values[Instance(rule: rule.id, labels: figure.labels)] = reading
-            }
+            if matching.isEmpty, rule.missing == .fires, input.isComplete { values[whole] = .absent }
         }
         return values
     }
 
-    private mutating func readings(of figures: [AlertFigure], for rule: AlertRule, _ input: Input) -> [Reading] {
-        guard let over = rule.over else { return figures.map { .value($0.value) } }
+    private mutating func readings(
+        of figures: [AlertFigure], for rule: AlertRule, _ input: Input
+    ) -> [([AlertLabel], Reading)] {
+        guard let over = rule.over else { return figures.map { ($0.labels, .value($0.value)) } }
         let now = input.now.monotonic
         var seen = increases.removeValue(forKey: rule.id) ?? CounterIncreases(for: rule, now: now)
-        seen.note(figures, from: input.sources, now: now)
+        let judged = seen.note(figures, for: rule, input)
         increases[rule.id] = seen
-        return figures.map { figure in
-            let increase = seen.increase(of: figure.labels, over: over, now: now)
-            return seen.covers(over, now: now) ? .value(increase) : .atLeast(increase)
+        return judged.map { labels in
+            let increase = seen.increase(of: labels, over: over, now: now)
+            return (labels, seen.covers(over, now: now) ? .value(increase) : .atLeast(increase))
+        }
+    }
+
+    /// A counter may have vanished with the node that evaluated before. Its alert must not end for that.
+    private mutating func takeOver(_ alerts: [Alert], _ input: Input) {
+        hasEvaluated = true
+        for rule in input.rules where rule.takesAbsenceAsZero {
+            var known = alerts.filter { $0.key.rule == rule.id && $0.endedAt == nil }.map(\.key.labels)
+            if rule.watchesStandstill { known.removeAll { $0 == rule.labels } }
+            increases[rule.id] = CounterIncreases(for: rule, known: known, now: input.now.monotonic)
         }
     }
 

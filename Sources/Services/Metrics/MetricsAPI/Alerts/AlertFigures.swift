@@ -54,10 +54,11 @@ struct AlertFigures {
     /// Says why a rule has no value to judge. Nil if it has one, or only waits for the first queue or breaker.
     static func warning(about rule: AlertRule, _ families: [MetricFamily], _ members: [Member]) -> String? {
         let series = rule.series
+        let effect = rule.watchesStandstill ? "counts an increase of 0" : "has no value to judge"
         guard
             [jobsWithoutWorkers, memberUnreachable].contains(series) || families.contains(where: { $0.name == series })
         else {
-            return "No node has a metric \(series) at present, so the rule has no value to judge. "
+            return "No node has a metric \(series) at present, so the rule \(effect). "
                 + "GET /metrics?scope=cluster lists the metrics."
         }
         var reader = AlertFigures()
@@ -67,7 +68,7 @@ struct AlertFigures {
             "{" + figure.labels.map { "\($0.name)=\"\($0.value)\"" }.joined(separator: ", ") + "}"
         }
         let list = examples.joined(separator: ", ") + (figures.count > examples.count ? ", and others" : "")
-        return "No value of \(series) has these labels at present, so the rule has no value to judge. "
+        return "No value of \(series) has these labels at present, so the rule \(effect). "
             + (figures.isEmpty ? "The metric has no values." : "Its values have \(list).")
     }
 

@@ -59,6 +59,12 @@ struct AlertRule: Equatable, Sendable {
 
     func watches(_ figure: AlertFigure) -> Bool { figure.series == series && labels.allSatisfy(figure.labels.contains) }
 
+    /// Most counters appear with their first event. A queue's can appear with its whole past, when it gets a leader.
+    var takesAbsenceAsZero: Bool { over != nil && !series.hasPrefix("tribe_jobs_") }
+
+    /// The rule fires if a counter stands still, which includes one that does not exist.
+    var watchesStandstill: Bool { takesAbsenceAsZero && comparison == .below }
+
     func begins(at value: Double) -> Bool {
         switch comparison {
         case .above: value > threshold

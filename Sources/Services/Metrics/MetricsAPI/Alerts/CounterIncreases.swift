@@ -21,21 +21,36 @@ struct CounterIncreases {
     /// The longest time that a rule can look back.
     static let timeMax: UInt64 = 3_600_000
 
-    init(for rule: AlertRule, now: UInt64) { (series, labels, watchedSince) = (rule.series, rule.labels, now) }
+    /// - Parameter known: counters that another evaluator has seen, and that may be absent now.
+    init(for rule: AlertRule, known: [[AlertLabel]] = [], now: UInt64) {
+        series = rule.series
+        labels = rule.labels
+        watchedSince = now
+        for labels in known { counters[labels] = Counter(value: 0, seenAt: now) }
+    }
 
-    mutating func note(_ figures: [AlertFigure], from nodes: Set<NodeID>, now: UInt64) {
-        let isComparable = nodes == sources
-        sources = nodes
-        // Most counters appear with their first event. A queue's can appear with its whole past, when it gets a leader.
-        let startsAtZero = !series.hasPrefix("tribe_jobs_")
+    /// Returns the labels of the counters that can be judged.
+    mutating func note(_ figures: [AlertFigure], for rule: AlertRule, _ input: AlertBook.Input) -> [[AlertLabel]] {
+        let now = input.now.monotonic
+        let isComparable = input.sources == sources
+        sources = input.sources
         for figure in figures {
-            var counter = counters[figure.labels] ?? Counter(value: startsAtZero ? 0 : figure.value, seenAt: now)
+            let start = rule.takesAbsenceAsZero ? 0 : figure.value
+            var counter = counters[figure.labels] ?? Counter(value: start, seenAt: now)
             if isComparable, figure.value > counter.value { counter.rises.append((now, figure.value - counter.value)) }
             counter.rises.removeAll { $0.time + Self.timeMax <= now }
-            (counter.value, counter.seenAt) = (figure.value, now)
+            counter.value = figure.value
+            counter.seenAt = now
             counters[figure.labels] = counter
         }
-        counters = counters.filter { $0.value.seenAt + Self.timeMax > now }
+
+        if !rule.watchesStandstill || counters.count > figures.count + AlertBook.alertsMax {
+            counters = counters.filter { $0.value.seenAt + Self.timeMax > now }
+        }
+        let present = figures.map(\.labels)
+        guard input.isComplete, rule.takesAbsenceAsZero else { return present }
+        for absent in Set(counters.keys).subtracting(present) { counters[absent]?.value = 0 }
+        return counters.isEmpty && rule.watchesStandstill ? [labels] : Array(counters.keys)
     }
 
     func increase(of labels: [AlertLabel], over time: UInt64, now: UInt64) -> Double {
