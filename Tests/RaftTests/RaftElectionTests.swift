@@ -36,6 +36,38 @@ struct RaftElectionTests {
         #expect(bench.now - start <= 100)
     }
 
+    /// The leader has died, and both survivors have sent their PreVotes before either has read the other's.
+    private func crossingPreVotes() -> RaftBench {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(1_000)
+        let leader = bench["n1"].identity
+        bench.crash("n1")
+        for name in ["n2", "n3"] { bench.with(name) { $0.linkLost(to: leader, isReset: true, at: $1) } }
+        for name in ["n2", "n3"] { bench.timeOut(name) }
+        #expect(bench.members.compactMap(\.core?.role) == [.preCandidate, .preCandidate])
+        return bench
+    }
+
+    @Test func crossingPreVotesDoNotSplitTheVote() {
+        var bench = crossingPreVotes()
+        bench.deliver()
+        #expect(bench.leaders == ["n2"])
+    }
+
+    @Test func theOtherMemberWinsIfTheFavouredOneGetsNoMajority() {
+        var bench = crossingPreVotes()
+        let start = bench.now
+        while bench.leaders.isEmpty, bench.now < start + 1_000 {
+            // The favoured member asks all the time, and no vote reaches it.
+            let ask = bench.wire.filter { $0.from.id.text == "n2" }
+            bench.deliver { if case .vote = $0.message.body { $0.to.id.text != "n2" } else { true } }
+            bench.wire = ask
+            bench.now += 10
+            for name in ["n2", "n3"] { bench.with(name) { $0.tick(at: $1) } }
+        }
+        #expect(bench.leaders == ["n3"])
+    }
+
     @Test func theOnlyMemberThatCanWinDoesSoPromptlyAfterALongOutage() {
         var bench = RaftBench.led(by: "n1")
         for name in ["n2", "n3"] { bench.crash(name) }
