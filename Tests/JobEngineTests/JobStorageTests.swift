@@ -35,7 +35,10 @@ final class JobStorageTests {
 
     private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
 
-    private func mark() { work(.order(.mark(RedoMark(generation: 9, write: lastWrite)))) }
+    private func mark() {
+        #expect(throws: Never.self) { try file.makeRingDraft() }
+        work(.order(.mark(RedoMark(generation: 9, write: lastWrite))))
+    }
 
     private func apply(_ content: RaftContent) {
         lastWrite += 1
@@ -56,6 +59,13 @@ final class JobStorageTests {
         copy.remove()
         try HostFile.replace(copy.path, with: try databaseBytes())
         return try JobCopy(try Database(copy.path), TestJobStore.partition)
+    }
+
+    @Test(arguments: [true, false]) func aDraftOutlastsNeitherACrashNorAClose(crashes: Bool) throws {
+        try file.makeRingDraft()
+        #expect(try StoredFile(file.ring + ".new").count == RedoLimits().ringBytes)
+        if crashes { try open() } else { work(.close(isDiverged: false)) }
+        #expect(HostFile.isMissing(file.ring + ".new"))
     }
 
     // MARK: Checkpoints

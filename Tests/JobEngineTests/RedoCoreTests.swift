@@ -37,8 +37,16 @@ struct RedoCoreTests {
 
     private mutating func offset() -> Int? { core.nextBatch()?.offset }
 
-    private mutating func arm(as generation: UInt64 = 1) {
+    private mutating func draftTask() -> RedoCore.DraftTask? { core.takeDraftTask() }
+
+    private mutating func beBusy() -> RedoCore.DraftTask? {
         for _ in 0..<2 { write() }
+        return draftTask()
+    }
+
+    private mutating func arm(as generation: UInt64 = 1) {
+        #expect(beBusy() == .make)
+        core.drafted(isMade: true)
         #expect(orders().last == "mark \(generation)")
         core.noteCommit(through: lastWrite, allowsRing: true)
         core.marked(generation, isStored: true)
@@ -51,6 +59,44 @@ struct RedoCoreTests {
             for bytes in [JobEntry.raise, JobEntry(.lease(LeaseRequest(queues: ["q"]))).bytes] { write(bytes) }
         }
         #expect(Set(orders()) == ["commit"])
+        #expect(draftTask() == nil)
+    }
+
+    @Test mutating func theMarkNamesTheLastWriteAtTheEndOfTheDraft() {
+        #expect([beBusy(), beBusy()] == [.make, nil])
+        #expect(Set(orders()) == ["commit"])
+        core.drafted(isMade: true)
+        let marks = core.takeOrders().map { if case .mark(let mark) = $0 { mark.write } else { 0 as UInt64 } }
+        #expect(marks == [4])
+    }
+
+    @Test mutating func aDraftWaitsWhileTheFileIsFrozenAndGoesWhenItIsIdle() {
+        _ = beBusy()
+        core.isFrozen = true
+        tick(1)
+        _ = beBusy()
+        core.drafted(isMade: true)
+        tick(5)
+        #expect(Set(orders()) == ["commit"])
+        #expect(draftTask() == .remove)
+    }
+
+    @Test mutating func aFailedDraftBacksOff() {
+        _ = beBusy()
+        core.drafted(isMade: false)
+        tick(59)
+        #expect(beBusy() != .make)
+        tick(1)
+        arm()
+    }
+
+    @Test mutating func noDraftIsMadeWhileTheLastOneAwaitsItsRenaming() {
+        _ = beBusy()
+        core.drafted(isMade: true)
+        core.dropRing(resting: 0)
+        #expect(beBusy() == nil)
+        core.marked(1, isStored: true)
+        arm(as: 2)
     }
 
     @Test mutating func anIdleRingIsDroppedAndTheNextHasANewGeneration() {
@@ -73,6 +119,7 @@ struct RedoCoreTests {
         #expect(isTold && !isToldAgain)
         for _ in 0..<3 { write() }
         #expect(Set(orders()) == ["commit"])
+        #expect(draftTask() == nil)
     }
 
     @Test mutating func aFullRingWaitsForACommitAndThenWraps() {

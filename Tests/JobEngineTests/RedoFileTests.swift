@@ -20,6 +20,7 @@ final class RedoFileTests {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-redo-")
         file = JobFile(path: folder + "/jobs")
         copy = try TestJobStore.opening(file.path, .found).open(JobStoreSettings())
+        try file.makeRingDraft()
         ring = try file.makeRing(of: 9)
         try copy?.stage(mark: RedoMark(generation: 9, write: 0))
         for number in 1...6 {
@@ -66,7 +67,9 @@ final class RedoFileTests {
         case "missing": HostFile.remove(file.ring)
         case "short": try HostFile.replace(file.ring, with: Array(try file.readRing().prefix(5 * 4_096)))
         case "header": try flipByte(inBlock: 0)
-        case "generation": _ = try file.makeRing(of: 10)
+        case "generation":
+            try file.makeRingDraft()
+            _ = try file.makeRing(of: 10)
         default: try flipByte(inBlock: 5)
         }
         let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }

@@ -11,7 +11,7 @@ package final class DraftFile: @unchecked Sendable {
     /// The number of bytes written so far.
     package private(set) var count = 0
 
-    private static func draft(of path: String) -> String { path + ".new" }
+    static func draft(of path: String) -> String { path + ".new" }
 
     /// Removes the draft of a process that died while writing.
     package static func removeLeftover(of path: String) { _ = unsafe unlink(draft(of: path)) }
@@ -42,9 +42,13 @@ package final class DraftFile: @unchecked Sendable {
     /// The bytes written so far.
     package func openForReading() throws(HostFile.Fault) -> StoredFile { try StoredFile(draft) }
 
+    func sync() throws(HostFile.Fault) {
+        guard fsync(descriptor) == 0 else { throw HostFile.fault(draft) }
+    }
+
     /// Replaces the target, or `other` in the same folder, with the draft. The change is durable when this returns.
     package func commit(as other: String? = nil) throws(HostFile.Fault) {
-        guard fsync(descriptor) == 0 else { throw HostFile.fault(draft) }
+        try sync()
         close()
         try HostFile.move(draft, to: other ?? path)
     }
@@ -56,7 +60,8 @@ package final class DraftFile: @unchecked Sendable {
         _ = unsafe unlink(draft)
     }
 
-    private func close() {
+    /// Leaves the draft on the disk.
+    func close() {
         Glibc.close(descriptor)
         descriptor = -1
     }

@@ -9,11 +9,23 @@ package final class SyncedFile: Sendable {
     private let path: String
     private let descriptor: Int32
 
-    /// Opens the file, after creating it and syncing its folder if it does not have this size.
-    package init(_ path: String, bytes: Int) throws(HostFile.Fault) {
-        if (try? StoredFile(path).count) != bytes {
-            try HostFile.replace(path, with: Array(repeating: 0, count: bytes))
+    /// Other syncs on the same disk wait for at most this many zeros.
+    private static let pieceBytes = 256 << 10
+
+    /// Writes the zeros to a draft beside `path`. `DraftFile.removeLeftover` removes it.
+    package static func prepare(_ path: String, bytes: Int) throws(HostFile.Fault) {
+        let draft = try DraftFile(of: path)
+        let zeros = [UInt8](repeating: 0, count: pieceBytes)
+        while draft.count < bytes {
+            try draft.append(zeros.span.extracting(first: bytes - draft.count))
+            try draft.sync()
         }
+        draft.close()
+    }
+
+    /// Renames the draft that `prepare` has made, syncs its folder, and opens it.
+    package init(prepared path: String) throws(HostFile.Fault) {
+        try HostFile.move(DraftFile.draft(of: path), to: path)
         let flags = O_WRONLY | O_DSYNC | O_CLOEXEC
         var opened = unsafe open(path, flags | __O_DIRECT)
         // Some file systems, such as tmpfs, cannot bypass the page cache.

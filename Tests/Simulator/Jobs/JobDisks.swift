@@ -23,6 +23,7 @@ struct JobDisks {
     var configuration: RaftProcess.Configuration
     private var random: SeededRandom
     private var ring: [UInt8]
+    private var isDrafting = false
     private var orders: ArraySlice<RedoCore.Order> = []
     /// The database does one thing at a time.
     private var wait: Wait?
@@ -61,6 +62,11 @@ struct JobDisks {
             write(torn, at: batch.offset, as: .torn, calls: &calls)
             write(batch.bytes[...], at: batch.offset, as: .batch, calls: &calls)
             if configuration.mutant == .answerBeforeBatch { redo.batchEnded(isSynced: true) }
+        }
+        if redo.takeDraftTask() == .make { isDrafting = true }
+        if isDrafting, random.happens(permille: 200) {
+            isDrafting = false
+            redo.drafted(isMade: !random.happens(permille: 20))
         }
         orders += redo.takeOrders()
         while wait == nil, let order = orders.popMerged() { try follow(order, at: now, calls: &calls) }

@@ -3,7 +3,7 @@ import DequeModule
 import Raft
 
 /// Decides how a copy's writes reach the disk (Job rules 56 to 58). A pure core between a `JobReplica` and two threads:
-/// tell it what happens, then call `nextBatch`, `takeOrders`, `takeSynced` and `nextResults`.
+/// tell it what happens, then call `nextBatch`, `takeOrders`, `takeDraftTask`, `takeSynced` and `nextResults`.
 ///
 /// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a plain *ring* file instead,
 /// and the database takes the same writes in a transaction that stays open. Each commit stores a *mark* that names its
@@ -16,14 +16,23 @@ package struct RedoCore: Sendable {
     package enum Order: Sendable {
         /// Under a mark, the transaction stays open unless `commits`. Without one, every write is committed.
         case tasks([JobTask], commits: Bool)
-        /// Remove any old mark, sync the ring's header, and commit with this mark. Then call `marked`.
+        /// Remove any old mark, rename the draft, sync its header, and commit with this mark. Then call `marked`.
         case mark(RedoMark)
         /// Commit without a mark. Only then may the ring be deleted.
         case unmark
     }
 
+    /// For `RingDrafts`. A draft is the file of zeros that becomes the ring.
+    package enum DraftTask: Sendable {
+        /// Answer with `drafted`.
+        case make
+        case remove
+    }
+
     private enum Phase: Equatable {
         case off
+        case drafting
+        case drafted
         case arming(generation: UInt64)
         case armed(generation: UInt64)
     }
@@ -37,6 +46,9 @@ package struct RedoCore: Sendable {
     private var phase = Phase.off
     /// Random at each opening, and higher for each ring, so that no batch of an earlier ring is replayed.
     private var latestGeneration: UInt64
+    private var draftTask: DraftTask?
+    /// A mark is ordered and not answered. Its draft may not be renamed yet, so no other may take that name.
+    private var isMarking = false
     private var allowsRing = false
     private var demand = RedoDemand()
 
@@ -112,8 +124,16 @@ extension RedoCore {
         if !allowsRing { dropRing(resting: limits.failureTicks) }
     }
 
+    /// The answer to `DraftTask.make`.
+    package mutating func drafted(isMade: Bool) {
+        precondition(phase == .drafting, "no draft is being made")
+        phase = .drafted
+        if isMade { maybeArm() } else { dropRing(resting: limits.failureTicks) }
+    }
+
     /// The answer to `Order.mark`.
     package mutating func marked(_ generation: UInt64, isStored: Bool) {
+        isMarking = false
         guard phase == .arming(generation: generation) else { return }
         guard isStored else { return dropRing(resting: limits.failureTicks) }
         (phase, barrier, space) = (.armed(generation: generation), lastWrite, RingSpace(bytes: limits.ringBytes))
@@ -128,9 +148,16 @@ extension RedoCore {
     /// Stops writing batches, and orders a commit without a mark. From then on only a commit makes a write count.
     package mutating func dropRing(resting ticks: Int = 1) {
         guard phase != .off else { return }
-        if !backlog.isEmpty { orderBacklog(commits: false) }
-        orders.append(.unmark)
-        (phase, gathered, demand) = (.off, WireWriter(), RedoDemand(restTicks: ticks))
+        demand = RedoDemand(restTicks: ticks)
+        switch phase {
+        case .off, .drafting: return
+        case .drafted: draftTask = .remove
+        case .arming, .armed:
+            if !backlog.isEmpty { orderBacklog(commits: false) }
+            orders.append(.unmark)
+        }
+        phase = .off
+        gathered = WireWriter()
     }
 }
 
@@ -159,6 +186,8 @@ extension RedoCore {
         defer { orders = [] }
         return orders
     }
+
+    package mutating func takeDraftTask() -> DraftTask? { draftTask.take() }
 
     /// The last write that is on the disk, if that has changed. Tell the replica before it gets any results.
     package mutating func takeSynced() -> UInt64? {
@@ -215,7 +244,14 @@ extension RedoCore {
     }
 
     private mutating func maybeArm() {
-        guard phase == .off, allowsRing, !isFrozen, underWay == nil, demand.isBusy(limits) else { return }
+        guard phase == .off || phase == .drafted, !isMarking else { return }
+        guard allowsRing, !isFrozen, underWay == nil, demand.isBusy(limits) else { return }
+        guard phase == .drafted else {
+            phase = .drafting
+            draftTask = .make
+            return
+        }
+        isMarking = true
         latestGeneration &+= 1
         phase = .arming(generation: latestGeneration)
         orders.append(.mark(RedoMark(generation: latestGeneration, write: lastWrite)))

@@ -58,9 +58,16 @@ package struct JobFile: Sendable {
         return try HostFile.contents(of: ring, bytesMax: RedoLimits().ringBytes)
     }
 
-    /// The database must have no mark.
+    /// Takes long, but does not touch the database or its present ring.
+    func makeRingDraft() throws(HostFile.Fault) { try SyncedFile.prepare(ring, bytes: RedoLimits().ringBytes) }
+
+    func removeRingDraft() { DraftFile.removeLeftover(of: ring) }
+
+    /// Turns the draft into the ring. The database must have no mark.
     func makeRing(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
-        let (file, header) = (try SyncedFile(ring, bytes: RedoLimits().ringBytes), RedoBatch.header(of: generation))
+        defer { removeRingDraft() }
+        let file = try SyncedFile(prepared: ring)
+        let header = RedoBatch.header(of: generation)
         try file.write(header.bytes, at: header.offset)
         return file
     }

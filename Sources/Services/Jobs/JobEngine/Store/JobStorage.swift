@@ -77,6 +77,7 @@ final class JobStorage: @unchecked Sendable {
 
     init(_ opening: JobOpening, _ settings: JobStoreSettings) throws(JobStoreFault) {
         (file, self.settings) = (opening.file, settings)
+        file?.removeRingDraft()
         do throws(JobStoreFault) {
             let copy = try opening.open(settings)
             (stored, status) = try JobStoreFault.catching { (try copy.stored(), try copy.status()) }
@@ -104,6 +105,7 @@ final class JobStorage: @unchecked Sendable {
         }
         // After a fault SQLite writes nothing more to the file, and no checkpoint (Job rule 16).
         copy = nil
+        file?.removeRingDraft()
         send(.ended(fault.map { file?.setAsideIfDamaged($0) ?? $0 }))
     }
 
@@ -250,7 +252,7 @@ extension JobStorage {
         try noteCommit(of: tasks, nil, written: copy.mark?.write, copy, send)
     }
 
-    /// Makes the ring, and stores the mark if that succeeds.
+    /// Makes the ring from its draft, and stores the mark if that succeeds.
     private func store(_ mark: RedoMark, _ copy: JobCopy) throws(DatabaseFault) -> Result<SyncedFile, HostFile.Fault> {
         guard let file else { preconditionFailure("a copy in memory allows no ring") }
         try commitWithoutMark(copy)

@@ -35,6 +35,8 @@ package final class JobStore {
     private var redo: RedoCore
     /// Present while `redo` is armed.
     private var ring: RingWriter?
+    private let drafts: RingDrafts
+    private let file: JobFile?
     /// The last failure since a ring worked, with its monotonic time.
     private var ringFailure: (reason: String, time: UInt64)?
     /// The end of the database's thread, while it waits for the ring's last batch.
@@ -100,18 +102,20 @@ package final class JobStore {
 
     /// Opens the file on another thread, and calls `completion` on the loop. The store rests until `start`.
     package static func open(
-        _ opening: JobOpening, _ settings: JobStoreSettings, loop: EventLoop,
+        _ opening: JobOpening, _ settings: JobStoreSettings, drafts: RingDrafts, loop: EventLoop,
         completion: @escaping (Result<JobStore, JobStoreFault>) -> Void
     ) {
         loop.offload {
             Result { () throws(JobStoreFault) in try JobStorage(opening, settings) }
         } completion: { opened in
-            completion(Result { () throws(JobStoreFault) in try JobStore(try opened.get(), opening, settings, loop) })
+            completion(
+                Result { () throws(JobStoreFault) in try JobStore(try opened.get(), opening, settings, drafts, loop) })
         }
     }
 
     private init(
-        _ storage: JobStorage, _ opening: JobOpening, _ settings: JobStoreSettings, _ loop: EventLoop
+        _ storage: JobStorage, _ opening: JobOpening, _ settings: JobStoreSettings, _ drafts: RingDrafts,
+        _ loop: EventLoop
     ) throws(JobStoreFault) {
         var random = LoopRandom()
         let raft = RaftCore(
@@ -122,6 +126,8 @@ package final class JobStore {
         redo = RedoCore(seed: system.next())
         transfers = SnapshotTransfers(seed: random.next())
         self.loop = loop
+        self.drafts = drafts
+        file = opening.file
         do throws(UVError) {
             thread = try WorkThread { [store = LoopBound(self, on: loop)] items in
                 storage.work(items) { report in loop.execute { store.value.take(report) } }
@@ -340,6 +346,7 @@ extension JobStore {
             heldEnd = report
         case .ended(let fault):
             close()
+            if let file { drafts.cancel(for: file) }
             let tell = tell
             self.tell = { _ in }
             answerAll(nil)
@@ -386,6 +393,20 @@ extension JobStore {
         if !redo.isArmed { ring = nil }
         if let batch = redo.nextBatch() { ring?.write(batch) }
         for order in redo.takeOrders() { thread?.send(.order(order)) }
+        if let task = redo.takeDraftTask(), let file {
+            drafts.perform(task, for: file) { [self] in if task == .make { draftEnded($0) } }
+        }
+    }
+
+    private func draftEnded(_ result: Result<Void, HostFile.Fault>) {
+        guard thread != nil else { return }
+        switch result {
+        case .success: redo.drafted(isMade: true)
+        case .failure(let fault):
+            redo.drafted(isMade: false)
+            noteRingFailure("\(fault)")
+        }
+        flushSoon()
     }
 
     private var raftDeadline: UInt64 {

@@ -95,6 +95,8 @@ final class HeldPartitions {
 
     var isAlone: Bool { view.snapshot.roster.nodes.allSatisfy { $0.id == own.id } }
 
+    private(set) lazy var ringDrafts = RingDrafts(loop: loop)
+
     var storeSettings: JobStoreSettings {
         var store = JobStoreSettings()
         (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)

@@ -234,7 +234,7 @@ extension QueuePartition {
         guard let origin else { preconditionFailure("partition \(id.rawValue) is opened without a log") }
         state = .busy
         let opening = JobOpening(purpose, file, id, log: origin.log, own: host.own)
-        JobStore.open(opening, host.storeSettings, loop: loop) { [self] result in
+        JobStore.open(opening, host.storeSettings, drafts: host.ringDrafts, loop: loop) { [self] result in
             defer { completion() }
             switch result {
             case .failure(let fault): fail(fault)
