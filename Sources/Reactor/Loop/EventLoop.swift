@@ -57,6 +57,7 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     let readBuffer: UnsafeMutableBufferPointer<CChar>
     /// Scratch buffers for TLS, allocated on first use.
     private(set) lazy var tlsScratch = TLSScratch()
+    private(set) lazy var handshakes = HandshakeQueue(loop: self)
     /// Free output buffers.
     let outputPool = OutputBufferPool()
     /// Every connection of the loop, for their deadlines.

@@ -23,10 +23,31 @@ extension TCPConnection {
     /// The identity that the peer proved with a secret. Available after the handshake.
     package var peerProof: TLSPeerProof? { layer?.engine.peerProof }
 
-    /// Decrypts bytes from the socket and passes the plaintext to the handler.
     func didRead(_ bytes: Span<UInt8>, through layer: TLSLayer) {
         guard isOpen || layer.isHandshaking, !isClosing else { return }
         if layer.isUntouched, layer.isServer, TLSLayer.isPlainText(bytes[0]) { return refusePlainText() }
+        guard layer.isHandshaking, layer.servesClient else { return decrypt(bytes, through: layer) }
+
+        guard loop.handshakes.hasRoom else {
+            layer.queuedInput = Array(span: bytes)
+            stopReading()
+            return loop.handshakes.append(self)
+        }
+        let start = EventLoop.nanoseconds
+        decrypt(bytes, through: layer)
+        loop.handshakes.charge(since: start)
+    }
+
+    func resumeHandshake() {
+        guard let layer, let bytes = layer.queuedInput.take() else { return }
+        beginTurn()
+        // The bytes may end with a request, whose handler may stop the reading again.
+        startReading()
+        if !isClosing { decrypt(bytes.span, through: layer) }
+    }
+
+    /// Decrypts bytes from the socket and passes the plaintext to the handler.
+    private func decrypt(_ bytes: Span<UInt8>, through layer: TLSLayer) {
         var isAnnounced = !layer.isHandshaking
         func announce() {
             guard !isAnnounced else { return }

@@ -150,7 +150,7 @@ package final class TCPConnection: @unchecked Sendable {
 extension TCPConnection {
     package func startReading() {
         loop.assertInLoop()
-        guard !isReading, !hasInputEnded else { return }
+        guard !isReading, !hasInputEnded, layer?.queuedInput == nil else { return }
         switch life {
         case .open, .finishing, .lingering: break
         case .closing: return

@@ -16,6 +16,8 @@ final class TLSLayer {
     /// Nothing has come from the peer.
     private(set) var isUntouched = true
     private var isReceiving = false
+    /// Bytes of the handshake that wait in the loop's `HandshakeQueue`. Nothing more is read meanwhile.
+    var queuedInput: [UInt8]?
 
     /// The most plaintext bytes encrypted at once: as many full records as fit into a pooled buffer.
     private static let sealMax = 15 * TLSEngine.recordMax
@@ -27,6 +29,9 @@ final class TLSLayer {
     }
 
     var isServer: Bool { engine.context.role == .server }
+
+    /// False for a link between nodes, and for a connection that this process has dialled.
+    var servesClient: Bool { if case .certificate = engine.context.proof { isServer } else { false } }
 
     var isHandshaking: Bool { engine.state == .handshaking }
 

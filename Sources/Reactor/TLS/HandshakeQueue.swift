@@ -1,0 +1,45 @@
+/// Limits the time that one turn of a loop spends on clients' TLS handshakes. Each costs a millisecond or more, so the
+/// clients of a dead node would otherwise stall everybody who is connected. Used on its loop.
+final class HandshakeQueue {
+    private unowned let loop: EventLoop
+    /// Oldest first. A connection waits here once at most, with the bytes of one read.
+    private var waiting: [TCPConnection] = []
+    private var turn: UInt64 = 0
+    private var nanoseconds: UInt64 = 0
+
+    private static let nanosecondsMax: UInt64 = 5_000_000
+
+    init(loop: EventLoop) { self.loop = loop }
+
+    /// Whether a handshake may go on at once, without overtaking another.
+    var hasRoom: Bool { waiting.isEmpty && hasTime }
+
+    private var hasTime: Bool { turn != loop.turn || nanoseconds < Self.nanosecondsMax }
+
+    /// Counts the time since `start`, on the clock of `EventLoop.nanoseconds`, against this turn.
+    func charge(since start: UInt64) {
+        if turn != loop.turn { nanoseconds = 0 }
+        turn = loop.turn
+        nanoseconds += EventLoop.nanoseconds - start
+    }
+
+    func append(_ connection: TCPConnection) {
+        if waiting.isEmpty { resumeInNextTurn() }
+        waiting.append(connection)
+    }
+
+    /// A loop with a call in its inbox does not sleep.
+    private func resumeInNextTurn() { loop.execute { [loop] in loop.handshakes.resume() } }
+
+    private func resume() {
+        var count = 0
+        while count < waiting.count, hasTime {
+            let start = EventLoop.nanoseconds
+            waiting[count].resumeHandshake()
+            charge(since: start)
+            count += 1
+        }
+        waiting.removeFirst(count)
+        if !waiting.isEmpty { resumeInNextTurn() }
+    }
+}
