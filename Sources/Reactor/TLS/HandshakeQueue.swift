@@ -1,9 +1,11 @@
+import DequeModule
+
 /// Limits the time that one turn of a loop spends on clients' TLS handshakes. Each costs a millisecond or more, so the
 /// clients of a dead node would otherwise stall everybody who is connected. Used on its loop.
 final class HandshakeQueue {
     private unowned let loop: EventLoop
     /// Oldest first. A connection waits here once at most, with the bytes of one read.
-    private var waiting: [TCPConnection] = []
+    private var waiting: Deque<TCPConnection> = []
     private var turn: UInt64 = 0
     private var nanoseconds: UInt64 = 0
 
@@ -32,14 +34,11 @@ final class HandshakeQueue {
     private func resumeInNextTurn() { loop.execute { [loop] in loop.handshakes.resume() } }
 
     private func resume() {
-        var count = 0
-        while count < waiting.count, hasTime {
+        while hasTime, let connection = waiting.popFirst() {
             let start = EventLoop.nanoseconds
-            waiting[count].resumeHandshake()
+            connection.resumeHandshake()
             charge(since: start)
-            count += 1
         }
-        waiting.removeFirst(count)
         if !waiting.isEmpty { resumeInNextTurn() }
     }
 }

@@ -13,6 +13,7 @@ final class HeldPartitions {
     let folder: JobFolder
     let loop: EventLoop
     let logger: Logger
+    private(set) lazy var ringDrafts = RingDrafts(loop: loop)
     private(set) var all: [QueuePartition] = []
     /// By partition, as of the last review.
     private(set) var statuses: [QueuePartition.Status] = []
@@ -94,8 +95,6 @@ final class HeldPartitions {
     var clusterTime: UInt64 { clock.wall(at: Moment(monotonic: loop.monotonicNow, wall: loop.now)) }
 
     var isAlone: Bool { view.snapshot.roster.nodes.allSatisfy { $0.id == own.id } }
-
-    private(set) lazy var ringDrafts = RingDrafts(loop: loop)
 
     var storeSettings: JobStoreSettings {
         var store = JobStoreSettings()
