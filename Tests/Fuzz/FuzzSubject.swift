@@ -30,7 +30,7 @@ enum FuzzSubjects {
             FuzzFrames.self, FuzzHTTPGate.self, FuzzJSON.self, FuzzRESP.self, FuzzJobs.self, FuzzRaft.self,
             FuzzReplication.self, FuzzEntries.self, FuzzElements.self, FuzzStructures.self, FuzzSnapshots.self,
             FuzzLuaJSON.self, FuzzLuaPatterns.self, FuzzLuaMessagePack.self, FuzzLuaStruct.self, FuzzCron.self,
-            FuzzZones.self, FuzzBackups.self, FuzzGroups.self, FuzzRedo.self,
+            FuzzZones.self, FuzzBackups.self, FuzzGroups.self, FuzzRedo.self, FuzzGrants.self,
         ]
     }
 

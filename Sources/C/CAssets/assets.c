@@ -90,6 +90,9 @@ static const uint8_t views_queue_js[] = {
 static const uint8_t tribe_ts[] = {
 #embed "../../../clients/typescript/dist/tribe.ts"
 };
+static const uint8_t tribe_browser_js[] = {
+#embed "../../../clients/typescript/dist/tribe-browser.js"
+};
 static const uint8_t tribe_client_tgz[] = {
 #embed "../../../clients/typescript/dist/tribe-client.tgz"
 };
@@ -125,6 +128,7 @@ static const tribe_asset assets[] = {
     ASSET("views/errors.js", views_errors_js),
     ASSET("views/queue.js", views_queue_js),
     ASSET("tribe.ts", tribe_ts),
+    ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),
 };
 

@@ -2,6 +2,7 @@ import Host
 import JobsAPI
 import MetricsAPI
 import Reactor
+import RedisAPI
 import Settings
 import Web
 
@@ -71,6 +72,7 @@ struct NamedFiles: Sendable {
     func adopt(_ node: NodeContext, _ certificates: NodeTLS) {
         certificates.adopt(tls)
         LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
+        ChannelService.of(node).adopt(secrets: secrets)
         JobService.of(node).assumeIsolated { $0.adopt(pushKeys) }
         TokenService.of(node).assumeIsolated { $0.adopt(file: tokens) }
     }

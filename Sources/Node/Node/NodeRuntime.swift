@@ -6,6 +6,7 @@ import Host
 import JobsAPI
 import Logging
 import Reactor
+import RedisAPI
 import Replication
 import Settings
 
@@ -70,6 +71,7 @@ final class NodeRuntime: Sendable {
         }
         group.loops[0].wait {
             services.enterEach { $0.start(context, nodeCluster) }
+            ChannelService.of(context).adopt(secrets: files?.secrets)
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
             TokenService.of(context).assumeIsolated { $0.begin(with: files?.tokens) }
             nodeCluster.registry.start(nodeCluster)

@@ -10,8 +10,8 @@ import Settings
 enum ServiceList {
     static let types: [any NodeService.Type] = [
         CacheService.self, RedisService.self, ScriptService.self, JobService.self, WorkerService.self,
-        BreakerRegistry.self, Metrics.self, AlertService.self, BackupService.self, TokenService.self,
-        SystemService.self,
+        ChannelService.self, BreakerRegistry.self, Metrics.self, AlertService.self, BackupService.self,
+        TokenService.self, SystemService.self,
     ]
 
     static let routes = types.flatMap { $0.routes }

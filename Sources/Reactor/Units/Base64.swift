@@ -117,3 +117,29 @@ package enum Base64 {
         return values
     }()
 }
+
+// MARK: - For URLs
+
+extension Base64 {
+    /// In base64url (RFC 4648 §5), without padding.
+    package static func encodeForURL(_ bytes: Span<UInt8>) -> String {
+        String(decoding: encode(bytes).prefix { $0 != UInt8(ascii: "=") }.map(swapAlphabets), as: UTF8.self)
+    }
+
+    /// Nil unless `encodeForURL` writes exactly this text.
+    package static func decodeFromURL(_ text: [UInt8]) -> [UInt8]? {
+        guard !text.contains(UInt8(ascii: "=")) else { return nil }
+        let padded = text.map(swapAlphabets) + repeatElement(UInt8(ascii: "="), count: -text.count & 3)
+        return try? decode(padded.span)
+    }
+
+    private static func swapAlphabets(_ digit: UInt8) -> UInt8 {
+        switch digit {
+        case UInt8(ascii: "+"): UInt8(ascii: "-")
+        case UInt8(ascii: "-"): UInt8(ascii: "+")
+        case UInt8(ascii: "/"): UInt8(ascii: "_")
+        case UInt8(ascii: "_"): UInt8(ascii: "/")
+        default: digit
+        }
+    }
+}

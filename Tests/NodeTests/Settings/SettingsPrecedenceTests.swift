@@ -53,6 +53,7 @@ import Testing
         Sample("jobs.payloadMax", "2MiB", "3MiB", "4MiB"), Sample("jobs.retention.count", numbers: 0, 1, 2),
         Sample("jobs.retention.age", "1d", "2d", "3d"), Sample("jobs.retention.bytes", "1MiB", "2MiB", "3MiB"),
         Sample("jobs.memory", "17MiB", "18MiB", "19MiB"), Sample("jobs.diskReserve", "1MiB", "2MiB", "3MiB"),
+        Sample("channels.history", "1MiB", "2MiB", "3MiB"),
         Sample("breakers.max", numbers: 1, 2, 3), Sample("metrics.seriesMax", numbers: 1, 2, 3),
         Sample("alerts.backupEvery", "1h", "2h", "3h"),
         Sample("alerts.repeat", "1h", "2h", "3h"), Sample("membership", "local", "lan", "local"),

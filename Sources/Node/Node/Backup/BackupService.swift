@@ -2,6 +2,7 @@ import CacheAPI
 import Host
 import JobsAPI
 import Reactor
+import RedisAPI
 import Settings
 import Web
 
@@ -90,7 +91,8 @@ actor BackupService: NodeService {
     ) {
         do throws(Problem) {
             let jobs = try JobRestore(node, pausesQueues: isPaused)
-            restore = RestoreSession(first: jobs, others: [RegistryRestore(node), CacheRestore(node)], node)
+            restore = RestoreSession(
+                first: jobs, others: [RegistryRestore(node), CacheRestore(node), ChannelRestore(node)], node)
             restore?.take(bytes, completion: completion)
         } catch {
             completion(.failure(error))

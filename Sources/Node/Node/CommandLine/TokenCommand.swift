@@ -109,8 +109,7 @@ struct TokenOptions: ParsableArguments {
     /// `tribe_` and 32 random bytes in base64url (RFC 4648 §5) without padding.
     static func makeToken(using random: inout SystemRandom) -> String {
         let bytes = (0..<32).map { _ in UInt8.random(in: .min ... .max, using: &random) }
-        let text = String(decoding: Base64.encode(bytes.span), as: UTF8.self)
-        return "tribe_" + text.filter { $0 != "=" }.map { $0 == "+" ? "-" : $0 == "/" ? "_" : String($0) }.joined()
+        return "tribe_" + Base64.encodeForURL(bytes.span)
     }
 
 }

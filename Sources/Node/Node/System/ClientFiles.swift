@@ -13,11 +13,19 @@ enum ClientFiles {
             Route(
                 .get, "/assets/tribe-client.tgz", .getClientPackage,
                 .anywhere { _, exchange, _ in package.answer(exchange) })),
+        APIRoute(
+            Route(
+                .get, "/assets/tribe-browser.js", .getBrowserClient,
+                .anywhere { _, exchange, _ in browser.answer(exchange) })),
     ]
 
     // Not video/mp2t, which `.ts` stands for in the registry of media types.
     private static let source = EmbeddedFile("tribe.ts", contentType: "text/plain; charset=utf-8")
     private static let package = EmbeddedFile("tribe-client.tgz", contentType: "application/gzip")
+    // A page imports a module of another origin only with this field.
+    private static let browser = EmbeddedFile(
+        "tribe-browser.js", contentType: "text/javascript; charset=utf-8", headers: "Access-Control-Allow-Origin: *\r\n"
+    )
 }
 
 extension Operation {
@@ -26,6 +34,12 @@ extension Operation {
         detail: "One file without dependencies, to copy into an application.",
         tag: .system, role: .open,
         answers: answers(Content(type: "text/plain", schema: .string)))
+
+    fileprivate static let getBrowserClient = Operation(
+        "getBrowserClient", "The client for pages that listen to channels",
+        detail: "An ES module without imports.",
+        tag: .system, role: .open,
+        answers: answers(Content(type: "text/javascript", schema: .string)))
 
     fileprivate static let getClientPackage = Operation(
         "getClientPackage", "The client for web applications, as a package",

@@ -67,9 +67,10 @@ package struct NodeSettings: Sendable {
     /// How long a node that was told to stop says so and goes on serving before it closes its ports.
     package var drainDelay: UInt64 = 0
 
-    // MARK: Jobs, breakers, metrics, alerts
+    // MARK: Jobs, channels, breakers, metrics, alerts
 
     package var jobs = JobSettings()
+    package var channelHistory = 16 << 20
     package var breakersMax = 10_000
     package var seriesMax = 2_000
     package var alerts = AlertSettings()

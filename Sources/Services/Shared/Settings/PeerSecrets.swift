@@ -4,7 +4,7 @@ import Reactor
 /// is shown; so one is replaced by writing its successor above it on every node, then taking it away.
 package struct PeerSecrets: Equatable, Sendable {
     /// Not empty. Newest first.
-    let secrets: [[UInt8]]
+    package let secrets: [[UInt8]]
 
     /// As TLS takes them.
     package var texts: [String] { secrets.map { String(decoding: $0, as: UTF8.self) } }

@@ -7,14 +7,30 @@ extension HTTPExchange {
         _ body: Span<UInt8>, isOptional: Bool = false, limits: JSONLimits = JSONLimits(),
         _ read: (inout JSONFields) -> Output?
     ) -> Output? {
-        let head = head
-        if let type = head[.contentType], !Self.isJSON(type) {
-            respond(.unsupportedMediaType, "The body must be JSON: send Content-Type: application/json.")
-            return nil
-        }
+        guard admitsJSON() else { return nil }
         let empty: [UInt8] = Array("{}".utf8)
         if isOptional, body.isEmpty { return readJSON(text: empty.span, limits, read) }
         return readJSON(text: body, limits, read)
+    }
+
+    /// For a body that may be any JSON. Returns false after having answered that it is none.
+    package func checkJSON(_ body: Span<UInt8>, limits: JSONLimits) -> Bool {
+        guard admitsJSON() else { return false }
+        var reader = JSONReader(limits: limits)
+        do throws(JSONFault) {
+            _ = try reader.read(body)
+            return true
+        } catch {
+            respond(unreadable: error)
+            return false
+        }
+    }
+
+    private func admitsJSON() -> Bool {
+        let head = head
+        guard let type = head[.contentType], !Self.isJSON(type) else { return true }
+        respond(.unsupportedMediaType, "The body must be JSON: send Content-Type: application/json.")
+        return false
     }
 
     private func readJSON<Output>(
@@ -35,19 +51,16 @@ extension HTTPExchange {
             }
             return output
         } catch {
-            let head = head
-            let encoding = head.valueOrEmpty(of: .contentEncoding)
-            if encoding.isEmpty || encoding.isEqualIgnoringCase(to: "identity") {
-                respond(malformedBody: error)
-            } else {
-                respondEncoded()
-            }
+            respond(unreadable: error)
             return nil
         }
     }
 
-    /// RFC 9110 §15.5.16: the field says which encodings are taken.
-    private func respondEncoded() {
+    private func respond(unreadable fault: JSONFault) {
+        let head = head
+        let encoding = head.valueOrEmpty(of: .contentEncoding)
+        if encoding.isEmpty || encoding.isEqualIgnoringCase(to: "identity") { return respond(malformedBody: fault) }
+        // RFC 9110 §15.5.16: the field says which encodings are taken.
         respond(.unsupportedMediaType, "The body is compressed: send JSON as it is, without Content-Encoding.") {
             $0.headers("Accept-Encoding: identity\r\n")
         }

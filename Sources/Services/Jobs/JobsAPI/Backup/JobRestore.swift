@@ -93,7 +93,8 @@ package final class JobRestore: RestoreSink {
         var (problem, count, keys): (Problem?, Int, Int) = (nil, 0, 0)
         let countdown = Countdown(from: queries.count) {
             let data = count > 0 ? "\(count) jobs, finished ones included" : "\(keys) keys in databases 8 to 15"
-            let detail = "This cluster holds \(data). Restore into one that has none."
+            var detail = "This cluster holds \(data). Restore into one that has none."
+            if count == 0 { detail += " Open pages write tribe:channels:log, unless jobs.awaitRestore is set." }
             completion(count + keys > 0 ? Problem(.conflict, detail) : problem)
         }
         for (partition, query) in queries {

@@ -72,7 +72,5 @@ package struct PushKeys: Equatable, Sendable {
 extension [UInt8] {
     var base64: String { String(decoding: Base64.encode(span), as: UTF8.self) }
 
-    fileprivate var base64URL: String {
-        String(base64.compactMap { $0 == "+" ? "-" : $0 == "/" ? "_" : $0 == "=" ? nil : $0 })
-    }
+    fileprivate var base64URL: String { Base64.encodeForURL(span) }
 }

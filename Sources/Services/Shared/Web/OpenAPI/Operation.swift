@@ -19,6 +19,7 @@ package struct Operation: Sendable {
     package enum Tag: String, CaseIterable, Sendable {
         case cache = "Cache"
         case breakers = "Breakers"
+        case channels = "Channels"
         case commands = "Commands"
         case jobs = "Jobs"
         case metrics = "Metrics"
@@ -28,6 +29,7 @@ package struct Operation: Sendable {
             switch self {
             case .cache: "Values under keys, kept byte for byte, with time to live, tags and stampede control."
             case .breakers: "Circuit breakers with one verdict for the whole cluster, answered by every node at once."
+            case .channels: "Live events for browsers, which miss nothing or are told of the gap."
             case .commands: "Redis commands over HTTP, as the clients of Upstash send them."
             case .jobs: "Background work: queues that lose nothing they have acknowledged, delayed jobs and retries."
             case .metrics: "Application metrics, and the health of applications and the cluster."

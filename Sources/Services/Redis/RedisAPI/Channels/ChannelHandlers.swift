@@ -1,0 +1,119 @@
+import Host
+import Reactor
+import Web
+
+/// The routes about channels.
+enum ChannelHandlers {
+    static let routes: [APIRoute] = [
+        APIRoute(Route(.post, "/v1/channels/{name}/events", .publishEvent, .anywhere(publish))) { _ in
+            ChannelEntry.dataMax
+        },
+        APIRoute(Route(.post, "/v1/channels/{name}/revoke", .revokeGrants, .anywhere(revoke))),
+        APIRoute(Route(.post, "/v1/grants", .createGrant, .anywhere(grant))),
+        APIRoute(Route(.get, "/v1/listen", .listen, .anywhere(listen))),
+    ]
+
+    /// Milliseconds for which a grant lasts.
+    private static let grantTimeDefault: UInt64 = 1_800_000
+    private static let grantTimes: ClosedRange<UInt64> = 1...3_600_000
+    private static let keyBytesMax = 512
+
+    private static let publish: APIRoute.Handler = { service, exchange, body in
+        guard let channel = channelInPath(service, exchange) else { return }
+        let head = exchange.head
+        let key: [UInt8]? = if let text = head[.idempotencyKey] { Array(span: text) } else { nil }
+        if let key, !(1...keyBytesMax).contains(key.count) {
+            return exchange.respond(invalid: [Problem.Fault(header: "Idempotency-Key", "1 to \(keyBytesMax) bytes.")])
+        }
+        guard exchange.checkJSON(body, limits: ChannelEntry.dataLimits) else { return }
+        let data = ChannelEntry.oneLine(Array(span: body))
+        exchange.perform {
+            let id = try await ChannelStore(on: exchange.loop).append(.event, channel, data: data, idempotencyKey: key)
+            exchange.answer { $0.member("id", id) }
+        }
+    }
+
+    private static let revoke: APIRoute.Handler = { service, exchange, body in
+        guard let channel = channelInPath(service, exchange) else { return }
+        guard body.isEmpty || exchange.readJSON(body, { _ in true }) != nil else { return }
+        exchange.perform {
+            let id = try await ChannelStore(on: exchange.loop).append(.revoke, channel)
+            exchange.answer { $0.member("id", id) }
+        }
+    }
+
+    private static let grant: APIRoute.Handler = { service, exchange, body in
+        guard let (channels, time) = exchange.readJSON(body, readGrant), admits(channels, service, exchange) else {
+            return
+        }
+        let token = exchange.caller as? Token
+        let secrets = secrets(of: service.node)
+        exchange.perform {
+            let position = try await ChannelStore(on: exchange.loop).append(.start)
+            let grant = ChannelGrant(
+                channels: channels, deadline: exchange.loop.now + time, position: position, by: token)
+            exchange.answer { json in
+                json.member("grant", grant.text(signedBy: token, secrets: secrets))
+                json.member("expiresAt", time: grant.deadline)
+            }
+        }
+    }
+
+    private static let listen: APIRoute.Handler = { service, exchange, _ in
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        let text = query.bytes("grant") ?? []
+        var start = query.bytes("after").map { String(decoding: $0, as: UTF8.self) }
+        if let id = head[.lastEventID], !id.isEmpty { start = String(copying: id) }
+        guard query.allFaults.isEmpty else {
+            let problem = Problem(.invalidParameter, "The request has invalid parameters.", faults: query.allFaults)
+            return ChannelListener.refuse(exchange, problem)
+        }
+
+        let verified = ChannelGrant.verify(text, tokens: service.access.tokens, secrets: secrets(of: service.node))
+        guard let (grant, maker) = verified, grant.deadline > exchange.loop.now else {
+            return ChannelListener.refuse(exchange)
+        }
+        LoopChannels.of(exchange.loop).add(exchange, grant, by: maker, start: start)
+    }
+
+    private static func secrets(of node: NodeContext) -> [[UInt8]] {
+        let service = ChannelService.of(node)
+        let secrets = service.policy.secrets
+        if secrets.isEmpty { service.tell { $0.warnOfForgery() } }
+        return secrets
+    }
+
+    private static func readGrant(_ fields: inout JSONFields) -> ([ChannelName], UInt64)? {
+        let name = JSONShape<ChannelName>.text("a name of \(ChannelName.phrase)") { ChannelName(Array($0.utf8)) }
+        let channels = fields.required("channels", .array(of: name, countMax: ChannelGrant.channelsMax))
+        let time = fields.optional("ttl", .duration(in: grantTimes)) ?? grantTimeDefault
+        if channels?.isEmpty == true { fields.fault("channels", "list 1 to \(ChannelGrant.channelsMax) channels") }
+        return channels.map { ($0, time) }
+    }
+
+    /// Returns nil after having answered that the name is invalid, or not the caller's.
+    private static func channelInPath(_ service: APIService, _ exchange: HTTPExchange) -> ChannelName? {
+        var found: ChannelName?
+        _ = exchange.hasKey { bytes in
+            found = ChannelName(Array(span: bytes))
+            return true
+        }
+        guard let channel = found else {
+            exchange.respond(invalid: [Problem.Fault(parameter: "name", "A channel's name has \(ChannelName.phrase).")])
+            return nil
+        }
+        return admits([channel], service, exchange) ? channel : nil
+    }
+
+    /// Returns false after having answered that the request has a query, or that its token is bound to other names.
+    private static func admits(_ channels: [ChannelName], _ service: APIService, _ exchange: HTTPExchange) -> Bool {
+        if let token = service.boundToken(of: exchange), !channels.allSatisfy({ token.permits(key: $0.bytes.span) }) {
+            exchange.respond(.forbidden, APIService.isBound(token))
+            return false
+        }
+        let head = exchange.head
+        var query = QueryFields(head.query)
+        return query.finish(exchange)
+    }
+}

@@ -1,0 +1,205 @@
+import CacheEngine
+package import Host
+import Logging
+package import Reactor
+package import Settings
+import Synchronization
+package import Web
+
+/// Live events for browsers (docs/channels.md). While the node has listeners, this actor reads the log of all channels,
+/// one page at a time, and shares it with every loop's `LoopChannels`.
+package actor ChannelService: NodeService {
+    /// The settings and secrets in force.
+    struct Policy: Sendable {
+        var historyBytes = 0
+        var listenersMax = 0
+        var wantsDurableDatabases = false
+        var secrets: [[UInt8]] = []
+    }
+
+    /// Present from the first listener until `lingerTime` after the last.
+    private struct Following {
+        var follower = ChannelFollower()
+        let timer: LoopTimer
+        let waker: Waker
+        var listenedAt: UInt64
+        var oldest = ""
+    }
+
+    /// Messages between nodes get lost, so one only brings the next read forward.
+    private final class Waker: Subscriber {
+        let subscriberID: SubscriberID
+        private let wake: () -> Void
+
+        init(id: SubscriberID, wake: @escaping () -> Void) {
+            subscriberID = id
+            self.wake = wake
+        }
+
+        func deliver(_ message: PublishedMessage, pattern: [UInt8]?) { wake() }
+    }
+
+    package nonisolated let loop: EventLoop
+    /// On all loops, waiting ones included.
+    nonisolated let listeners = SharedCount()
+    private nonisolated let sharedPolicy = Locked(Policy())
+    private let readsBegun = Atomic<UInt64>(0)
+    private let logger: Logger
+    private var following: Following?
+    private var isReading = false
+    private var isReadDue = false
+    private var isStopped = false
+    private var hasWarnedOfForgery = false
+    /// When a listener was last turned away, in monotonic milliseconds.
+    private var fullAt: UInt64?
+
+    /// Milliseconds: between two reads, after a failed one, after the last listener, and of the warning about `full`.
+    private static let pollTime: UInt64 = 1_000
+    private static let retryTime: UInt64 = 100
+    private static let lingerTime: UInt64 = 60_000
+    private static let fullWarningTime: UInt64 = 3_600_000
+
+    package static let routes = ChannelHandlers.routes
+    package static let settings = [
+        Setting(
+            "channels.history", \.channelHistory, .size(1 << 20...256 << 20), .live,
+            "Live events that are kept for listeners who reconnect. At most an eighth of `cache.memory` is used.")
+    ]
+
+    package init(_ start: ServiceStart) {
+        loop = start.group.loops[0]
+        logger = start.logger
+    }
+
+    private var node: NodeContext { LoopParts.of(loop).node }
+    nonisolated var policy: Policy { sharedPolicy.withLock { $0 } }
+    /// Reads are numbered from 1 as they begin.
+    nonisolated var readCount: UInt64 { readsBegun.load(ordering: .sequentiallyConsistent) }
+
+    package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopChannels(self, parts) }
+
+    package func start(_ node: NodeContext, _ cluster: NodeCluster) { adopt(node.settings) }
+
+    package func adopt(_ settings: NodeSettings) {
+        let connections = min(settings.limits.connections, node.descriptors.connections)
+        sharedPolicy.withLock {
+            $0.historyBytes = min(settings.channelHistory, settings.memory / 8)
+            $0.listenersMax = connections * 3 / 4
+            $0.wantsDurableDatabases = settings.wantsDurableGroups
+        }
+    }
+
+    /// The first secret signs grants, and all verify them.
+    package nonisolated func adopt(secrets: PeerSecrets?) {
+        sharedPolicy.withLock { $0.secrets = secrets?.secrets ?? [] }
+    }
+
+    package func drain() {
+        isStopped = true
+        stopFollowing()
+    }
+
+    func warnOfForgery() {
+        guard !hasWarnedOfForgery, !node.settings.isDevelopment else { return }
+        hasWarnedOfForgery = true
+        logger.warning("grants for channels can be forged", metadata: ["fix": "set secretFile"])
+    }
+}
+
+// MARK: - Following
+
+extension ChannelService {
+    /// A listener waits for a new read.
+    func follow() {
+        guard !isStopped else { return }
+        if following == nil {
+            let waker = Waker(id: SubscriberID(rawValue: node.redis.makeClientID())) { [unowned self] in read() }
+            let timer = LoopTimer(loop: loop) { [unowned self] in read() }
+            following = Following(timer: timer, waker: waker, listenedAt: 0)
+        }
+        following?.listenedAt = loop.monotonicNow
+        read()
+    }
+
+    private func read() {
+        isReadDue = isReading
+        guard !isReading, let position = following?.follower.position else { return }
+        isReading = true
+        let number = readsBegun.add(1, ordering: .sequentiallyConsistent).newValue
+        loop.run { [store = ChannelStore(on: loop)] in
+            await self.take(try? await store.page(after: position), read: number)
+        }
+    }
+
+    private func take(_ page: ChannelPage?, read number: UInt64) {
+        isReading = false
+        if listeners.value > 0 { following?.listenedAt = loop.monotonicNow }
+        guard let now = following else { return }
+        guard loop.monotonicNow < now.listenedAt + Self.lingerTime else {
+            stopFollowing()
+            return share(ChannelLog.Change(restartsAt: ""), read: number)
+        }
+        guard let page, let change = following?.follower.take(page) else {
+            return now.timer.start(after: Self.retryTime)
+        }
+
+        following?.oldest = page.oldest
+        share(change, read: number)
+        if subscribe(now.waker) || isReadDue || !change.reachesEnd { return read() }
+        now.timer.start(after: Self.pollTime)
+    }
+
+    /// Returns whether the subscription is new. A node without memory for it tries again after the next read.
+    private func subscribe(_ waker: Waker) -> Bool {
+        let hub = PubSubHub.of(loop)
+        guard hub.count(of: waker.subscriberID) == 0 else { return false }
+        return (try? hub.subscribe(waker, to: Array(ChannelStore.wakeChannel.utf8), as: .channel)) != nil
+    }
+
+    private func share(_ change: ChannelLog.Change, read: UInt64) {
+        for loop in node.group.loops { loop.executeHereOrThere { LoopChannels.of(loop).take(change, read: read) } }
+    }
+
+    private func stopFollowing() {
+        guard let following = following.take() else { return }
+        following.timer.close()
+        PubSubHub.of(loop).leave(following.waker.subscriberID)
+    }
+}
+
+// MARK: - Status and metrics
+
+extension ChannelService {
+    func noteFull() { fullAt = loop.monotonicNow }
+
+    package var warnings: [String] {
+        guard let fullAt, loop.monotonicNow < fullAt + Self.fullWarningTime else { return [] }
+        return [
+            "has turned listeners of channels away in the last hour: it holds \(policy.listenersMax), which is three "
+                + "quarters of limits.connections"
+        ]
+    }
+
+    package func gatherMetrics() async -> [MetricFamily] {
+        let isUsed = readCount > 0 || fullAt != nil
+        let loops = isUsed ? await node.group.gather { LoopChannels.of($0).statistics } : []
+        var ends = MetricFamily("tribe_channel_ends_total", .counter, "Streams of events that a node ended, by reason.")
+        for reason in ChannelListener.End.allCases {
+            ends.add(loops.reduce(0) { $0 + $1.ends[reason, default: 0] }, ("reason", reason.rawValue))
+        }
+        let oldestAt = following.flatMap { UInt64($0.oldest.prefix { $0 != "-" }) } ?? loop.now
+        return [
+            MetricFamily("tribe_channel_listeners", .gauge, "Clients that listen to channels.", listeners.value),
+            MetricFamily(
+                "tribe_channel_events_total", .counter, "Events that were sent to listeners.",
+                loops.reduce(0) { $0 + $1.events }),
+            MetricFamily(
+                "tribe_channel_gaps_total", .counter, "Listeners that could not resume, and were told of a gap.",
+                loops.reduce(0) { $0 + $1.gaps }),
+            ends,
+            MetricFamily(
+                "tribe_channel_history_seconds", .gauge, "The age of the oldest kept event; 0 without listeners.",
+                Double(loop.now - min(loop.now, oldestAt)) / 1e3, merging: .highest),
+        ]
+    }
+}
