@@ -148,6 +148,8 @@ def test_with_a_signing_key_mails_and_the_report_come_by_push():
         wait_until(lambda: shop.mails() == {f"{number}@{shop.domain}": 1 for number in range(5)}, "all mails", 30)
         assert ask(re.search(r"\S+/nightly/run", shop.output())[0], method="POST")[0] == 202
         wait_until(lambda: ask(shop.mail_url)[1][-1]["subject"] == "Bookings so far: 5", "the report")
+        queues = cluster.nodes[0].get("/v1/queues")["items"]
+        assert {queue["name"] for queue in queues} == {"bookings", "shop-mail"}, "`default` is left to other examples"
 
 
 def test_a_booking_of_a_full_tour_is_refunded(shop):

@@ -143,9 +143,9 @@ def test_a_deployment_that_breaks_the_job_route_brings_one_alert_and_one_all_cle
             for number in range(3):
                 broken.book(number)
             wait_until(slack.lines, "the alert", 90)
-            assert "Wrong signature" in tribe("queues", "push", "default", "--test", "--url", node.url).stderr
+            assert "Wrong signature" in tribe("queues", "push", "shop-mail", "--test", "--url", node.url).stderr
         with Shop(cluster):
-            assert tribe("queues", "push", "default", "--test", "--url", node.url).returncode == 0
+            assert tribe("queues", "push", "shop-mail", "--test", "--url", node.url).returncode == 0
             skip_backoff(node)
             wait_until(lambda: len(slack.lines()) > 1 and node.get("/api/health")["score"] == 100, "the all-clear", 90)
         alert, all_clear = slack.lines()

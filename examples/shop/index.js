@@ -37,7 +37,7 @@ async function setUpPush() {
   const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
   if (!keys?.ok) return false
   process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
-  const queues = { default: { rate: { count: 2, per: '1s' }, breaker: 'email' }, bookings: {} }
+  const queues = { 'shop-mail': { rate: { count: 2, per: '1s' }, breaker: 'email' }, bookings: {} }
   for (const [name, rules] of Object.entries(queues)) {
     const body = new Blob([JSON.stringify({ push: { url: `${url}/api/jobs` }, ...rules })])
     if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
@@ -55,7 +55,7 @@ const mailing = isPushed
 
 The report is scheduled for every night. To get one now:
 
-    curl -X POST ${node}/v1/queues/default/schedules/nightly/run`
+    curl -X POST ${node}/v1/queues/shop-mail/schedules/nightly/run`
   : `two cron routes run it:
 
     curl ${url}/bookings -d '{"tour": 1, "email": "ada@example.com"}'

@@ -74,7 +74,7 @@ export async function followBooking({ id }, { step }) {
   if (!booking) return
   // Mails have a queue of their own, because a queue's rate and breaker apply to whole runs and not to steps.
   const mail = subject => async key => {
-    await enqueue('send_mail', { to: booking.email, subject }, { idempotencyKey: key })
+    await enqueue('send_mail', { to: booking.email, subject }, { queue: 'shop-mail', idempotencyKey: key })
   }
 
   await step.run('acknowledge', mail(`Your booking: ${booking.tour}`))
@@ -168,11 +168,12 @@ export const jobs = receive({
   async report(_, job) {
     await startMissingJobs()
     const mail = { to: 'owner@example.com', subject: `Bookings so far: ${await database.countBookings()}` }
-    await enqueue('send_mail', mail, { idempotencyKey: job.id })
+    await enqueue('send_mail', mail, { queue: 'shop-mail', idempotencyKey: job.id })
   },
 })
 
-export const scheduleReport = () => schedule('nightly', '0 3 * * *', 'report', null, { timeZone: 'Europe/Brussels' })
+export const scheduleReport = () =>
+  schedule('nightly', '0 3 * * *', 'report', null, { queue: 'shop-mail', timeZone: 'Europe/Brussels' })
 
 /** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
 export async function sendMail() {
@@ -181,7 +182,7 @@ export async function sendMail() {
     // The mail service takes two calls a second.
     await sleep(500)
     return result
-  }))
+  }, { queue: 'shop-mail' }))
 }
 
 /** The cron route for bookings. A payment that hangs must not hold up the others. */
