@@ -74,14 +74,38 @@ def test_a_queue_groups_its_failing_jobs_by_error_and_says_when_that_is_a_sample
     judge(page, "queue/failures")
     assert_tables_fit(page)
     for number in range(10):
-        fail_jobs(client, "mail", 21, error={"class": "HTTPError", "message": f"status {500 + number}"}, retryIn="1h")
+        fail_jobs(client, "mail", 21, error={"class": f"http_{500 + number}", "message": "no luck"}, retryIn="1h")
     wait_for_text(page, "counted in a sample: 203 of 218 jobs", ".failures")
     wait_for_text(page, "other error", ".failures")
     assert len(cells(page, "Failing jobs by error")) == 10
-    page.tab_to(lambda name: name == "HTTPError: status 505")
+    page.tab_to(lambda name: name == "http_505: no luck")
     page.press("Enter")
-    wait_for_text(page, "status 505", ".details")
+    wait_for_text(page, "http_505", ".details")
     assert page.errors == []
+
+
+def test_errors_that_differ_in_numbers_ids_or_addresses_share_a_row(browser, node, client):
+    groups = {
+        "order … got 503 from 10.0.0.7:443.": [
+            "7", "1,204.50", "3d0ca315-aff9-4fc2-be61-3b76b9a2d798", "ch_3MmlLr", "cus_NffrFeUfNVbHib", "fedcba"],
+        "no mailbox <…>": ["ada@example.com", "zoé.b+tours@example.org", "7@example.com"],
+        "cannot reach …": ["https://example.com/tours?city=ghent", "10.0.0.8:25"],
+        "cannot reach Stripe": [""]}
+    for text, values in groups.items():
+        for value in values:
+            fail_jobs(client, "mail", 1, error={"class": "Error", "message": text.replace("…", value)}, retry=False)
+    page = open_page(browser, node.port, "queue/mail")
+    wait_for_text(page, "order", ".failures")
+    assert cells(page, "Failing jobs by error") == [
+        [f"Error: {text}", "0", str(len(values))] for text, values in groups.items()]
+
+
+def test_the_chart_of_a_queue_shows_its_retrying_jobs(browser, node, client):
+    fail_jobs(client, "mail", 3, error=ERROR, retryIn="1h")
+    page = open_page(browser, node.port, "queue/mail")
+    click(page, "Show tables")
+    wait_for_text(page, "Timereadyretrying", "table.figures")
+    page.wait(f"{rows('Ready and retrying jobs')}.some((row) => row.cells[2].textContent === '3')", "they are shown")
 
 
 def choose(page: Page, value: str) -> None:

@@ -106,6 +106,19 @@ def test_dead_and_waiting_jobs_are_deleted_after_a_question(browser, start_node,
     assert page.errors == []
 
 
+def test_no_more_dead_jobs_are_retried_than_the_question_said(browser, start_node):
+    node = start_node()
+    kill_jobs(node, 2)
+    page = open_page(browser, node.port, "queue/mail")
+    click(page, "Retry dead jobs…")
+    wait_for_text(page, "Retry 2 dead jobs of mail?", "dialog")
+    kill_jobs(node, 1)
+    click(page, "Retry")
+    wait_for_text(page, "2 jobs will run again.", ".news")
+    assert counts(node) == {"ready": 2, "dead": 1}
+    assert page.errors == []
+
+
 @pytest.mark.parametrize("view", ["jobs", "cache"])
 def test_a_slow_deletion_leaves_the_user_where_they_went(browser, start_node, view):
     node = start_node()

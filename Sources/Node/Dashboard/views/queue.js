@@ -72,12 +72,27 @@ function summary(found) {
     h.p(
       { class: 'headline' },
       queueState(found, figures),
-      h.span({ class: 'actions' }, queueActions(found, shown), purges.map((purge) => purgeButton(found, purge)))
+      h.span(
+        { class: 'actions' },
+        queueActions(found, shown),
+        retryButton(found),
+        purges.map((purge) => purgeButton(found, purge))
+      )
     ),
     h.dl({ class: 'facts counts' }, Object.entries(jobStates).map(amount)),
-    h.div({ class: 'caption' }, h.small('Ready jobs, last hour'), tableSwitch()),
+    h.div({ class: 'caption' }, h.small('Ready and retrying jobs, last hour'), tableSwitch()),
     chart(name)
   )
+}
+
+/** @param {Queue} found */
+function retryButton({ name, counts: { dead } }) {
+  const confirm = async () => {
+    const title = `Retry ${plural(dead, 'dead job')} of ${name}?`
+    if (!(await ask({ title, text: 'Each job gets a full set of attempts.', action: 'Retry' }))) return
+    await sweep(dead, (max) => post(`/v1/queues/${segment(name)}/redrive`, { max }), 'job', 'will run again')
+  }
+  return dead > 0 && button('Retry dead jobs…', confirm, { key: 'retry' })
 }
 
 const purges = [
@@ -96,32 +111,46 @@ const purges = [
  */
 function purgeButton({ name, counts }, { label, noun, states, rest }) {
   const total = states.reduce((sum, state) => sum + (counts[state] ?? 0), 0)
-  const remove = async () => {
-    let [deleted, answer] = [0, null]
-    // Without the bound by the count, a queue that keeps filling would be emptied for ever.
-    do {
-      answer = await post(`/v1/queues/${segment(name)}/purge`, { states })
-      deleted += answer.jobs
-    } while (answer.more && answer.jobs > 0 && deleted < total)
-    return deleted
-  }
   const confirm = async () => {
     const title = `Delete ${plural(total, noun)} of ${name}?`
     if (!(await ask({ title, text: rest, action: 'Delete', tone: 'danger' }))) return
-    await attempt(remove, (deleted) => `${plural(deleted, noun)} deleted.`)
-    shown.refresh()
-    failing.refresh()
+    await sweep(total, () => post(`/v1/queues/${segment(name)}/purge`, { states }), noun, 'deleted')
   }
   return total > 0 && button(label, confirm, { class: 'danger', key: label })
+}
+
+/**
+ * Repeats a request that changes some of a queue's jobs, and says how many it has changed.
+ * @param {number} total Without this bound, jobs that keep arriving or dying would keep it going for ever.
+ * @param {(left: number) => Promise<{ jobs: number, more: boolean }>} send
+ * @param {string} noun
+ * @param {string} outcome
+ */
+async function sweep(total, send, noun, outcome) {
+  const repeat = async () => {
+    let changed = 0
+    let answer
+    do {
+      answer = await send(total - changed)
+      changed += answer.jobs
+    } while (answer.more && answer.jobs > 0 && changed < total)
+    return changed
+  }
+  await attempt(repeat, (changed) => `${plural(changed, noun)} ${outcome}.`)
+  shown.refresh()
+  failing.refresh()
 }
 
 /** @param {string} name */
 function chart(name) {
   if (!live.hour) return empty('Loading…')
-  const values = line(`queue:${name}`)
-  if (values.every((value) => value == null)) return empty('No history yet. It is kept for up to 25 queues.')
-  const lines = [{ name: 'ready', values }]
-  return plot({ title: 'Ready jobs', times: live.hour.times, lines, format: count, top: 10 })
+  const ready = line(`queue:${name}`)
+  if (ready.every((value) => value == null)) return empty('No history yet. It is kept for up to 25 queues.')
+  const lines = [
+    { name: 'ready', values: ready },
+    { name: 'retrying', values: line(`retrying:${name}`), tone: 'bad' }
+  ]
+  return plot({ title: 'Ready and retrying jobs', times: live.hour.times, lines, format: count, top: 10 })
 }
 
 /**
@@ -142,8 +171,13 @@ const failingStates = ['retrying', 'dead']
 const sampleMax = 200
 const errorsMax = 10
 
+/** A word with its inner punctuation, so that a UUID, a time or an address is one word. */
+const wordPattern = /([\w\p{Script=Latin}]+(?:[-.,:/@+%?&=~]+[\w\p{Script=Latin}]+)*)/u
+/** Words with a digit, mail addresses, URLs, and ids that happen to have no digit: hex, or such as Stripe's `cus_…`. */
+const variablePattern = /\d|@|:\/\/|^[a-f]{6,}$|^[a-z]+_(?=.*[A-Z])[a-zA-Z]{14,}$/
+const mask = '…'
+
 /**
- * Groups the failing jobs of a queue by their last error, the most frequent first.
  * @param {?string} name
  * @param {AbortSignal} signal
  */
@@ -151,18 +185,28 @@ async function loadFailing(name, signal) {
   const list = (state) => get(`/v1/jobs${query({ queue: name, state, with: 'lastError', limit: sampleMax })}`, signal)
   const pages = await Promise.all(failingStates.map(list))
   const jobs = pages.flatMap(({ items }) => items)
+  return { groups: groupByError(jobs), read: jobs.length, isSample: pages.some(({ next }) => next) }
+}
+
+/**
+ * Groups jobs whose last errors differ only in numbers, ids and addresses, the largest group first. A group's `words`
+ * keep those that all its jobs share, such as a status or the address of a server that is down.
+ * @param {{ id: string, state: string, lastError?: { class?: string, message?: string } }[]} jobs
+ */
+function groupByError(jobs) {
   const groups = new Map()
   for (const { id, state, lastError } of jobs) {
+    const kind = lastError?.class
     // The lines after the first are mostly a stack trace.
-    const text = [lastError?.class, lastError?.message?.trim().split('\n')[0]].filter(Boolean).join(': ')
-    if (!groups.has(text)) groups.set(text, { text, example: id, retrying: 0, dead: 0 })
-    groups.get(text)[state] += 1
+    const words = (lastError?.message ?? '').trim().split('\n')[0].split(wordPattern)
+    const key = JSON.stringify([kind, words.map((word) => (variablePattern.test(word) ? mask : word))])
+    if (!groups.has(key)) groups.set(key, { key, kind, words, example: id, retrying: 0, dead: 0 })
+
+    const group = groups.get(key)
+    group.words = group.words.map((word, index) => (word === words[index] ? word : mask))
+    group[state] += 1
   }
-  return {
-    groups: [...groups.values()].sort((a, b) => b.retrying + b.dead - (a.retrying + a.dead)),
-    read: jobs.length,
-    isSample: pages.some(({ next }) => next)
-  }
+  return [...groups.values()].sort((a, b) => b.retrying + b.dead - (a.retrying + a.dead))
 }
 
 /** @param {Queue} found */
@@ -170,8 +214,8 @@ function failures({ name, counts }) {
   const total = counts.retrying + counts.dead
   const { groups = [], read, isSample } = failing.data ?? {}
   if (total === 0 || (groups.length === 0 && !failing.problem)) return null
-  const error = ({ text, example }) =>
-    h.a({ href: `#/jobs/${example}${query({ queue: name })}` }, text || 'No error was reported')
+  const text = ({ kind, words }) => [kind, words.join('')].filter(Boolean).join(': ') || 'No error was reported'
+  const error = (group) => h.a({ href: `#/jobs/${group.example}${query({ queue: name })}` }, text(group))
   const amount = (state) => ({ name: jobStates[state][1], number: true, cell: (group) => exact(group[state]) })
   const columns = [{ name: 'Last error', class: 'rest', cell: error }, ...failingStates.map(amount)]
   return section(
@@ -182,7 +226,7 @@ function failures({ name, counts }) {
       note: isSample && `counted in a sample: ${exact(read)} of ${plural(Math.max(read, total), 'job')}`
     },
     problem(failing.problem) ?? [
-      table('Failing jobs by error', columns, groups.slice(0, errorsMax), (group) => group.text),
+      table('Failing jobs by error', columns, groups.slice(0, errorsMax), (group) => group.key),
       groups.length > errorsMax && h.small(`And ${plural(groups.length - errorsMax, 'other error')}.`)
     ]
   )
