@@ -100,6 +100,9 @@ export async function use() {
 
 export const GET = withMetrics(
   async (request: Request, context: { id: string }) => new Response(request.url + context.id))
+export const answer: Promise<Response> = withMetrics((request: Request) => new Response(request.url))(new Request(''))
+// @ts-expect-error: a plain handler of Express returns no promise.
+withMetrics((_: unknown, response: { statusCode: number }) => response.statusCode)({}, { statusCode: 200 }).catch()
 """
 
 

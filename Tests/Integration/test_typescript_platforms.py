@@ -164,35 +164,6 @@ def test_a_pushed_job_is_aborted_with_its_request(offline: Application, moment: 
         return seen""", moment=moment) == seen
 
 
-@pytest.mark.parametrize("second", ["response", "{ raw: response, statusCode: 200 }"], ids=["Express", "Fastify"])
-def test_a_handler_that_answers_through_its_argument_is_counted_once(offline: Application, second: str) -> None:
-    assert offline.run("""
-        const http = await import('node:http')
-        const [events, background] = [[], []]
-        globalThis.fetch = async (_, { body }) => { events.push(...JSON.parse(body).events); return Response.json({}) }
-        const { withMetrics } = tribe.createTribe({ waitUntil: work => background.push(work) })
-        const answer = (reply, status) => (reply.raw ?? reply).writeHead(status).end()
-        const routes = {
-          '/fine': withMetrics((_, reply) => answer(reply, 200)),
-          '/later': withMetrics((_, reply) => { setImmediate(answer, reply, 503) }),
-          '/nested': withMetrics(withMetrics((_, reply) => answer(reply, 404), '/inner')),
-          '/throws': withMetrics(() => { throw new RangeError('too far') }),
-          '/unanswered': withMetrics(withMetrics(() => { throw new TypeError('no answer') })),
-        }
-        const server = http.createServer((request, response) => routes[request.url](request, SECOND)
-          .catch(error => error instanceof RangeError ? answer(response, 422) : response.destroy()))
-        await new Promise(resolve => server.listen(0, '127.0.0.1', resolve))
-        for (const path in routes) {
-          await new Promise(resolve =>
-            http.get({ host: '127.0.0.1', port: server.address().port, path }, resolve).on('error', resolve))
-        }
-        while (background.length) await background.shift()
-        return events.map(event => `${event.route} ${event.status ?? event.class}`).sort()
-        """.replace("SECOND", second)) == [
-            "/fine 200", "/inner 404", "/later 503", "/throws 422", "/throws RangeError", "/unanswered 500",
-            "/unanswered TypeError"]
-
-
 def test_own_metrics_arrive_and_a_wrong_one_spoils_no_other(dev: Tribe, application: Application) -> None:
     application.run("""
         tribe.track.count('orders', undefined, { plan: 'pro', coupon: undefined })

@@ -417,28 +417,30 @@ function breaker(e){const t=r.get(e)??makeBreaker(e,n,s);r.set(e,t);return t}ret
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;const figureMax=1e15;const outgoingOf=e=>[e,
 e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");function metricsOver({tryToAsk:t,batched:e,
-inBackground:c,warn:u}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+inBackground:u,warn:c}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
 const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
 const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
-Math.abs(n)<=figureMax)||e==="counter"&&n<0){return u(`${r} ignores the value ${n}`,`${r} value`)}
+Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
 const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const i=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
-);for(const[o]of a.filter(e=>!i.includes(e))){u(
+);for(const[o]of a.filter(e=>!i.includes(e))){c(
 `${r} ignores the label '${o}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}l({kind:e,
 name:d(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>l({kind:"request",
 route:d(e),status:r(t),duration:s(n)}),query:e=>l({kind:"query",duration:s(e)}),user:e=>l({kind:"user",id:d(e)}),error(e
 ,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);l({kind:"error",class:d(n),message:s,...t&&{route:d(t)
 }})},operation:(e,t,n)=>l({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
 )=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
-,e,s(t),n)};const i=new WeakMap;async function countAtClose(t,n,e){const s=performance.now();const r=i.get(t)??{route:n,
-hasThrown:false};r.route=n;if(!i.has(t)){i.set(t,r);const a=new Promise(e=>t.closed?e():t.once("close",e));c(a.then((
-)=>{const e=r.hasThrown&&!t.headersSent?500:t.statusCode;f.request(r.route,e,performance.now()-s)}))}try{return await e(
-)}catch(e){if(!r.hasThrown)f.error(e,n);r.hasThrown||=!isSignal(e);throw e}}function withMetrics(r,o){return async(...a
-)=>{const e=outgoingOf(a[1]);if(e)return countAtClose(e,o??routeOf(String(Object(a[0]).url),{}),()=>r(...a));
-const i=performance.now();function count(n,s){const r=performance.now()-i;const e=e=>{const t=o??routeOf(String(Object(
-a[0]).url),Object(e));if(s)f.error(s.error,t);f.request(t,n,r)};const t=o===undefined&&Object(a[1]).params;c((async(
-)=>e(t?.then?await within(100,t,()=>({})):t))())}try{const t=await r(...a);count(Object(t).status??200);return t}catch(e
-){if(!isSignal(e))count(500,{error:e});const[,n,s]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e
-).digest)??[];if(n)count(Number(s??(n==="REDIRECT"?307:404)));throw e}}}return{track:f,withMetrics:withMetrics}}
+,e,s(t),n)};const o=new WeakMap;function countAtClose(t,n,e){const s=performance.now();const r=o.get(t)??{route:n,
+hasThrown:false};r.route=n;if(!o.has(t)){o.set(t,r);const a=new Promise(e=>t.closed?e():t.once("close",e));u(a.then((
+)=>{const e=r.hasThrown&&!t.headersSent?500:t.statusCode;f.request(r.route,e,performance.now()-s)}))}function rethrow(e
+){if(!r.hasThrown)f.error(e,n);r.hasThrown||=!isSignal(e);throw e}try{const i=e();return i instanceof Promise?i.catch(
+rethrow):i}catch(e){return rethrow(e)}}async function countAtReturn([a,i],o,e){const c=performance.now();function count(
+n,s){const r=performance.now()-c;const e=e=>{const t=o??routeOf(String(Object(a).url),Object(e));if(s)f.error(s.error,t)
+f.request(t,n,r)};const t=o===undefined&&Object(i).params;u((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+const t=await e();count(Object(t).status??200);return t}catch(e){if(!isSignal(e))count(500,{error:e});const[,n,s
+]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(n)count(Number(s??(
+n==="REDIRECT"?307:404)));throw e}}function withMetrics(a,i){return function(...e){const t=()=>a.apply(this,e);
+const n=outgoingOf(e[1]);if(!n)return countAtReturn(e,i,t);const{originalUrl:s,url:r}=Object(e[0]);return countAtClose(n
+,i??routeOf(String(s??r),{}),t)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,i
 ]of Object.entries(t).reverse()){const o=[i].flat().map(e=>unescaped(String(e)));let n=o.length?r-o.length:-1;while(

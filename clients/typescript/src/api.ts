@@ -340,8 +340,15 @@ export interface Tribe {
    *
    * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
    */
-  withMetrics<Arguments extends unknown[], Result>(
-    handler: (...all: Arguments) => Result | Promise<Result>, route?: string): (...all: Arguments) => Promise<Result>
+  withMetrics<Arguments extends unknown[], Result, This = unknown>(
+    handler: (this: This, ...all: Arguments) => Promise<Result>, route?: string,
+  ): (this: This, ...all: Arguments) => Promise<Result>
+  /** Counts and times a handler that is not async. With Express or Fastify it stays so; any other returns a promise. */
+  withMetrics<Arguments extends unknown[], Result, This = unknown>(
+    handler: (this: This, ...all: Arguments) => Result | Promise<Result>, route?: string,
+  ): (this: This, ...all: Arguments) =>
+    unknown extends Arguments[1] ? Promise<Result>
+      : Arguments[1] extends { statusCode: number } ? Result | Promise<Result> : Promise<Result>
   /**
    * A route handler for `/api/health`, `/api/admin/metrics` and `/api/admin/circuit-breakers` on the application's own
    * domain. Unless `isAdmin` returns `true`, a request gets only status and score. The token needs the role admin.

@@ -1,4 +1,4 @@
-import type { Labels, Tracker } from './api.js'
+import type { Labels, Tracker, Tribe } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isSignal } from './failures.js'
 import { within } from './time.js'
@@ -66,9 +66,11 @@ export function metricsOver({ tryToAsk, batched, inBackground, warn }: Connectio
   /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */
   const watched = new WeakMap<Outgoing, { route: string; hasThrown: boolean }>()
 
-  /** Such a handler may answer after it has returned, or leave the answer to an error handler. */
-  async function countAtClose<Result>(
-    outgoing: Outgoing, route: string, run: () => Result | Promise<Result>): Promise<Result> {
+  /**
+   * Such a handler may answer after it has returned, or leave the answer to an error handler. A plain one must stay
+   * plain: Express 4 does not catch a rejected promise, and Fastify answers as soon as a promise resolves.
+   */
+  function countAtClose(outgoing: Outgoing, route: string, run: () => unknown): unknown {
     const began = performance.now()
     const request = watched.get(outgoing) ?? { route, hasThrown: false }
     request.route = route
@@ -81,49 +83,64 @@ export function metricsOver({ tryToAsk, batched, inBackground, warn }: Connectio
         track.request(request.route, status, performance.now() - began)
       }))
     }
-    try {
-      return await run()
-    } catch (error) {
+
+    function rethrow(error: unknown): never {
       if (!request.hasThrown) track.error(error, route)
       request.hasThrown ||= !isSignal(error)
       throw error
     }
-  }
 
-  function withMetrics<Arguments extends unknown[], Result>(
-    handler: (...all: Arguments) => Result | Promise<Result>, route?: string) {
-    return async (...all: Arguments): Promise<Result> => {
-      const outgoing = outgoingOf(all[1])
-      if (outgoing) return countAtClose(outgoing, route ?? routeOf(String(Object(all[0]).url), {}), () => handler(...all))
-      const began = performance.now()
-
-      function count(status: number, failure?: { error: unknown }) {
-        const took = performance.now() - began
-        const send = (params: unknown) => {
-          const pattern = route ?? routeOf(String(Object(all[0]).url), Object(params))
-          if (failure) track.error(failure.error, pattern)
-          track.request(pattern, status, took)
-        }
-        // From Next.js 15 they are a promise, which a prerender never settles.
-        const params = route === undefined && Object(all[1]).params
-        inBackground((async () => send(params?.then ? await within(100, params, () => ({})) : params))())
-      }
-
-      try {
-        const response = await handler(...all)
-        count(Object(response).status ?? 200)
-        return response
-      } catch (error) {
-        if (!isSignal(error)) count(500, { error })
-        // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
-        const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(error).digest) ?? []
-        if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
-        throw error
-      }
+    try {
+      const result = run()
+      // Fastify's reply has a `then` too, and must be returned as it is.
+      return result instanceof Promise ? result.catch(rethrow) : result
+    } catch (error) {
+      return rethrow(error)
     }
   }
 
-  return { track, withMetrics }
+  /** For a handler that takes a Request and returns a Response. */
+  async function countAtReturn([request, context]: unknown[], route: string | undefined, run: () => unknown) {
+    const began = performance.now()
+
+    function count(status: number, failure?: { error: unknown }) {
+      const took = performance.now() - began
+      const send = (params: unknown) => {
+        const pattern = route ?? routeOf(String(Object(request).url), Object(params))
+        if (failure) track.error(failure.error, pattern)
+        track.request(pattern, status, took)
+      }
+      // From Next.js 15 they are a promise, which a prerender never settles.
+      const params = route === undefined && Object(context).params
+      inBackground((async () => send(params?.then ? await within(100, params, () => ({})) : params))())
+    }
+
+    try {
+      const response = await run()
+      count(Object(response).status ?? 200)
+      return response
+    } catch (error) {
+      if (!isSignal(error)) count(500, { error })
+      // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
+      const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(error).digest) ?? []
+      if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
+      throw error
+    }
+  }
+
+  function withMetrics(handler: (...all: unknown[]) => unknown, route?: string) {
+    return function (this: unknown, ...all: unknown[]) {
+      const run = () => handler.apply(this, all)
+      const outgoing = outgoingOf(all[1])
+      if (!outgoing) return countAtReturn(all, route, run)
+
+      // Express cuts the path of a router off `url`.
+      const { originalUrl, url } = Object(all[0])
+      return countAtClose(outgoing, route ?? routeOf(String(originalUrl ?? url), {}), run)
+    }
+  }
+
+  return { track, withMetrics: withMetrics as Tribe['withMetrics'] }
 }
 
 /** Numbers, UUIDs, and long runs of letters with digits, such as a cuid, a ULID or Stripe's `cus_…`. */
