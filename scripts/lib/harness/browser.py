@@ -13,6 +13,7 @@ from typing import Any, Self
 from waiting import wait_until
 
 ANSWER_SECONDS = 20
+STEADY_NETWORK = Path(__file__).with_name("steady_network.c")
 
 
 class BrowserError(Exception):
@@ -28,6 +29,10 @@ class Browser:
         self.answers: dict[int, dict[str, Any]] = {}
         self.count = 0
         self.unread = b""
+
+        library = self.folder / "steady_network.so"
+        subprocess.run(["clang", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, STEADY_NETWORK], check=True)
+
         its_input, self.writer = os.pipe()
         self.reader, its_output = os.pipe()
         # Chromium reads commands from descriptor 3 and writes to 4.
@@ -36,6 +41,7 @@ class Browser:
              "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars",
              "--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-first-run",
              f"--user-data-dir={self.folder}", "about:blank"],
+            env=os.environ | {"LD_PRELOAD": str(library)},
             pass_fds=(its_input, its_output), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         os.close(its_input)
         os.close(its_output)
@@ -145,14 +151,18 @@ class Page:
         return answer["result"].get("value")
 
     def wait(self, expression: str, what: str, seconds: float = 10) -> None:
-        """Until a script comes to something true."""
+        """Until a script comes to something true. The TimeoutError lists the page's errors."""
         def holds() -> bool:
             try:
                 return bool(self.evaluate(f"Boolean({expression})"))
             except BrowserError:
                 # The page is being replaced.
                 return False
-        wait_until(holds, what, seconds)
+
+        try:
+            wait_until(holds, what, seconds)
+        except TimeoutError as error:
+            raise TimeoutError(f"{error}; the page's errors: {self.errors}") from None
 
     def press(self, key: str, text: str = "") -> None:
         """A key by its name (`Tab`, `Enter`), down and up again."""
