@@ -11,6 +11,7 @@ import bench_http
 import bench_jobs
 import bench_memory
 import bench_page
+import bench_pauses
 import bench_push
 import bench_resp
 import bench_services
@@ -24,11 +25,11 @@ from servers import raise_descriptor_limit
 
 BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "memory": bench_memory,
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
-           "snapshot": bench_snapshot, "page": bench_page, "services": bench_services,
+           "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory"}
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses"}
 
 
 def page(name: str) -> str:

@@ -7,11 +7,13 @@ import subprocess
 import time
 from pathlib import Path
 
+import placement
 from http_client import Connection
 from servers import TRIBE, Tribe, free_port
 from waiting import wait_until
 
 HOST = "127.0.0.1"
+NAME = "test"
 
 
 class ClusterMember(Tribe):
@@ -68,6 +70,13 @@ class ClusterMember(Tribe):
         """How it sees each member."""
         return {member["id"]: member["state"] for member in self.get("/v1/cluster")["members"]}
 
+    def own_keys(self, prefix: str, count: int) -> list[str]:
+        """Tries `count` keys, and returns the ones whose primary is this node."""
+        own = {each["id"] for each in self.get("/v1/cluster/partitions")["partitions"] if each["primary"] == self.id}
+        seed = placement.xxh3(NAME.encode())
+        keys = (f"{prefix}:{number}" for number in range(count))
+        return [key for key in keys if placement.xxh3(key.encode(), seed) % placement.PARTITIONS in own]
+
     def kill(self):
         """At once, as a crash does. A stopped process dies of it too."""
         super().kill()
@@ -91,7 +100,7 @@ class Cluster:
 
     def members(self, nodes: list[ClusterMember] | None = None) -> dict:
         entries = [node.entry for node in nodes or self.nodes]
-        return {"cluster": "test", "generation": self.generation, "loops": 1, "cache": {"memory": "32MiB"},
+        return {"cluster": NAME, "generation": self.generation, "loops": 1, "cache": {"memory": "32MiB"},
                 "dataDir": "data", "nodes": entries} | self.settings
 
     def give_settings(self, node: ClusterMember, **more):

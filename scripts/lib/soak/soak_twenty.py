@@ -8,7 +8,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 
-import placement
 from chaos import results
 from chaos.job_clients import Client, Crew
 from chaos.job_failover import longest_gap, wait_until_served
@@ -101,7 +100,7 @@ class Failovers:
             job_id = crew.start(lambda client: client.enqueue(queue, next(self.serials)), nodes).result(SETTLE_SECONDS)
             victim = self.cluster[str(groups(nodes[0])[partition_of(job_id)]["leader"])]
             survivor = self.cluster.others(victim)[0]
-            hot, *resting = keys_of(victim, queue)
+            hot, *resting = victim.own_keys(queue, KEYS)
             with Connection(survivor.port) as client:
                 self.failed_writes += sum(not put(client, key) for key in resting)
             crew.start(partial(self._write, hot, written), [survivor])
@@ -147,10 +146,3 @@ class Failovers:
 
 def put(client: Connection, key: str) -> bool:
     return client.request("PUT", f"/v1/cache/{key}", body=key.encode()).status in (201, 204)
-
-
-def keys_of(node: ClusterMember, prefix: str) -> list[str]:
-    """Those of `KEYS` names whose primary the node is."""
-    own = {each["id"] for each in node.get("/v1/cluster/partitions")["partitions"] if each["primary"] == node.id}
-    seed, names = placement.xxh3(b"test"), (f"{prefix}:{number}" for number in range(KEYS))
-    return [name for name in names if placement.xxh3(name.encode(), seed) % placement.PARTITIONS in own]
