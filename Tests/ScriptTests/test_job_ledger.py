@@ -1,6 +1,6 @@
 """The job scenarios notice each broken promise, and accept what a cluster may do."""
 import pytest
-from chaos.job_failover import longest_gap
+from chaos.job_clients import longest_gap
 from chaos.job_ledger import Delivery, Error, Ledger, Outage
 from job_groups import partition_of
 

@@ -30,7 +30,6 @@ SCENARIOS = {
     "volume": "volume.run",
     "skew": "skew.run",
     "jobs": "jobs.run",
-    "job-failover": "job_failover.run",
     "push": "push.run",
     "structures": "structures.run",
     "groups": "groups.run",

@@ -1,4 +1,5 @@
 """Producers and workers of the job scenarios. They write every answer into a ledger, and retry what has failed."""
+import itertools
 import json
 import random
 import threading
@@ -10,12 +11,14 @@ from typing import Any, Self
 
 from cluster import ClusterMember
 from http_client import BrokenAnswer, Connection
+from waiting import wait_until
 
 from chaos.job_ledger import Delivery, Error, Ledger
 
 LEASE_SECONDS = 10
 LEASED_MAX = 50
 RETRY_SECONDS = 0.05
+SERVED_SECONDS = 60
 THREADS_MAX = 32
 
 
@@ -150,3 +153,14 @@ class Crew:
 
 def job(queue: str, serial: int) -> dict[str, Any]:
     return {"type": "count", "queue": queue, "payload": serial, "timeout": f"{LEASE_SECONDS}s"}
+
+
+def wait_until_served(acknowledged: list[list[float]]) -> None:
+    """Until each client has had two more acknowledgements: the first may have been on its way already."""
+    now = time.monotonic()
+    wait_until(lambda: all(len(times) > 1 and times[-2] > now for times in acknowledged),
+               "all clients are served", SERVED_SECONDS)
+
+
+def longest_gap(times: list[float], since: float) -> float:
+    return max(later - earlier for earlier, later in itertools.pairwise(times) if later > since)

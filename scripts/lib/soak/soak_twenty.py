@@ -9,8 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from chaos import results
-from chaos.job_clients import Client, Crew
-from chaos.job_failover import longest_gap, wait_until_served
+from chaos.job_clients import Client, Crew, longest_gap, wait_until_served
 from chaos.job_ledger import Ledger
 from chaos.results import Check
 from chaos.stage import say
