@@ -150,4 +150,4 @@ def test_a_deployment_that_breaks_the_job_route_brings_one_alert_and_one_all_cle
             wait_until(lambda: len(slack.lines()) > 1 and node.get("/api/health")["score"] == 100, "the all-clear", 90)
         alert, all_clear = slack.lines()
         assert alert[0] != all_clear[0]
-        assert all("keep failing (queue: bookings)" in line for line in (alert, all_clear))
+        assert all("keep failing (type " in line and "(queue: bookings)" in line for line in (alert, all_clear))

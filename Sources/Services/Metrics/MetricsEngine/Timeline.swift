@@ -1,4 +1,4 @@
-/// The data of plots: up to 100 lines with a value for every ten seconds of the last hour. A pure core.
+/// The data of plots: up to 125 lines with a value for every ten seconds of the last hour. A pure core.
 ///
 /// To keep more than an hour, save the minutes that `record` returns. After a restart, pass them to `restore`. Slots
 /// follow the wall clock, so minutes recorded before a restart line up with later ones.
@@ -36,7 +36,7 @@ package struct Timeline: Sendable {
         package init(number: UInt64, values: [Value]) { (self.number, self.values) = (number, values) }
     }
 
-    package static let linesMax = 100
+    package static let linesMax = 125
     /// Milliseconds.
     package static let step: UInt64 = 10_000
     package static let slotCount = 360

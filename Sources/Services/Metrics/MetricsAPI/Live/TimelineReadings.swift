@@ -68,6 +68,9 @@ struct TimelineReadings {
         for sample in ready.prefix(queuesMax) {
             readings.append(Timeline.Reading("queue:\(sample.labels[0].1)", sample.value.number))
         }
+        for sample in jobs.filter({ $0.labels.last?.1 == "retrying" }).prefix(queuesMax) {
+            readings.append(Timeline.Reading("retrying:\(sample.labels[0].1)", sample.value.number))
+        }
         for sample in samples("tribe_breaker_state").prefix(breakersMax) where sample.labels.count == 2 {
             let severity = severity(ofBreakerState: sample.labels[1].1)
             readings.append(Timeline.Reading("breaker:\(sample.labels[0].1)", severity, .highest))
