@@ -40,7 +40,8 @@ def on_terminal(*words: str, url: str) -> str:
 
 
 @pytest.mark.parametrize("words", [
-    ("breakers", "show", "bank"), ("jobs", "list"), ("jobs", "show", "JOB"), ("cache", "get", "key"), ("cache", "list"),
+    ("breakers", "show", "bank"), ("jobs", "list", "--state", "dead"), ("jobs", "show", "JOB"),
+    ("cache", "get", "key"), ("cache", "scan"),
     ("redis", "GET", "key"), ("redis", "EVAL", "return {ok = redis.call('GET', KEYS[1])}", "1", "key"),
     ("redis", "EVAL", "return {err = redis.call('GET', KEYS[1])}", "1", "key")], ids=" ".join)
 def test_a_command_prints_no_control_character_of_a_client(scene, words):

@@ -67,7 +67,10 @@ final class ChannelListener: Hashable {
         return connection.isOpen && connection.backlog < Self.backlogMax
     }
 
-    func write(_ entry: ChannelEntry) { stream?.pass(entry.text.span) }
+    func write(_ entry: ChannelEntry) {
+        let text = entry.text
+        stream?.pass(text.span)
+    }
 
     /// Writes a `position` or a `gap`.
     func write(_ name: String, at position: String) { write("event: \(name)\nid: \(position)\ndata: {}\n\n") }
