@@ -15,7 +15,7 @@ LARGE = "x" * 16_000
 
 @pytest.fixture(scope="module")
 def cluster():
-    with running(**SETTINGS, channels={"history": "2MiB"}) as cluster:
+    with running(**SETTINGS, channels={"history": "2MiB"}, limits={"idleTimeout": "10m"}) as cluster:
         yield cluster
 
 
@@ -34,7 +34,8 @@ def test_all_nodes_give_each_event_once_and_in_one_order(cluster, node):
     both = grant(node, "a", "b")
     listeners = [Listener(each, both) for each in cluster.nodes * 2]
     with ThreadPoolExecutor(8) as pool:
-        ids = list(pool.map(lambda n: publish(cluster.nodes[n % 3], "abc"[n // 2 % 3], n // 2, f"k{n // 6}"), range(60)))
+        ids = list(pool.map(
+            lambda n: publish(cluster.nodes[n % 3], "abc"[n // 2 % 3], n // 2, f"k{n // 6}"), range(60)))
     assert ids[0::2] == ids[1::2]
     heard = [[(each.next(), each.position) for _ in range(20)] for each in listeners]
     assert heard == [heard[0]] * 6

@@ -1,7 +1,6 @@
 """Data directories that are restored, half deleted or copied: no job is lost in silence, and no history is split."""
 import shutil
 import sqlite3
-import time
 from contextlib import closing
 
 import pytest
@@ -54,7 +53,7 @@ def test_a_copy_from_a_later_snapshot_is_set_aside_and_new_jobs_stay(tmp_path):
         wait_for_leaders(first)
         new = fill(first)
         # A later leader probes beyond the end of the differing log.
-        time.sleep(1)
+        wait_until(lambda: groups(first)[0]["leader"] == "n2", "the preferred survivor leads", 30)
         latest.start()
         new |= fill(first, each=50)
         assert "docs/job-store.md" in status_says(first, "n3: 4 of its job files differed from the other copies")

@@ -3,8 +3,8 @@ import Web
 
 /// One loop's index of the kept entries. A pure core.
 ///
-/// Entries get consecutive *numbers*, which only this loop knows. A position is *known* if it is that of a kept entry or
-/// of the oldest one's predecessor: then all that follows it is here. Comparing positions could not tell that, because
+/// Entries get consecutive *numbers*, which only this loop knows. A position is *known* if it names a kept entry or
+/// the oldest one's predecessor: then all that follows it is here. Comparing positions could not tell that, because
 /// the log may have been emptied in between.
 struct ChannelLog {
     struct Change: Sendable {
