@@ -126,7 +126,7 @@ struct JobGroupTests {
     @Test func messagesOfCopiesAreReadWholeOrNotAtAll() throws {
         var part = SnapshotPart()
         (part.members, part.offset, part.bytes) = (RaftMembers(voters: [a], learners: [b]), 5, [1, 2, 3])
-        let raft = RaftMessage(log: 7, term: .zero, .leadNow)
+        let raft = RaftMessage(log: 7, term: .zero, .timeoutNow)
         for message in [CopyMessage.raft(raft), .noCopy(log: 7), .part(part), .receipt(transfer: 3, .damaged)] {
             var writer = WireWriter()
             message.write(partition, to: &writer)

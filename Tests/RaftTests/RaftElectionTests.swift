@@ -8,7 +8,7 @@ struct RaftElectionTests {
         let bench = RaftBench.led(by: "n1")
         #expect(bench.leaders == ["n1"])
         #expect(bench["n2"].core?.standing.leader == bench["n1"].identity)
-        let promise = RaftPromise(term: Term(rawValue: 1), vote: bench["n1"].identity)
+        let promise = RaftHardState(term: Term(rawValue: 1), vote: bench["n1"].identity)
         #expect(bench.members.allSatisfy { $0.store.promise == promise })
     }
 
@@ -112,7 +112,7 @@ struct RaftElectionTests {
         var bench = RaftBench.led(by: "n1")
         bench.crash("n3")
         var write = RaftWrite(number: 1, committed: .zero)
-        write.promise = RaftPromise(term: Term(rawValue: 7))
+        write.promise = RaftHardState(term: Term(rawValue: 7))
         _ = bench["n3"].store.perform(write)
         bench.start("n3")
         bench.run(3_000)
@@ -124,7 +124,7 @@ struct RaftElectionTests {
     @Test func nobodyVotesTwiceInATermWhateverCrashes() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
         let ask = { (log: RaftBench) in
-            RaftMessage(log: 1, term: Term(rawValue: 1), .ask(RaftAsk(.vote, last: .zero)))
+            RaftMessage(log: 1, term: Term(rawValue: 1), .ask(RequestVote(.vote, last: .zero)))
         }(bench)
         let (first, second) = (bench["n1"].identity, bench["n2"].identity)
         bench.with("n3") { $0.receive(ask, from: first, at: $1) }
@@ -132,9 +132,9 @@ struct RaftElectionTests {
         bench.start("n3")
         bench.wire = []
         bench.with("n3") { $0.receive(ask, from: second, at: $1) }
-        #expect(bench.wire.map(\.message.body) == [.vote(RaftVote(isPreVote: false, isGranted: false))])
+        #expect(bench.wire.map(\.message.body) == [.vote(RequestVoteResponse(isPreVote: false, isGranted: false))])
         bench.with("n3") { $0.receive(ask, from: first, at: $1) }
-        #expect(bench.wire.last?.message.body == .vote(RaftVote(isPreVote: false, isGranted: true)))
+        #expect(bench.wire.last?.message.body == .vote(RequestVoteResponse(isPreVote: false, isGranted: true)))
     }
 
     @Test func aVoteIsHeardOfOnlyWhenItIsOnTheDisk() {
@@ -156,7 +156,7 @@ struct RaftElectionTests {
         bench.timeOut("n1")
         bench.deliver()
         #expect(bench["n1"].core?.role == .candidate)
-        #expect(bench["n2"].store.promise == RaftPromise(), "nobody was asked for more than a PreVote")
+        #expect(bench["n2"].store.promise == RaftHardState(), "nobody was asked for more than a PreVote")
         bench.sync("n1")
         bench.deliver()
         #expect(bench.leaders == ["n1"])
@@ -213,7 +213,7 @@ struct RaftElectionTests {
 
     @Test func messagesOfAnotherLogAreIgnored() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
-        let other = RaftMessage(log: 2, term: Term(rawValue: 9), .ask(RaftAsk(.vote, last: .zero)))
+        let other = RaftMessage(log: 2, term: Term(rawValue: 9), .ask(RequestVote(.vote, last: .zero)))
         let sender = bench["n2"].identity
         bench.with("n1") { $0.receive(other, from: sender, at: $1) }
         #expect(bench.wire.isEmpty)

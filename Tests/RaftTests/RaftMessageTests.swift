@@ -13,13 +13,14 @@ struct RaftMessageTests {
             RaftEntry(index: LogIndex(rawValue: 9), term: Term(rawValue: 4), .command([1, 2, 3])),
             RaftEntry(index: LogIndex(rawValue: 10), term: Term(rawValue: 5), .members(members)),
         ]
-        let append = RaftAppend(
+        let append = AppendEntries(
             number: 6, previous: position, entries: entries, committed: LogIndex(rawValue: 8), released: .zero)
         let bodies: [RaftMessage.Body] = [
-            .ask(RaftAsk(.preVote, last: position)), .ask(RaftAsk(.transfer, last: .zero)),
-            .vote(RaftVote(isPreVote: true, isGranted: false)), .append(append),
-            .appended(RaftAppended(number: 6, .matches(LogIndex(rawValue: 10)))),
-            .appended(RaftAppended(number: 6, .differs(candidate: position, last: LogIndex(rawValue: 9)))), .leadNow,
+            .ask(RequestVote(.preVote, last: position)), .ask(RequestVote(.transfer, last: .zero)),
+            .vote(RequestVoteResponse(isPreVote: true, isGranted: false)), .append(append),
+            .appended(AppendEntriesResponse(number: 6, .matches(LogIndex(rawValue: 10)))),
+            .appended(AppendEntriesResponse(number: 6, .differs(candidate: position, last: LogIndex(rawValue: 9)))),
+            .timeoutNow,
         ]
         return bodies.map { RaftMessage(log: 0x0102_0304_0506_0708, term: Term(rawValue: 5), $0) }
     }()
@@ -49,7 +50,7 @@ struct RaftMessageTests {
             let entries = terms.enumerated().map { place, term in
                 RaftEntry(index: LogIndex(rawValue: 8 + UInt64(place)), term: Term(rawValue: term), .none)
             }
-            let append = RaftAppend(
+            let append = AppendEntries(
                 number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)
             let bytes = RaftMessage(log: 1, term: Term(rawValue: 5), .append(append)).bytes
             #expect(throws: WireFault.invalid) { try RaftMessage(reading: bytes.span) }

@@ -60,7 +60,7 @@ struct RaftPlayer {
         for disk in disks {
             var store = RaftStore(RaftMachine(members: group))
             var write = RaftWrite(number: 1, committed: .zero)
-            write.promise = RaftPromise(term: disk.term)
+            write.promise = RaftHardState(term: disk.term)
             write.entries = disk.terms.enumerated().map { place, term in
                 RaftEntry(index: LogIndex(rawValue: UInt64(place + 1)), term: term, .command([]))
             }

@@ -210,7 +210,7 @@ struct RaftReplicationTests {
         _ = bench.propose("x", to: "n1")
         bench.run(200)
         let entry = RaftEntry(index: index(2), term: Term(rawValue: 2), .command([]))
-        let append = RaftAppend(
+        let append = AppendEntries(
             number: 1, previous: LogPosition(index: index(1), term: Term(rawValue: 1)), entries: [entry],
             committed: index(2), released: .zero)
         let leader = bench["n2"].identity

@@ -14,24 +14,24 @@ struct RaftRestoreTests {
     private func member(voters: [RaftMember], termMin: Term = .zero) -> RaftCore {
         let base = Self.position(500, 2)
         let stored = RaftStored(
-            promise: RaftPromise(term: base.term), log: LogOutline(base: base), applied: base.index,
+            promise: RaftHardState(term: base.term), log: LogOutline(base: base), applied: base.index,
             members: [RaftMembersRecord(RaftMembers(voters: voters), since: .zero)])
         return RaftCore(own: own, logID: 1, stored: stored, seed: 1, termMin: termMin, at: 0)
     }
 
     @Test func itAcknowledgesNoMoreThanTheLeaderHasShown() {
         var core = member(voters: [leader, own])
-        let append = RaftAppend(
+        let append = AppendEntries(
             number: 1, previous: Self.position(100, 1), entries: [], committed: .zero, released: .zero)
         core.receive(RaftMessage(log: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: 1)
         let answers = core.takeWork().messages.map(\.message.body)
-        #expect(answers == [.appended(RaftAppended(number: 1, .matches(LogIndex(rawValue: 100))))])
+        #expect(answers == [.appended(AppendEntriesResponse(number: 1, .matches(LogIndex(rawValue: 100))))])
     }
 
     @Test(arguments: [101, 500] as [UInt64]) func aLaterTermAmongItsDeletedEntriesIsAContradiction(index: UInt64) {
         var core = member(voters: [leader, own])
         let previous = Self.position(index, 9)
-        let append = RaftAppend(number: 1, previous: previous, entries: [], committed: .zero, released: .zero)
+        let append = AppendEntries(number: 1, previous: previous, entries: [], committed: .zero, released: .zero)
         core.receive(RaftMessage(log: 1, term: previous.term, .append(append)), from: leader, at: 1)
         let work = core.takeWork()
         #expect(work.faults == [.contradiction(at: previous, leader: leader)] && work.messages.isEmpty)

@@ -6,7 +6,7 @@
 
 extension RaftCore {
     /// False: the message is to be ignored, as it can't be.
-    mutating func follow(_ leader: RaftMember, _ append: RaftAppend) -> Bool {
+    mutating func follow(_ leader: RaftMember, _ append: AppendEntries) -> Bool {
         guard role != .leader, following.leader == nil || following.leader == leader else {
             work.faults.append(.twoLeaders(promise.term, other: leader))
             return false
@@ -24,7 +24,7 @@ extension RaftCore {
     }
 
     /// A position of the leader's log where a committed entry of this one is another.
-    private func contradiction(in append: RaftAppend) -> LogPosition? {
+    private func contradiction(in append: AppendEntries) -> LogPosition? {
         func contradicts(_ position: LogPosition) -> Bool {
             // All we know about compacted entries is that none had a later term than the last one.
             guard position.index >= log.base.index else { return position.term > log.base.term }
@@ -51,7 +51,7 @@ extension RaftCore {
     }
 
     /// Answers now if there is nothing to wait for, or if the leader only wants to be heard.
-    mutating func acknowledge(_ append: RaftAppend) {
+    mutating func acknowledge(_ append: AppendEntries) {
         following.owesAnswer = true
         if append.entries.isEmpty || writes.synced >= following.verified { answerLeader() }
     }
@@ -62,14 +62,15 @@ extension RaftCore {
         guard let leader = following.leader, writes.isPromiseWritten else { return }
         let held = min(writes.synced, following.verified)
         following.owesAnswer = held < following.verified
-        send(.appended(RaftAppended(number: following.number, .matches(held))), to: leader)
+        send(.appended(AppendEntriesResponse(number: following.number, .matches(held))), to: leader)
     }
 
-    mutating func refuse(_ append: RaftAppend, from leader: RaftMember) {
+    mutating func refuse(_ append: AppendEntries, from leader: RaftMember) {
         // Entries of a later term than the leader has there can't be the leader's: it needn't ask for them one by one.
         let candidate = log.last(upTo: append.previous.index, term: append.previous.term) ?? .zero
         send(
-            .appended(RaftAppended(number: append.number, .differs(candidate: candidate, last: log.lastIndex))),
+            .appended(
+                AppendEntriesResponse(number: append.number, .differs(candidate: candidate, last: log.lastIndex))),
             to: leader)
     }
 
@@ -199,7 +200,7 @@ extension RaftCore {
     ) {
         leadership.number += 1
         leadership.followers[place].sent(entries)
-        let append = RaftAppend(
+        let append = AppendEntries(
             number: leadership.number, previous: previous, entries: entries, committed: committed, released: released)
         send(.append(append), to: leadership.followers[place].member)
     }
@@ -226,7 +227,7 @@ extension RaftCore {
         if let place = leadership.place(of: member) { leadership.followers[place].endSnapshot(at: index) }
     }
 
-    mutating func note(_ appended: RaftAppended, from follower: RaftMember) {
+    mutating func note(_ appended: AppendEntriesResponse, from follower: RaftMember) {
         guard let place = leadership.place(of: follower) else { return }
         leadership.followers[place].heard(appended.number, at: now)
         switch appended.outcome {

@@ -14,7 +14,7 @@ extension RaftMessage {
         case vote = 2
         case append = 3
         case appended = 4
-        case leadNow = 5
+        case timeoutNow = 5
     }
 
     /// Entries of one message, whatever their size.
@@ -44,7 +44,7 @@ extension RaftMessage {
         case .appended(let appended):
             writer.append(Kind.appended.rawValue)
             writer.append(appended)
-        case .leadNow: writer.append(Kind.leadNow.rawValue)
+        case .timeoutNow: writer.append(Kind.timeoutNow.rawValue)
         }
     }
 
@@ -58,15 +58,15 @@ extension RaftMessage {
         log = try reader.number()
         term = try reader.term()
         switch try reader.word(Kind.self) {
-        case .ask: body = .ask(RaftAsk(try reader.word(), last: try reader.logPosition()))
-        case .vote: body = .vote(RaftVote(isPreVote: try reader.flag(), isGranted: try reader.flag()))
+        case .ask: body = .ask(RequestVote(try reader.word(), last: try reader.logPosition()))
+        case .vote: body = .vote(RequestVoteResponse(isPreVote: try reader.flag(), isGranted: try reader.flag()))
         case .append:
             let append = try reader.raftAppend()
             // No leader has entries of a later term than its own.
             guard (append.entries.last?.term ?? append.previous.term) <= term else { throw .invalid }
             body = .append(append)
         case .appended: body = .appended(try reader.raftAppended())
-        case .leadNow: body = .leadNow
+        case .timeoutNow: body = .timeoutNow
         }
         try reader.finish()
     }
@@ -78,7 +78,7 @@ extension WireWriter {
         append(position.term.rawValue)
     }
 
-    fileprivate mutating func append(_ append: RaftAppend) {
+    fileprivate mutating func append(_ append: AppendEntries) {
         appendNumbers {
             $0.append(append.number)
             $0.append(append.previous.index.rawValue)
@@ -94,7 +94,7 @@ extension WireWriter {
         }
     }
 
-    fileprivate mutating func append(_ appended: RaftAppended) {
+    fileprivate mutating func append(_ appended: AppendEntriesResponse) {
         append(appended.number)
         switch appended.outcome {
         case .matches(let index):
@@ -124,7 +124,7 @@ extension WireReader {
         return number
     }
 
-    fileprivate mutating func raftAppend() throws(WireFault) -> RaftAppend {
+    fileprivate mutating func raftAppend() throws(WireFault) -> AppendEntries {
         let number: UInt64 = try number()
         let previous = try logPosition()
         let (committed, released) = (try logIndex(), try logIndex())
@@ -142,15 +142,15 @@ extension WireReader {
             entries.append(RaftEntry(index: last.index.next, term: term, content))
             last = entries[entries.count - 1].position
         }
-        return RaftAppend(
+        return AppendEntries(
             number: number, previous: previous, entries: entries, committed: committed, released: released)
     }
 
-    fileprivate mutating func raftAppended() throws(WireFault) -> RaftAppended {
+    fileprivate mutating func raftAppended() throws(WireFault) -> AppendEntriesResponse {
         let number: UInt64 = try number()
         guard try flag() else {
-            return RaftAppended(number: number, .differs(candidate: try logPosition(), last: try logIndex()))
+            return AppendEntriesResponse(number: number, .differs(candidate: try logPosition(), last: try logIndex()))
         }
-        return RaftAppended(number: number, .matches(try logIndex()))
+        return AppendEntriesResponse(number: number, .matches(try logIndex()))
     }
 }

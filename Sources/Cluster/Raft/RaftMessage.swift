@@ -7,19 +7,19 @@ package struct RaftMessage: Hashable, Sendable {
     package let body: Body
 
     package enum Body: Hashable, Sendable {
-        case ask(RaftAsk)
-        case vote(RaftVote)
-        case append(RaftAppend)
-        case appended(RaftAppended)
+        case ask(RequestVote)
+        case vote(RequestVoteResponse)
+        case append(AppendEntries)
+        case appended(AppendEntriesResponse)
         /// "Hold an election now, you have all that I have." TimeoutNow in Raft thesis §3.10.
-        case leadNow
+        case timeoutNow
     }
 
     package init(log: UInt64, term: Term, _ body: Body) { (self.log, self.term, self.body) = (log, term, body) }
 }
 
 /// RequestVote in Raft, figure 2.
-package struct RaftAsk: Hashable, Sendable {
+package struct RequestVote: Hashable, Sendable {
     package enum Purpose: UInt8, Sendable {
         /// "Would you vote for me?" Nobody's term rises for it (Raft thesis §9.6).
         case preVote = 0
@@ -35,8 +35,8 @@ package struct RaftAsk: Hashable, Sendable {
     package init(_ purpose: Purpose, last: LogPosition) { (self.purpose, self.last) = (purpose, last) }
 }
 
-/// The answer to a `RaftAsk`.
-package struct RaftVote: Hashable, Sendable {
+/// The answer to a `RequestVote`.
+package struct RequestVoteResponse: Hashable, Sendable {
     package let isPreVote: Bool
     package let isGranted: Bool
 
@@ -44,7 +44,7 @@ package struct RaftVote: Hashable, Sendable {
 }
 
 /// AppendEntries in Raft, figure 2. Without entries it is a heartbeat, or asks where the two logs part.
-package struct RaftAppend: Hashable, Sendable {
+package struct AppendEntries: Hashable, Sendable {
     /// Rises with each message of a leader. The answer repeats it, so the leader knows what it is an answer to.
     package let number: UInt64
     package let previous: LogPosition
@@ -62,8 +62,8 @@ package struct RaftAppend: Hashable, Sendable {
     }
 }
 
-/// The answer to a `RaftAppend`.
-package struct RaftAppended: Hashable, Sendable {
+/// The answer to a `AppendEntries`.
+package struct AppendEntriesResponse: Hashable, Sendable {
     package enum Outcome: Hashable, Sendable {
         /// The sender has the leader's log up to here on its disk.
         case matches(LogIndex)

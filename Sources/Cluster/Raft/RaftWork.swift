@@ -1,5 +1,5 @@
 /// A member's term and vote. They must be on disk before any message reveals them (Raft, figure 2: persistent state).
-package struct RaftPromise: Hashable, Sendable {
+package struct RaftHardState: Hashable, Sendable {
     /// The latest term that the member knows.
     package var term: Term
     /// The candidate that it voted for in that term.
@@ -10,7 +10,7 @@ package struct RaftPromise: Hashable, Sendable {
 
 /// The state that a member loads from its store at startup.
 package struct RaftStored: Sendable {
-    package var promise: RaftPromise
+    package var promise: RaftHardState
     /// The terms of the entries that are kept.
     package var log: LogOutline
     /// The last entry that is in the machine.
@@ -22,7 +22,7 @@ package struct RaftStored: Sendable {
     package static let nothing = RaftStored(members: [RaftMembersRecord(.none, since: .zero)])
 
     package init(
-        promise: RaftPromise = RaftPromise(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
+        promise: RaftHardState = RaftHardState(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
         members: [RaftMembersRecord]
     ) {
         (self.promise, self.log, self.applied, self.members) = (promise, log, applied, members)
@@ -64,7 +64,7 @@ package struct RaftWrite: Hashable, Sendable {
     /// Rises with each write.
     package let number: UInt64
     /// Replaces the stored one. Nil: it stays.
-    package var promise: RaftPromise?
+    package var promise: RaftHardState?
     /// They replace everything in the store from the first one's index on.
     package var entries: [RaftEntry] = []
     /// Entries up to here may be applied in the transaction that keeps them: nobody else has to have them.

@@ -8,7 +8,7 @@ struct RaftWrites: Hashable, Sendable {
 
     // Gathered for the next write.
 
-    private var promise: RaftPromise?
+    private var promise: RaftHardState?
     private var entries: [RaftEntry] = []
     private var messages: [RaftEnvelope] = []
 
@@ -43,7 +43,7 @@ struct RaftWrites: Hashable, Sendable {
 
     var isIdle: Bool { promise == nil && entries.isEmpty && underWay.isEmpty }
 
-    mutating func keep(_ promise: RaftPromise) { self.promise = promise }
+    mutating func keep(_ promise: RaftHardState) { self.promise = promise }
 
     /// They replace all that is in the log from the first one's index on.
     mutating func keep(_ entries: [RaftEntry]) {

@@ -21,10 +21,11 @@ struct FuzzRaft: FuzzSubject {
             RaftEntry(index: LogIndex(rawValue: 6 + UInt64($0)), term: term, $1)
         }
         let bodies: [RaftMessage.Body] = [
-            .ask(RaftAsk(.vote, last: position)), .vote(RaftVote(isPreVote: true, isGranted: true)), .leadNow,
-            .append(RaftAppend(number: 1, previous: position, entries: entries, committed: index, released: .zero)),
-            .appended(RaftAppended(number: 1, .matches(index))),
-            .appended(RaftAppended(number: 1, .differs(candidate: position, last: index))),
+            .ask(RequestVote(.vote, last: position)), .vote(RequestVoteResponse(isPreVote: true, isGranted: true)),
+            .timeoutNow,
+            .append(AppendEntries(number: 1, previous: position, entries: entries, committed: index, released: .zero)),
+            .appended(AppendEntriesResponse(number: 1, .matches(index))),
+            .appended(AppendEntriesResponse(number: 1, .differs(candidate: position, last: index))),
         ]
         let messages = bodies.map { RaftMessage(log: 1, term: term, $0) }
         var part = SnapshotPart()

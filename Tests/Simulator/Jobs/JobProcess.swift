@@ -220,7 +220,7 @@ struct JobProcess: SimulatedProcess {
         guard mutant == .acknowledgeUnheld, let raft = replica?.raft, case .append(let append) = message.body,
             append.previous.index <= raft.committed
         else { return message }
-        let rest = RaftAppend(
+        let rest = AppendEntries(
             number: append.number, previous: raft.log.position(at: raft.committed),
             entries: append.entries.filter { $0.index > raft.committed }, committed: append.committed,
             released: append.released)

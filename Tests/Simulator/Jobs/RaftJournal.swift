@@ -4,7 +4,7 @@ import Raft
 /// A journal record of a change to a `RaftStore`. The journal is replayed at startup.
 enum RaftRecord {
     /// The store begins with this.
-    case machine(RaftMachine, RaftPromise)
+    case machine(RaftMachine, RaftHardState)
     case write(RaftWrite)
     case apply(LogIndex)
     case compact(LogIndex)
@@ -75,7 +75,7 @@ extension WireWriter {
         append { $0.append(raw: entry.content.bytes) }
     }
 
-    fileprivate mutating func append(_ promise: RaftPromise) {
+    fileprivate mutating func append(_ promise: RaftHardState) {
         append(promise.term.rawValue)
         append(promise.vote != nil)
         if let vote = promise.vote { append(vote) }
@@ -93,9 +93,9 @@ extension WireWriter {
 }
 
 extension WireReader {
-    fileprivate mutating func promise() throws(WireFault) -> RaftPromise {
+    fileprivate mutating func promise() throws(WireFault) -> RaftHardState {
         let term = Term(rawValue: try number())
-        return RaftPromise(term: term, vote: try flag() ? try raftMember() : nil)
+        return RaftHardState(term: term, vote: try flag() ? try raftMember() : nil)
     }
 
     fileprivate mutating func write() throws(WireFault) -> RaftWrite {

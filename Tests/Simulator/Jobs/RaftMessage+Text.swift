@@ -10,20 +10,20 @@ extension RaftMessage {
             case .vote(let vote): "\(vote.isPreVote ? "pre-vote" : "vote") \(vote.isGranted ? "granted" : "refused")"
             case .append(let append): append.text
             case .appended(let appended): appended.text
-            case .leadNow: "lead now"
+            case .timeoutNow: "lead now"
             }
         return "term \(term): \(text)"
     }
 }
 
-extension RaftAppend {
+extension AppendEntries {
     fileprivate var text: String {
         let entries = entries.isEmpty ? "nothing" : entries.map(\.text).joined(separator: " ")
         return "append \(entries) after \(previous), committed \(committed)"
     }
 }
 
-extension RaftAppended {
+extension AppendEntriesResponse {
     fileprivate var text: String {
         switch outcome {
         case .matches(let index): "matches up to \(index)"

@@ -26,9 +26,9 @@ package struct RaftProcess: SimulatedProcess {
 
     /// Events for the invariants and the clients.
     package enum News: Sendable {
-        case started(RaftMachine, RaftPromise)
+        case started(RaftMachine, RaftHardState)
         /// It has told a candidate that it has its vote.
-        case votes(RaftPromise)
+        case votes(RaftHardState)
         /// Its log has reached this term.
         case holds(Term)
         case leads(Term)
@@ -233,7 +233,7 @@ package struct RaftProcess: SimulatedProcess {
         case .identity:
             if configuration.isFounder {
                 store = RaftStore(RaftMachine(members: RaftMembers(voters: [own])))
-                let record = RaftRecord.machine(store.machine, RaftPromise()).bytes
+                let record = RaftRecord.machine(store.machine, RaftHardState()).bytes
                 queue.bytes += record
             }
             begin(at: now)
@@ -281,7 +281,7 @@ package struct RaftProcess: SimulatedProcess {
 
     private mutating func send(_ envelope: RaftEnvelope, calls: inout [SystemCall]) {
         if case .vote(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
-            news.append(.votes(RaftPromise(term: envelope.message.term, vote: envelope.to)))
+            news.append(.votes(RaftHardState(term: envelope.message.term, vote: envelope.to)))
         }
         links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
     }
@@ -377,7 +377,7 @@ package struct RaftProcess: SimulatedProcess {
 extension RaftStore {
     fileprivate mutating func forgetVote() {
         var write = RaftWrite(number: 0, committed: .zero)
-        write.promise = RaftPromise(term: promise.term)
+        write.promise = RaftHardState(term: promise.term)
         _ = perform(write)
     }
 

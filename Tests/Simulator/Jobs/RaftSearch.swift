@@ -45,7 +45,7 @@ package struct RaftSearch {
         func mayMatter(_ letter: Letter) -> Bool {
             let receiver = cores[letter.to]
             switch letter.message.body {
-            case .ask, .append, .leadNow: return true
+            case .ask, .append, .timeoutNow: return true
             case .vote(let vote) where vote.isGranted:
                 return letter.message.term == receiver.promise.term && receiver.role == .candidate
             case .vote, .appended: return letter.message.term > receiver.promise.term
@@ -227,13 +227,13 @@ extension RaftMessage {
     fileprivate var withoutNumber: RaftMessage {
         switch body {
         case .append(let append):
-            let same = RaftAppend(
+            let same = AppendEntries(
                 number: 0, previous: append.previous, entries: append.entries, committed: append.committed,
                 released: append.released)
             return RaftMessage(log: log, term: term, .append(same))
         case .appended(let appended):
-            return RaftMessage(log: log, term: term, .appended(RaftAppended(number: 0, appended.outcome)))
-        case .ask, .vote, .leadNow: return self
+            return RaftMessage(log: log, term: term, .appended(AppendEntriesResponse(number: 0, appended.outcome)))
+        case .ask, .vote, .timeoutNow: return self
         }
     }
 }

@@ -4,7 +4,7 @@ import Reactor
 
 /// A group member's state on disk: a naive twin of the production tables.
 package struct RaftStore: Hashable, Sendable {
-    package private(set) var promise = RaftPromise()
+    package private(set) var promise = RaftHardState()
     /// The last entry that is no longer kept.
     package private(set) var base = LogPosition.zero
     package private(set) var entries: [RaftEntry] = []
@@ -14,7 +14,7 @@ package struct RaftStore: Hashable, Sendable {
     package init() {}
 
     /// Creates a store with this machine and no entries.
-    package init(_ machine: RaftMachine, promise: RaftPromise = RaftPromise()) {
+    package init(_ machine: RaftMachine, promise: RaftHardState = RaftHardState()) {
         (self.machine, base, self.promise) = (machine, machine.last, promise)
     }
 

@@ -12,7 +12,7 @@ package final class RaftWatch {
     private var history: [RaftMachine] = []
     private var leaders: [Term: Int] = [:]
     /// Each member's latest vote, and the highest term that its log has had.
-    private var votes: [RaftMember: RaftPromise] = [:]
+    private var votes: [RaftMember: RaftHardState] = [:]
     private var logTerms: [RaftMember: Term] = [:]
     /// The machine that leads the highest term.
     private(set) var leader: Int?

@@ -76,7 +76,7 @@ enum RedoCodec {
             var write = RaftWrite(number: try reader.number(), committed: try reader.logIndex())
             write.isForMachineAlone = try reader.flag()
             if try reader.flag() {
-                write.promise = RaftPromise(
+                write.promise = RaftHardState(
                     term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
             }
             for _ in 0..<(try reader.number(UInt32.self)) {

@@ -61,16 +61,16 @@ package final class JobCopy {
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
         log.state.log = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
-        try restart(RaftPromise(term: log.state.promise.term))
+        try restart(RaftHardState(term: log.state.promise.term))
     }
 
     /// Makes a leader's snapshot this node's own copy (Job rule 38).
-    package func adoptSnapshot(promise: RaftPromise) throws(DatabaseFault) {
+    package func adoptSnapshot(promise: RaftHardState) throws(DatabaseFault) {
         try machine.begin()
         try restart(promise)
     }
 
-    private func restart(_ promise: RaftPromise) throws(DatabaseFault) {
+    private func restart(_ promise: RaftHardState) throws(DatabaseFault) {
         try log.clear()
         (log.state.promise, needsSave) = (promise, true)
         adoptState()

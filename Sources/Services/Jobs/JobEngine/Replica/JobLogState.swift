@@ -6,7 +6,7 @@ import Reactor
 struct JobLogState: Hashable, Sendable {
     /// Nil: the file belongs to no group yet.
     var log: UInt64?
-    var promise = RaftPromise()
+    var promise = RaftHardState()
     /// The last entry that was deleted.
     var base = LogPosition.zero
     var applied = LogPosition.zero
@@ -47,7 +47,7 @@ extension JobLogState {
     private mutating func read(_ bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         log = try reader.optionalNumber()
-        promise = RaftPromise(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
+        promise = RaftHardState(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
         (base, applied) = (try reader.logPosition(), try reader.logPosition())
         members = RaftMembersRecord(try reader.raftMembers(), since: try reader.logIndex())
         retention = try JobRetention(reading: &reader)

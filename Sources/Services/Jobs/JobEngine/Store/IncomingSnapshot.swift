@@ -32,7 +32,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
     }
 
     /// Gives it this node's own vote and puts it in the place of the file, which must be closed (Job rule 38).
-    package func install(promise: RaftPromise) throws(JobStoreFault) {
+    package func install(promise: RaftHardState) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let copy = try JobCopy(try Database(file.incoming.path), partition)
             try copy.adoptSnapshot(promise: promise)
