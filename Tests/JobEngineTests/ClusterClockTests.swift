@@ -45,7 +45,7 @@ struct ClusterClockTests {
     }
 
     @Test func anUncheckedLeaderGoesOnFromTheLastEntryAndGivesDelaysADate() {
-        let status = JobCopyStatus(time: UInt64(Self.start))
+        let status = JobDatabaseStatus(time: UInt64(Self.start))
         let (clock, moment) = (Self.clock(own: Self.hour, others: [], nodes: 2, after: 5_000), Self.moment(5_000))
         var keeper = JobTimekeeper(Term(rawValue: 2), status, JobStoreSettings(), clock, at: moment)
         #expect(keeper.time(at: Self.moment(15_000), status, clock) == status.time + 10_000)
@@ -58,7 +58,7 @@ struct ClusterClockTests {
     }
 
     @Test func aTimeThatIsAheadIsSetBackAfterTenSeconds() {
-        let (status, settings) = (JobCopyStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
+        let (status, settings) = (JobDatabaseStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
         var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         let rewinds = [0, 9_000, 10_000].map { (time: UInt64) -> UInt64? in
             let entry = keeper.dueEntry(at: Self.moment(time), status, settings, .machine)

@@ -12,7 +12,7 @@ struct GroupShortcutTests {
         let claim = JobCommand.group(GroupCall(group: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {
-            let status = JobCopyStatus(isUsed: true, groups: jobs.machine.groups!.rows)
+            let status = JobDatabaseStatus(isUsed: true, groups: jobs.machine.groups!.rows)
             let state = status.groups[8]!.state
             var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
             (append.tail, append.size) = ([1], GroupSize(keys: round, bytes: 2 * round))

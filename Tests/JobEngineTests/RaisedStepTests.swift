@@ -204,7 +204,7 @@ final class RaisedStepTests {
 
     @Test func aLeaderWhoseTimeIsAheadTranslatesTheDeadlineAndKeepsTheEvents() {
         let moment = Moment(monotonic: 0, wall: 1_000)
-        let status = JobCopyStatus(time: 900_000)
+        let status = JobDatabaseStatus(time: 900_000)
         var keeper = JobTimekeeper(.zero, status, JobStoreSettings(), .machine, at: moment)
         _ = keeper.dueEntry(at: moment, status, JobStoreSettings(), .machine)
         let wait = { (until: NewJob.Start) in

@@ -10,7 +10,7 @@ import Testing
 final class RedoFileTests {
     private let folder: String
     private let file: JobFile
-    private var copy: JobCopy?
+    private var copy: JobDatabase?
     private let ring: SyncedFile
     private var lastWrite: UInt64 = 0
 

@@ -9,7 +9,7 @@ struct FuzzJobs: FuzzSubject {
 
     /// Tests/Corpus/jobs has the entries, queries and answers.
     var seeds: [[UInt8]] {
-        let plane = JobPlane(id: 1, revision: 1, partitions: [.init(log: 2, founder: FuzzRaft.members.voters[0])])
+        let plane = JobManifest(id: 1, revision: 1, partitions: [.init(log: 2, founder: FuzzRaft.members.voters[0])])
         var copy = JobReport.Copy(log: 1, .open)
         (copy.members, copy.behind, copy.trouble) = (FuzzRaft.members, [0, 1, 2], "disk full")
         var report = JobReport()
@@ -23,8 +23,8 @@ struct FuzzJobs: FuzzSubject {
             JobTick(time: 1, leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
             JobRewind(time: 2, relativeSince: 1).bytes, report.bytes, noted.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
-            JobPlaneQuestion.agree(plane, roster: RosterMark(generation: 1, hash: 2)).bytes,
-            JobPlaneAnswer.begun(plane).bytes,
+            JobManifestQuestion.agree(plane, roster: RosterMark(generation: 1, hash: 2)).bytes,
+            JobManifestAnswer.begun(plane).bytes,
         ]
     }
 
@@ -39,8 +39,8 @@ struct FuzzJobs: FuzzSubject {
             reads({ try JobQuery(reading: $0.span) }, \.bytes),
             reads({ try JobAnswer(reading: $0.span) }, \.bytes),
             reads({ try LeaseCall(reading: $0.span) }, \.bytes),
-            reads({ try JobPlaneQuestion(reading: $0.span) }, \.bytes),
-            reads({ try JobPlaneAnswer(reading: $0.span) }, \.bytes),
+            reads({ try JobManifestQuestion(reading: $0.span) }, \.bytes),
+            reads({ try JobManifestAnswer(reading: $0.span) }, \.bytes),
             reads({ try report($0, hasNotes: false) }, \.bytes),
             reads({ try report($0, hasNotes: true) }, \.bytes),
         ].contains(true)

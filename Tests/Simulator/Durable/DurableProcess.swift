@@ -3,7 +3,7 @@ import JobEngine
 import Raft
 import TestSupport
 
-/// A `DurableNode` and a `JobProcess` in one process. Like `JobCalls`, it takes calls to the log's leader.
+/// A `DurableNode` and a `JobProcess` in one process. Like `JobForwarder`, it takes calls to the log's leader.
 struct DurableProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 

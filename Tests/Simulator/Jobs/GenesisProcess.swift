@@ -3,11 +3,11 @@ import JobEngine
 import Raft
 import TestSupport
 
-/// A node of a new cluster: the shipping `JobGenesis`, which agrees with the others on where job partitions begin.
+/// A node of a new cluster: the shipping `JobBootstrap`, which agrees with the others on where job partitions begin.
 struct GenesisProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
-    private(set) var core: JobGenesis
+    private(set) var core: JobBootstrap
     private let roster: Roster
     private var links: RaftLinks
     private var random: SeededRandom
@@ -15,16 +15,16 @@ struct GenesisProcess: SimulatedProcess {
     /// When the mutant stops waiting for absent nodes.
     private let patienceEnd: UInt64
     /// Records on their way to the disk, oldest first.
-    private var saving: [(record: JobGenesis.Record, founded: [UInt64])] = []
+    private var saving: [(record: JobBootstrap.Record, founded: [UInt64])] = []
     /// The last one that went to the disk, and the logs that this node must not found again.
-    private var saved: (record: JobGenesis.Record, spent: Set<UInt64>)
+    private var saved: (record: JobBootstrap.Record, spent: Set<UInt64>)
     /// Logs that it has founded, until the watch takes them.
     private var founded: [UInt64] = []
     private let own: RaftMember
     private let mutant: Mutant?
     /// They wait for the disk.
     private var answers: [(message: RaftLinks.Message, peer: RaftMember)] = []
-    private var unanswered: [NodeID: Set<JobPlaneQuestion>] = [:]
+    private var unanswered: [NodeID: Set<JobManifestQuestion>] = [:]
 
     init(_ start: ProcessStart<Configuration>) {
         let (machines, now) = (start.configuration.machines, start.moment.monotonic)
@@ -33,11 +33,11 @@ struct GenesisProcess: SimulatedProcess {
         (roster, random) = (ClusterLayout.roster(0..<machines), start.random)
         links = RaftLinks(machine: start.machine, of: machines, own: RaftMember(own), at: now)
         patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .max
-        let record = start.files["record"].flatMap { try? JobGenesis.Record($0) } ?? JobGenesis.Record()
+        let record = start.files["record"].flatMap { try? JobBootstrap.Record($0) } ?? JobBootstrap.Record()
         // A record is saved together with what is founded under it.
         saved = (record, Set(record.plane?.partitions.map(\.log) ?? []))
         (self.own, mutant) = (RaftMember(own), start.configuration.mutant)
-        core = JobGenesis(own: own, partitions: 4, seed: PlacementSeed(rawValue: 1), roster: roster, record: record)
+        core = JobBootstrap(own: own, partitions: 4, seed: PlacementSeed(rawValue: 1), roster: roster, record: record)
     }
 
     mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
@@ -99,7 +99,7 @@ struct GenesisProcess: SimulatedProcess {
         perform(core.changed(roster, linked: linked, using: &random), calls: &calls)
     }
 
-    private mutating func perform(_ directives: [JobGenesisDirective], calls: inout [SystemCall]) {
+    private mutating func perform(_ directives: [JobBootstrapDirective], calls: inout [SystemCall]) {
         for directive in directives {
             switch directive {
             case .keep:
@@ -116,7 +116,7 @@ struct GenesisProcess: SimulatedProcess {
     }
 }
 
-extension JobGenesis.Record {
+extension JobBootstrap.Record {
     fileprivate var bytes: [UInt8] {
         var writer = WireWriter()
         for plane in [plane, draft] {
@@ -129,7 +129,7 @@ extension JobGenesis.Record {
     fileprivate init(_ bytes: [UInt8]) throws(WireFault) {
         var reader = WireReader(bytes.span)
         self.init()
-        if try reader.number(UInt8.self) == 1 { plane = try reader.jobPlane() }
-        if try reader.number(UInt8.self) == 1 { draft = try reader.jobPlane() }
+        if try reader.number(UInt8.self) == 1 { plane = try reader.jobManifest() }
+        if try reader.number(UInt8.self) == 1 { draft = try reader.jobManifest() }
     }
 }

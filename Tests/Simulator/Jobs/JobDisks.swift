@@ -4,7 +4,7 @@ import Raft
 import Reactor
 import TestSupport
 
-/// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobStorage` and `RingWriter`.
+/// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobDiskWorker` and `RingWriter`.
 ///
 /// The ring is an array of bytes that goes through the real codec. It is never deleted, as if each deletion were lost
 /// in a crash. Each batch reaches the disk first torn and then whole, so a crash leaves either or neither.
@@ -16,7 +16,7 @@ struct JobDisks {
     }
 
     var redo: RedoCore
-    let copy: JobCopy
+    let copy: JobDatabase
     /// When the commit under way reaches the disk, in monotonic milliseconds. Meanwhile batches overtake it.
     private(set) var commitAt = UInt64.max
     private let file: UInt64
@@ -43,7 +43,7 @@ struct JobDisks {
         return limits
     }()
 
-    init(_ copy: JobCopy, file: UInt64, ring: [UInt8]?, _ configuration: RaftProcess.Configuration, seed: UInt64) {
+    init(_ copy: JobDatabase, file: UInt64, ring: [UInt8]?, _ configuration: RaftProcess.Configuration, seed: UInt64) {
         (self.copy, self.file, self.configuration, random) = (copy, file, configuration, SeededRandom(seed: seed))
         self.ring = ring ?? Array(repeating: 0, count: Self.limits.ringBytes)
         redo = RedoCore(Self.limits, seed: configuration.mutant == .keepGeneration ? 0 : random.next())

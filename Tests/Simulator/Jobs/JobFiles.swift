@@ -7,14 +7,14 @@ import Reactor
 final class JobFiles: @unchecked Sendable {
     // A run has one thread.
 
-    private var copies: [UInt64: JobCopy] = [:]
+    private var copies: [UInt64: JobDatabase] = [:]
     /// By file, the last sync that was asked for and not seen to finish.
     private var syncs: [UInt64: UInt64] = [:]
     private var latest: UInt64 = 0
 
     static let partition = JobPartitionID(rawValue: 0)
 
-    func add(_ copy: JobCopy) -> UInt64 {
+    func add(_ copy: JobDatabase) -> UInt64 {
         latest += 1
         copies[latest] = copy
         return latest
@@ -33,11 +33,11 @@ final class JobFiles: @unchecked Sendable {
     }
 
     /// Nothing of the last process's memory is left. `lastSync`: as the disk has it.
-    func open(_ file: UInt64, lastSync: UInt64 = 0, tampering: String = "") throws -> JobCopy {
+    func open(_ file: UInt64, lastSync: UInt64 = 0, tampering: String = "") throws -> JobDatabase {
         if syncs.removeValue(forKey: file) == lastSync { try endSync(of: file) }
         let database = copies[file]!.database
         try database.execute((database.isInTransaction ? "ROLLBACK;" : "") + tampering)
-        copies[file] = try JobCopy(database, Self.partition)
+        copies[file] = try JobDatabase(database, Self.partition)
         return copies[file]!
     }
 
@@ -51,9 +51,9 @@ final class JobFiles: @unchecked Sendable {
         return file.littleEndianBytes + UInt64.zero.littleEndianBytes
     }
 
-    func snapshot(of copy: JobCopy, without omitted: String?) throws -> UInt64 {
+    func snapshot(of copy: JobDatabase, without omitted: String?) throws -> UInt64 {
         try copy.commit()
-        let snapshot = try JobCopy(try Database(nil), Self.partition)
+        let snapshot = try JobDatabase(try Database(nil), Self.partition)
         let listing = "SELECT sql FROM sqlite_schema WHERE sql NOT NULL"
         let present = try snapshot.database.prepare(listing).all { $0.text(0) }
         for definition in try copy.database.prepare(listing).all({ $0.text(0) }) where !present.contains(definition) {
@@ -72,7 +72,7 @@ final class JobFiles: @unchecked Sendable {
     }
 }
 
-extension JobCopy {
+extension JobDatabase {
     /// A digest of all state that must match on copies that have applied the same entries. Call it between
     /// transactions.
     func digest() throws -> UInt64 {

@@ -4,7 +4,7 @@ import Raft
 import Reactor
 import TestSupport
 
-/// A node with one job partition: the shipping `JobReplica`, `RedoCore` and `JobCopy`, on SQLite in memory.
+/// A node with one job partition: the shipping `JobReplica`, `RedoCore` and `JobDatabase`, on SQLite in memory.
 struct JobProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
@@ -36,7 +36,7 @@ struct JobProcess: SimulatedProcess {
     private var configuration: Configuration
     private var links: RaftLinks
     private var random: SeededRandom
-    private var copy: JobCopy?
+    private var copy: JobDatabase?
     private var file: UInt64 = 0
     private let found: [String: [UInt8]]
     /// Present together with `replica`, and after a divergence until its writes have ended.
@@ -52,7 +52,7 @@ struct JobProcess: SimulatedProcess {
     private var backUpAt: UInt64 = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
-    private var desk = LeaseDesk()
+    private var desk = LeaseWaiters()
     /// The lease of the worker that waits for jobs. `isLooking`: the replica has it.
     private var parked: (ticket: UInt64, entry: JobEntry, isLooking: Bool)?
 
@@ -159,7 +159,7 @@ struct JobProcess: SimulatedProcess {
         try files.endSync(of: file)
         switch wait.take()! {
         case .identity where configuration.isFounder:
-            copy = try JobCopy(try Database(nil), JobFiles.partition)
+            copy = try JobDatabase(try Database(nil), JobFiles.partition)
             try copy!.found(1, as: own)
             file = files.add(copy!)
             sync(.install(from: nil), calls: &calls)
@@ -296,7 +296,7 @@ struct JobProcess: SimulatedProcess {
         }
         if case .lease(let request) = entry.command, request.queues == [JobWatch.awaitedQueue] {
             unpark()
-            desk.enter(ticket, LeaseDesk.Waiter(queues: request.queues, max: request.max, since: moment.monotonic))
+            desk.enter(ticket, LeaseWaiters.Waiter(queues: request.queues, max: request.max, since: moment.monotonic))
             parked = (ticket, entry, true)
         }
         replica!.submit(ticket, entry.command, id: entry.id, at: moment)

@@ -16,8 +16,8 @@ struct RaftLinks {
         /// Its wall clock, as a heartbeat has it.
         case clock(UInt64)
         /// Sent by a `GenesisProcess`.
-        case question(JobPlaneQuestion)
-        case answer(JobPlaneQuestion, JobPlaneAnswer)
+        case question(JobManifestQuestion)
+        case answer(JobManifestQuestion, JobManifestAnswer)
         /// A `DurableProcess` asks the log, under a number of its choice.
         case call(UInt64, [UInt8])
         case reply(UInt64, JobAnswer?)
@@ -192,11 +192,11 @@ struct RaftLinks {
             let index: UInt64 = try reader.number()
             return .installed(index == .max ? nil : LogIndex(rawValue: index))
         case 3: return .copy(try CopyMessage.all(in: try reader.span(reader.remaining))[0].1)
-        case 4: return .question(try JobPlaneQuestion(reading: try reader.span(reader.remaining)))
+        case 4: return .question(try JobManifestQuestion(reading: try reader.span(reader.remaining)))
         case 5:
             let length = Int(try reader.number(UInt32.self))
-            let question = try JobPlaneQuestion(reading: try reader.span(length))
-            return .answer(question, try JobPlaneAnswer(reading: try reader.span(reader.remaining)))
+            let question = try JobManifestQuestion(reading: try reader.span(length))
+            return .answer(question, try JobManifestAnswer(reading: try reader.span(reader.remaining)))
         case 6: return .clock(try reader.number())
         case 7: return .call(try reader.number(), try reader.raw(reader.remaining))
         case 8:

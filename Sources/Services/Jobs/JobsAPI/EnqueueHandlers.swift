@@ -17,7 +17,7 @@ enum EnqueueHandlers {
     }
 
     static let one: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
         guard let job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
@@ -32,7 +32,7 @@ enum EnqueueHandlers {
 
     /// The jobs of one queue are enqueued together or not at all; of several queues each stands for itself.
     static let many: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
         let jobs = exchange.readJSON(body, limits: limits) { fields in
@@ -83,7 +83,7 @@ enum EnqueueHandlers {
     }
 
     /// One result a job, in the order of the batch. When no queue took its jobs, the answer is the problem itself.
-    private static func answer(_ call: JobCall, _ outcomes: [Outcome]) {
+    private static func answer(_ call: JobExchange, _ outcomes: [Outcome]) {
         guard call.exchange.isAnswerable else { return }
         let problems = outcomes.compactMap { Problem($0.reply) }
         if problems.count == outcomes.count, let problem = problems.first { return call.exchange.respond(problem) }
@@ -122,7 +122,7 @@ extension Problem {
     }
 }
 
-extension JobCall {
+extension JobExchange {
     /// False after having answered that a payload is too long.
     fileprivate func fits(_ bodies: [JobBody]) -> Bool {
         let max = node.live.jobPayloadMax

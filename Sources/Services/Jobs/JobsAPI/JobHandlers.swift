@@ -6,7 +6,7 @@ import Web
 /// Routes about one job.
 enum JobHandlers {
     static let get: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         let head = exchange.head
         var query = QueryFields(head.query)
@@ -20,7 +20,7 @@ enum JobHandlers {
     static let retry: APIRoute.Handler = { service, exchange, _ in change(service, exchange) { .retry($0) } }
 
     static let delete: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         call.perform {
             let answer = try await call.ask(.job(id), in: call.home(of: id))
@@ -36,7 +36,7 @@ enum JobHandlers {
     private static func change(
         _ service: APIService, _ exchange: HTTPExchange, _ command: @escaping @Sendable (JobID) -> JobCommand
     ) {
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         call.admit(id) {
             call.run(command(id), in: call.home(of: id)) { answer in
@@ -47,7 +47,7 @@ enum JobHandlers {
     }
 }
 
-extension JobCall {
+extension JobExchange {
     /// Milliseconds.
     private static let watchPauses: ClosedRange<UInt64> = 20...500
 

@@ -10,7 +10,7 @@ import Web
 /// each partition goes on behind it. A partition may look at a thousand rows, find few jobs that fit, and say how far
 /// it came: what the others found beyond that place waits for the next page.
 struct JobListing: Sendable {
-    private let call: JobCall
+    private let call: JobExchange
     private let search: JobSearch
     /// Whether items have `lastError`. Without it, no payload or error is read.
     private let showsErrors: Bool
@@ -24,7 +24,7 @@ struct JobListing: Sendable {
     private static let previewBytesMax = 4 << 20
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)
         let filter = JobFilter(reading: &query)
@@ -139,7 +139,7 @@ struct MissingPartitions {
     mutating func add(_ partition: JobPartitionID, _ reply: JobReply) { replies.append((partition, reply)) }
 
     /// None has answered: the client gets the first reason.
-    func refuse(_ call: JobCall) { call.exchange.respond(problem) }
+    func refuse(_ call: JobExchange) { call.exchange.respond(problem) }
 
     var problem: Problem { replies.first.flatMap { Problem($0.reply) } ?? .unexpectedAnswer }
 

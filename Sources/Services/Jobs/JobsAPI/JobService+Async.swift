@@ -33,7 +33,7 @@ extension JobService {
     }
 }
 
-extension JobCall {
+extension JobExchange {
     func perform(_ body: @escaping @Sendable () async throws -> Void) { exchange.perform(body) }
 
     func run(_ command: JobCommand, in partition: JobPartitionID) async throws -> JobAnswer {

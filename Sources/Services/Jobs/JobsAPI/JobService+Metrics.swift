@@ -207,7 +207,7 @@ extension JobService {
         ]
     }
 
-    private func groups(_ state: JobGroup.State, _ name: String, _ help: String) -> MetricFamily {
+    private func groups(_ state: JobPartitionView.State, _ name: String, _ help: String) -> MetricFamily {
         var family = MetricFamily(name, .gauge, help, merging: .highest)
         family.add(parts?.held.groups.count { $0.state == state } ?? 0)
         return family
@@ -261,7 +261,7 @@ extension JobService {
     }
 }
 
-extension JobGroup {
+extension JobPartitionView {
     fileprivate func write(to json: inout JSONWriter) {
         json.member("id", Int(id.rawValue))
         json.member("state", state.rawValue)

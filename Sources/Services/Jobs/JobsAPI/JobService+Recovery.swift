@@ -65,7 +65,7 @@ extension JobService.Parts {
     }
 
     /// The durable databases whose logs lie in these partitions.
-    private func databases(in partitions: [JobGroup]) -> [UInt8] {
+    private func databases(in partitions: [JobPartitionView]) -> [UInt8] {
         guard cluster.node.live.hasDurableGroups else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter { number in
             partitions.contains { $0.id == GroupCall(group: number, .figures).partition(of: held.all.count) }
@@ -150,7 +150,7 @@ extension JobService.Parts {
     private func isThere(_ id: NodeID) -> Bool { isLinked(id) || cluster.view.snapshot[id]?.isPresent == true }
 }
 
-extension JobGroup {
+extension JobPartitionView {
     fileprivate var outage: JobOutage? {
         if case .blocked(let outage) = route { outage } else { nil }
     }

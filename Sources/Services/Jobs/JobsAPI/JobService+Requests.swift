@@ -37,7 +37,7 @@ extension JobService {
     }
 
     nonisolated func begin(
-        _ work: @escaping @Sendable (JobCalls) -> JobCalls.Work, _ partition: JobPartitionID, _ home: EventLoop,
+        _ work: @escaping @Sendable (JobForwarder) -> JobForwarder.Work, _ partition: JobPartitionID, _ home: EventLoop,
         _ time: UInt64, _ completion: @escaping @Sendable (JobReply) -> Void
     ) {
         tellLater { jobs in
@@ -105,7 +105,7 @@ extension JobService {
                 writer.append(UInt8(answer.copies))
                 answer.write(to: &writer)
             }
-            parts.held.peers.send([JobCalls.message(bytes, to: peer)])
+            parts.held.peers.send([JobForwarder.message(bytes, to: peer)])
         }
         guard let partition = parts.held[message.partition] else { return answer(nil) }
         do throws(WireFault) {
@@ -147,7 +147,7 @@ extension JobService {
         timer = LoopTimer(loop: loop) {
             timer?.close()
             timer = nil
-            parts.held.peers.send([JobCalls.message(payload, to: peer)])
+            parts.held.peers.send([JobForwarder.message(payload, to: peer)])
         }
         timer?.start(after: Self.answerRetryTime)
     }

@@ -10,9 +10,9 @@ import Synchronization
 /// The job plane as a service of its node: takes requests about jobs on any loop and brings them to the node that leads
 /// their partition.
 ///
-/// All of them pass the first loop. `JobCalls` sends them and waits for answers, `HeldPartitions` has this node's
+/// All of them pass the first loop. `JobForwarder` sends them and waits for answers, `HeldPartitions` has this node's
 /// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
-/// wait here, and `JobPlaneKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
+/// wait here, and `JobManifestKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
 /// for the partitions that this node leads.
 package actor JobService: NodeService {
     package static let questions: [PeerQuestion] = [.jobs]
@@ -35,8 +35,8 @@ package actor JobService: NodeService {
     struct Parts {
         let held: HeldPartitions
         let leases: WaitingLeases
-        let calls: JobCalls
-        let keeper: JobPlaneKeeper
+        let calls: JobForwarder
+        let keeper: JobManifestKeeper
         let cluster: NodeCluster
         let pusher: Pusher
         let schedules: ScheduleRunner
@@ -58,7 +58,7 @@ package actor JobService: NodeService {
         let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
-        let calls = JobCalls(held, leases, send: peers.send)
+        let calls = JobForwarder(held, leases, send: peers.send)
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in
             parts?.reviewed()
@@ -66,11 +66,11 @@ package actor JobService: NodeService {
         }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
-        let core = JobGenesis(
+        let core = JobBootstrap(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
             roster: node.clusterAtStart.snapshot.roster, record: folder.record,
             isRenamed: isRenamed)
-        let keeper = JobPlaneKeeper(core, folder, loop: loop, logger: begin.logger) { [unowned cluster] in
+        let keeper = JobManifestKeeper(core, folder, loop: loop, logger: begin.logger) { [unowned cluster] in
             cluster.ask($0, .jobs, $1, completion: $2)
         } onChange: {
             held.reviewSoon()

@@ -7,13 +7,13 @@ import Web
 /// Routes about queues: their figures, their settings, and what operators do with all jobs of one.
 enum QueueHandlers {
     static let get: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         call.ask(.queue(queue), in: call.jobs.partition(of: queue)) { answer(call, $0) }
     }
 
     static let runTimes: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         call.ask(.runTimes(queue: queue), in: call.jobs.partition(of: queue)) { answer in
             guard case .runTimes(let types) = answer else { return call.unexpected(answer) }
@@ -23,17 +23,17 @@ enum QueueHandlers {
 
     // MARK: Settings
 
-    static let pause: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), true) }
-    static let resume: APIRoute.Handler = { service, exchange, _ in setPaused(JobCall(service, exchange), false) }
+    static let pause: APIRoute.Handler = { service, exchange, _ in setPaused(JobExchange(service, exchange), true) }
+    static let resume: APIRoute.Handler = { service, exchange, _ in setPaused(JobExchange(service, exchange), false) }
 
-    private static func setPaused(_ call: JobCall, _ isPaused: Bool) {
+    private static func setPaused(_ call: JobExchange, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
         configure(queue, RulesChange(), call) { change, _ in change.isPaused = isPaused }
     }
 
     /// Fields that the body omits keep their values. For a new queue, they default to `jobs.retention`.
     static let put: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath(),
             let (asked, rules) = exchange.readJSON(
                 body, { ($0.optional("retention", RetentionBody.shape), RulesChange.read(&$0)) })
@@ -47,7 +47,7 @@ enum QueueHandlers {
 
     /// Creates the queue if it is unknown, and says so: the name may be misspelled. `edit` gets its retention so far.
     private static func configure(
-        _ queue: String, _ rules: RulesChange, _ call: JobCall,
+        _ queue: String, _ rules: RulesChange, _ call: JobExchange,
         _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
     ) {
         let (partition, author) = (call.jobs.partition(of: queue), call.exchange.authorName)
@@ -79,7 +79,7 @@ enum QueueHandlers {
         }
     }
 
-    private static func answer(_ call: JobCall, _ answer: JobAnswer, isNew: Bool = false) {
+    private static func answer(_ call: JobExchange, _ answer: JobAnswer, isNew: Bool = false) {
         guard case .queues(let queues) = answer, let queue = queues.first else { return call.unexpected(answer) }
         call.perform {
             // A worker's token may not read the breaker itself.
@@ -96,7 +96,7 @@ enum QueueHandlers {
     // MARK: All jobs of a queue
 
     static let purge: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         let states = exchange.readJSON(body, isOptional: true) { fields in
             fields.optional("states", .array(of: .word, countMax: PurgedState.allCases.count))
@@ -124,7 +124,7 @@ enum QueueHandlers {
     }
 
     static let redrive: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }
         guard !asked.isDryRun else { return call.countDead(in: queue, asked) }

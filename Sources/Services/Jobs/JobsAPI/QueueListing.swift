@@ -7,7 +7,7 @@ import Web
 /// `GET /v1/queues`: the queues of all partitions, by name.
 enum QueueListing {
     static let handle: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? JobLimits.rowsPerPageMax
@@ -21,7 +21,7 @@ enum QueueListing {
         call.perform { await answer(call, after: last, limit, secret) }
     }
 
-    private static func answer(_ call: JobCall, after last: String?, _ limit: Int, _ secret: HashSecret) async {
+    private static func answer(_ call: JobExchange, after last: String?, _ limit: Int, _ secret: HashSecret) async {
         let replies = await call.askEach(.queues)
         guard call.exchange.isAnswerable else { return }
         var missing = MissingPartitions()

@@ -5,7 +5,7 @@ import Web
 // Work over all jobs of a queue, in steps of at most a thousand, so that others get their turn. It ends after half of
 // the request's time, and the answer says whether there is more to do.
 
-extension JobCall {
+extension JobExchange {
     /// `command` gets the number of jobs that a step may touch.
     func sweep(_ queue: String, max: Int = .max, command: @escaping @Sendable (_ max: Int) -> JobCommand) {
         perform {

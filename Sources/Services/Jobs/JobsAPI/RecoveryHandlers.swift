@@ -7,13 +7,13 @@ import Web
 /// Routes for operators who go on without a node, or without the jobs that were on its disk.
 enum RecoveryHandlers {
     static let begin: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }) else { return }
         act(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
     }
 
     static let recover: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
             if fields.required("acceptLoss", .boolean) == false {
@@ -26,13 +26,13 @@ enum RecoveryHandlers {
     }
 
     static let salvage: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
     }
 
     static let resume: APIRoute.Handler = { service, exchange, _ in
         guard exchange.admitsToWholeCluster() else { return }
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         call.perform {
             var resumed = 0
             for partition in call.jobs.partitions {
@@ -56,7 +56,7 @@ enum RecoveryHandlers {
 
     /// Runs `action` on the first loop.
     private static func act(
-        _ call: JobCall, within time: UInt64 = answerTime,
+        _ call: JobExchange, within time: UInt64 = answerTime,
         _ action: @escaping @Sendable (JobService.Parts, @escaping JobService.Parts.RecoveryCompletion) -> Void
     ) {
         guard !call.isBound else {
@@ -71,7 +71,7 @@ enum RecoveryHandlers {
         }
     }
 
-    private static func answer(_ call: JobCall, _ result: Result<JobRecovery, Problem>) {
+    private static func answer(_ call: JobExchange, _ result: Result<JobRecovery, Problem>) {
         guard call.exchange.isAnswerable else { return }
         switch result {
         case .success(let recovery):

@@ -7,16 +7,16 @@ import Web
 /// The routes that workers use to lease and settle jobs.
 enum WorkerHandlers {
     static let leaseFromQueue: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
         lease(call, body, queue)
     }
 
     static let leaseFromQueues: APIRoute.Handler = { service, exchange, body in
-        lease(JobCall(service, exchange), body, nil)
+        lease(JobExchange(service, exchange), body, nil)
     }
 
-    private static func lease(_ call: JobCall, _ body: Span<UInt8>, _ queue: String?) {
+    private static func lease(_ call: JobExchange, _ body: Span<UInt8>, _ queue: String?) {
         let exchange = call.exchange
         let lease = exchange.readJSON(body, isOptional: queue != nil) { LeaseBody.read(&$0, queue: queue) }
         guard let lease, call.admits(lease.request.queues) else { return }
@@ -41,7 +41,7 @@ enum WorkerHandlers {
     }
 
     /// The client has gone in the moment in which it got its jobs: others can have them at once.
-    private static func giveBack(_ reply: JobReply, _ call: JobCall) {
+    private static func giveBack(_ reply: JobReply, _ call: JobExchange) {
         guard case .answer(.leased(let jobs)) = reply, !jobs.isEmpty else { return }
         for (partition, jobs) in Dictionary(grouping: jobs, by: { call.home(of: $0.id) }) {
             let settlements = jobs.map { Settlement(id: $0.id, token: $0.token, outcome: .release(after: nil)) }
@@ -59,7 +59,7 @@ enum WorkerHandlers {
     private static func settle(
         _ service: APIService, _ exchange: HTTPExchange, _ body: Span<UInt8>, _ word: SettlementBody.Word
     ) {
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         guard let report = exchange.readJSON(body, { SettlementBody.read(&$0, word) }) else { return }
         let settlement = Settlement(id: id, token: report.token, outcome: report.outcome)
@@ -79,7 +79,7 @@ enum WorkerHandlers {
 
     /// Settles jobs of any queue; each has a result of its own, in order.
     static let settleMany: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         let limits = JSONLimits(bytesMax: settleBodyMax)
         let settlements = exchange.readJSON(body, limits: limits) { fields in
             fields.required("settlements", .array(of: SettlementBody.shape, countMax: JobLimits.jobsPerEntryMax))
@@ -95,7 +95,7 @@ enum WorkerHandlers {
     /// before it is truncated.
     static let reportMax = 1 << 20
 
-    private static func settle(_ settlements: [Settlement], except forbidden: Set<JobID>, _ call: JobCall) {
+    private static func settle(_ settlements: [Settlement], except forbidden: Set<JobID>, _ call: JobExchange) {
         let requestID = call.exchange.requestID.text
         var shares: [JobPartitionID: [Int]] = [:]
         for (place, settlement) in settlements.enumerated() where !forbidden.contains(settlement.id) {
@@ -166,7 +166,7 @@ extension Settled {
     }
 }
 
-extension JobCall {
+extension JobExchange {
     /// Which of these jobs are in queues that the caller may not have. Asks only for callers that are bound to some.
     fileprivate func findForbidden(_ ids: [JobID], _ body: @escaping @Sendable (Set<JobID>) -> Void) {
         let ids = isBound ? Array(Set(ids)) : []

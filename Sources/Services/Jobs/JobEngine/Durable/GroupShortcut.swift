@@ -23,14 +23,14 @@ package struct GroupShortcut: Sendable {
     private var latest: [UInt8: Append] = [:]
 
     /// A group's state as of the last `takeCommitted`. Nil: only the copy knows it.
-    func state(of group: UInt8, _ status: borrowing JobCopyStatus) -> GroupState? {
+    func state(of group: UInt8, _ status: borrowing JobDatabaseStatus) -> GroupState? {
         guard status.isUsed, status.applied >= barrier else { return nil }
         if let latest = latest[group], latest.position.index > status.applied { return latest.state }
         return status.groups[group]?.state
     }
 
     /// The state that `GroupTables` will answer with. Nil: it is not a plain append, or the answer is not certain.
-    func predict(_ call: GroupCall, _ status: borrowing JobCopyStatus) -> GroupState? {
+    func predict(_ call: GroupCall, _ status: borrowing JobDatabaseStatus) -> GroupState? {
         guard case .append(let append) = call.request, append.base.isEmpty, append.seals == nil,
             !uncommitted.contains(where: { $0.group == call.group }), var state = state(of: call.group, status),
             !state.hasGarbage, append.epoch == state.epoch, append.number == state.last + 1

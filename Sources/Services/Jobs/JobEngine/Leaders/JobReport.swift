@@ -14,7 +14,7 @@ package enum JobUse: UInt8, Comparable, Sendable {
 /// A node's report on its copies of job partitions. It goes to all peers once a second, and immediately when a leader,
 /// the members or a copy's state changes. Nodes without a copy use it to find a partition's leader.
 package struct JobReport: Hashable, Sendable {
-    /// The revision of the node's `JobPlane`, or 0 if it has none.
+    /// The revision of the node's `JobManifest`, or 0 if it has none.
     package var revision: UInt32 = 0
     /// False while the node drains or its clock is wrong (Job rule 4).
     package var mayLead = true

@@ -10,7 +10,7 @@ final class JobMachine {
     let database: Database
     let tables: JobTables
     let keys: JobKeys
-    let requests: JobRequests
+    let requests: JobOutcomeTable
     let notes: JobNotes
     let lists: JobLists
     var queues: QueueTable
@@ -48,7 +48,7 @@ final class JobMachine {
         do throws(DatabaseFault) {
             tables = try JobTables(database)
             keys = try JobKeys(database)
-            requests = try JobRequests(database)
+            requests = try JobOutcomeTable(database)
             notes = try JobNotes(database)
             lists = try JobLists(database)
             queues = try QueueTable(database)
@@ -224,7 +224,7 @@ extension JobMachine {
         return .group(answer)
     }
 
-    private func outcome(_ answer: JobAnswer) -> JobRequests.Outcome {
+    private func outcome(_ answer: JobAnswer) -> JobOutcomeTable.Outcome {
         switch answer {
         case .leased(let jobs): .leased(jobs.map(\.id), JobToken(rawValue: last.number))
         case .job(let details): .job(details.summary.id)
@@ -232,7 +232,7 @@ extension JobMachine {
         }
     }
 
-    private func answerAgain(_ outcome: JobRequests.Outcome) throws(DatabaseFault) -> JobAnswer {
+    private func answerAgain(_ outcome: JobOutcomeTable.Outcome) throws(DatabaseFault) -> JobAnswer {
         switch outcome {
         case .answered(let answer): return answer
         case .job(let id): return try details(of: id)

@@ -14,7 +14,7 @@ struct JobLogState: Hashable, Sendable {
     var members = RaftMembersRecord(.none, since: .zero)
     /// As the last `JobTick` set it.
     var retention = JobRetention()
-    /// See `JobRequests.skipped`.
+    /// See `JobOutcomeTable.skipped`.
     var skippedTime: UInt64 = 0
 
     var bytes: [UInt8] {

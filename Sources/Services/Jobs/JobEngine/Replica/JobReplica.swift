@@ -3,7 +3,7 @@ import DequeModule
 package import Raft
 
 /// One member of a job partition's group: turns requests into entries and reads of its `RaftCore`, and the results of
-/// its `JobCopy` into answers. A pure core: tell it what happens, then call `takeWork`.
+/// its `JobDatabase` into answers. A pure core: tell it what happens, then call `takeWork`.
 ///
 /// Every request gets exactly one answer. Nil means "ask the leader": this member isn't it, or has stopped being it.
 /// Such a command may still be committed, and its id keeps it from being done twice.
@@ -20,7 +20,7 @@ package struct JobReplica: Sendable {
         // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
         didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
     }
-    package private(set) var status: JobCopyStatus
+    package private(set) var status: JobDatabaseStatus
 
     private var disk = DiskWatch()
     private var comparison = StateComparison()
@@ -75,7 +75,7 @@ package struct JobReplica: Sendable {
         package var faults: [RaftFault] = []
     }
 
-    package init(_ raft: RaftCore, _ status: JobCopyStatus, _ settings: JobStoreSettings) {
+    package init(_ raft: RaftCore, _ status: JobDatabaseStatus, _ settings: JobStoreSettings) {
         (self.raft, self.status, self.settings, applying) = (raft, status, settings, status.applied)
     }
 

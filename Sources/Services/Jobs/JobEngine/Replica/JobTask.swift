@@ -1,7 +1,7 @@
 package import Cluster
 package import Raft
 
-/// Work that a `JobReplica` gives its `JobCopy`. Tasks run in order.
+/// Work that a `JobReplica` gives its `JobDatabase`. Tasks run in order.
 package enum JobTask: Sendable {
     case write(RaftWrite)
     /// Entries up to this one are committed.
@@ -34,7 +34,7 @@ package struct JobResults: Sendable {
     package var oldPlace: Int?
     /// `next`: the job after those that it covers.
     package var checksum: (value: StateChecksum, next: JobID)?
-    package var status = JobCopyStatus()
+    package var status = JobDatabaseStatus()
     /// The last write among the tasks. Tell the replica once the transaction is on the disk.
     package var write: UInt64?
     /// False: the transaction may stay open. It has only applied entries that the log already has (Job rule 32).
@@ -47,7 +47,7 @@ package struct JobResults: Sendable {
 }
 
 /// How far a copy is. Times are milliseconds since 1970.
-package struct JobCopyStatus: Sendable {
+package struct JobDatabaseStatus: Sendable {
     package var applied = LogIndex.zero
     /// Entries up to this one are deleted.
     package var base = LogIndex.zero

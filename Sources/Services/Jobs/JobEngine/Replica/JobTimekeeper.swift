@@ -57,7 +57,8 @@ struct JobTimekeeper: Sendable {
     private static let gapTime: UInt64 = 10_000
 
     init(
-        _ term: Term, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock, at moment: Moment
+        _ term: Term, _ status: JobDatabaseStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock,
+        at moment: Moment
     ) {
         self.term = term
         isUnchecked = cluster.trust == .unchecked && status.time > 0
@@ -66,7 +67,7 @@ struct JobTimekeeper: Sendable {
     }
 
     /// Milliseconds since 1970.
-    mutating func time(at moment: Moment, _ status: JobCopyStatus, _ cluster: ClusterClock) -> UInt64 {
+    mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> UInt64 {
         let wall = isUnchecked ? nil : cluster.wall(at: moment) * 1_000
         let time = clock.now(wall: wall, monotonic: moment.monotonic * 1_000)
         guard time < status.time else { return time }
@@ -114,7 +115,7 @@ struct JobTimekeeper: Sendable {
 
 extension JobTimekeeper {
     mutating func dueEntry(
-        at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock
+        at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock
     ) -> Entry? {
         deadline = .max
         guard !isRewinding else { return nil }
@@ -138,7 +139,7 @@ extension JobTimekeeper {
     /// Notes a gap, and closes one that lies behind the cluster's time. A single clock that is set ahead may be wrong,
     /// so it is followed at once only if that takes back a rewind.
     private mutating func compare(
-        with cluster: ClusterClock, at moment: Moment, _ status: JobCopyStatus, _ settings: JobStoreSettings
+        with cluster: ClusterClock, at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings
     ) {
         let (time, wall) = (time(at: moment, status, cluster), cluster.wall(at: moment))
         let isAhead = time > wall + Self.gapMin && (cluster.trust == .agreed || cluster.trust == .sole)

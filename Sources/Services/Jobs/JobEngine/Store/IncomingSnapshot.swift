@@ -22,7 +22,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
             try draft?.append(part.bytes.span)
             guard part.isLast else { return }
             try draft?.commit()
-            let copy = try JobCopy(try Database(file.incoming.path), partition)
+            let copy = try JobDatabase(try Database(file.incoming.path), partition)
             guard copy.log.state.log == part.log, copy.log.state.applied == part.last else {
                 throw JobStoreFault.foreign
             }
@@ -34,7 +34,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
     /// Gives it this node's own vote and puts it in the place of the file, which must be closed (Job rule 38).
     package func install(promise: RaftHardState) throws(JobStoreFault) {
         try JobStoreFault.catching {
-            let copy = try JobCopy(try Database(file.incoming.path), partition)
+            let copy = try JobDatabase(try Database(file.incoming.path), partition)
             try copy.adoptSnapshot(promise: promise)
             try copy.database.checkpoint(emptiesLog: true)
         }

@@ -27,7 +27,7 @@ package struct JobOpening: Sendable {
     }
 
     /// Blocking.
-    func open(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobCopy {
+    func open(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobDatabase {
         guard purpose == .found || file?.exists == true else { throw file?.damaged.map { .setAside($0) } ?? .missing }
         if purpose == .found, let file, file.restored.exists { try takeRestored(file) }
         var wasUsed = true
@@ -50,14 +50,18 @@ package struct JobOpening: Sendable {
     /// A restored file of another log is left over from a restore that was cut short.
     private func takeRestored(_ file: JobFile) throws(JobStoreFault) {
         guard (try? JobLogState(in: try Database(file.restored.path)))?.log == log else { return }
-        if file.exists { _ = retire(file, wasUsed: (try? JobCopy(try Database(file.path), partition))?.isUsed ?? true) }
+        if file.exists {
+            _ = retire(file, wasUsed: (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true)
+        }
         try JobStoreFault.catching { try file.replace(with: file.restored) }
     }
 
-    private func openIfFitting(_ settings: JobStoreSettings, _ wasUsed: inout Bool) throws(JobStoreFault) -> JobCopy? {
+    private func openIfFitting(_ settings: JobStoreSettings, _ wasUsed: inout Bool) throws(JobStoreFault)
+        -> JobDatabase?
+    {
         try JobStoreFault.catching {
             try file?.prepare()
-            let copy = try JobCopy(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
+            let copy = try JobDatabase(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
             if let file, copy.storedMark != nil { try copy.replay(try file.readRing()) }
@@ -73,7 +77,7 @@ package struct JobOpening: Sendable {
     }
 }
 
-extension JobCopy {
+extension JobDatabase {
     /// Entries that are not applied may hold jobs too.
     fileprivate var isUsed: Bool {
         machine.last.number > 0

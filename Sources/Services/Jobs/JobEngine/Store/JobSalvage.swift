@@ -29,7 +29,7 @@ package struct JobSalvage: Sendable {
             lacksLatest = try damaged.hasLostLog || damaged.scanLog()?.isDamaged == true
             let old = try Database(damaged.path)
             let new = try Database(file.incoming.path)
-            try rebuild(try JobCopy(new, partition), from: old)
+            try rebuild(try JobDatabase(new, partition), from: old)
             let ring = (try? damaged.readRing()) ?? []
             do {
                 try replay(ring, from: old, to: new, partition)
@@ -42,7 +42,7 @@ package struct JobSalvage: Sendable {
         try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }
 
-    private mutating func rebuild(_ copy: JobCopy, from old: Database) throws(DatabaseFault) {
+    private mutating func rebuild(_ copy: JobDatabase, from old: Database) throws(DatabaseFault) {
         let new = copy.database
         try new.execute("BEGIN IMMEDIATE")
         for table in ["meta", "queues", "jobs", "bodies", "notes"] {
@@ -94,7 +94,7 @@ package struct JobSalvage: Sendable {
         try new.execute("BEGIN IMMEDIATE")
         try Rows("vote", key: "id", from: old, to: new).copy(1, 1)
         try Rows("entries", key: "number", from: old, to: new).copy(Int(clamping: state.applied.index.next.rawValue))
-        let copy = try JobCopy(new, partition)
+        let copy = try JobDatabase(new, partition)
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
         let (before, found) = (count(), mark.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) })
         let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
@@ -108,7 +108,7 @@ package struct JobSalvage: Sendable {
 
     /// Tokens count changes, so a lost row shifts those of all later leases. Their workers' reports are then refused,
     /// although they were acknowledged, and a job whose step is among them must not run again.
-    private mutating func run(_ task: JobTask, _ copy: JobCopy) throws(DatabaseFault) {
+    private mutating func run(_ task: JobTask, _ copy: JobDatabase) throws(DatabaseFault) {
         // `Array(_:)` of an empty deque writes to the shared empty array, which is a data race.
         var entries = copy.log.unapplied.map(\.self)
         if case .write(let write) = task { entries += write.entries }

@@ -40,13 +40,13 @@ package final class JobStore {
     /// The last failure since a ring worked, with its monotonic time.
     private var ringFailure: (reason: String, time: UInt64)?
     /// The end of the database's thread, while it waits for the ring's last batch.
-    private var heldEnd: JobStorage.Report?
+    private var heldEnd: JobDiskWorker.Report?
     private var transfers: SnapshotTransfers
     /// The backups that are reading the file, each with the monotonic time at which it is given up.
     private var backups: [UInt64: UInt64] = [:]
     private let loop: EventLoop
     /// Nil: closing or closed.
-    private var thread: WorkThread<JobStorage.Item>?
+    private var thread: WorkThread<JobDiskWorker.Item>?
     private var timer: LoopTimer?
     private var tell: (Event) -> Void = { _ in }
     private var waiting: [UInt64: Completion] = [:]
@@ -106,7 +106,7 @@ package final class JobStore {
         completion: @escaping (Result<JobStore, JobStoreFault>) -> Void
     ) {
         loop.offload {
-            Result { () throws(JobStoreFault) in try JobStorage(opening, settings) }
+            Result { () throws(JobStoreFault) in try JobDiskWorker(opening, settings) }
         } completion: { opened in
             completion(
                 Result { () throws(JobStoreFault) in try JobStore(try opened.get(), opening, settings, drafts, loop) })
@@ -114,7 +114,7 @@ package final class JobStore {
     }
 
     private init(
-        _ storage: JobStorage, _ opening: JobOpening, _ settings: JobStoreSettings, _ drafts: RingDrafts,
+        _ storage: JobDiskWorker, _ opening: JobOpening, _ settings: JobStoreSettings, _ drafts: RingDrafts,
         _ loop: EventLoop
     ) throws(JobStoreFault) {
         var random = LoopRandom()
@@ -300,7 +300,7 @@ extension JobStore {
         if backups.removeValue(forKey: transfer) != nil { thawIfUnread() }
     }
 
-    private func readFrozen(_ item: JobStorage.Item) {
+    private func readFrozen(_ item: JobDiskWorker.Item) {
         redo.isFrozen = true
         driveDisks()
         thread?.send(item)
@@ -322,7 +322,7 @@ extension JobAnswer? {
 // MARK: - Work
 
 extension JobStore {
-    private func take(_ report: JobStorage.Report) {
+    private func take(_ report: JobDiskWorker.Report) {
         switch report {
         case .staged(let results): redo.stage(results)
         case .marked(let generation, .failure(let fault)):

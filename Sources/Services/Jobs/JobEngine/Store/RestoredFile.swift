@@ -51,7 +51,7 @@ package final class RestoredFile: @unchecked Sendable {
             groupKeys = try GroupTables(database)?.restore(at: now)
             needsGate = try JobSchema.areStepsRaised(database)
             try database.execute("COMMIT;")
-            try JobCopy(database, partition).found(log, as: own)
+            try JobDatabase(database, partition).found(log, as: own)
             try database.checkpoint(emptiesLog: true)
         }
     }

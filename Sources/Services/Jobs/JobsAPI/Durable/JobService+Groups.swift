@@ -12,7 +12,7 @@ extension JobService: GroupLog {
         let call = GroupCall(group: group.shown.number, request)
         let partition = call.partition(of: begin.settings.jobPartitions)
         // Epochs and numbers make a repeat harmless, so there is no request id.
-        let work: JobCalls.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
+        let work: JobForwarder.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
         let finish: @Sendable (JobReply) -> Void = { reply in
             if case .answer(.group(let answer)) = reply { completion(answer) } else { completion(nil) }
         }

@@ -7,7 +7,7 @@ import Reactor
 import Settings
 
 /// This node's copies of job partitions, and its view of everybody else's: exchanges reports with the other nodes and
-/// tells each copy which members its group should have. Used on the first loop; `JobGroup` decides.
+/// tells each copy which members its group should have. Used on the first loop; `JobPartitionView` decides.
 final class HeldPartitions {
     let own: RaftMember
     let folder: JobFolder
@@ -18,7 +18,7 @@ final class HeldPartitions {
     /// By partition, as of the last review.
     private(set) var statuses: [QueuePartition.Status] = []
     /// By partition. None: jobs have not begun.
-    private(set) var groups: [JobGroup] = []
+    private(set) var groups: [JobPartitionView] = []
     private(set) var isStopping = false
     var settings: NodeSettings { didSet { reviewSoon() } }
     var onReady: ([ReadyJobs]) -> Void = { _ in }
@@ -29,7 +29,7 @@ final class HeldPartitions {
     let peers: JobPeers
     /// The report of each node, including this one, as of the last review.
     private(set) var reports: [NodeID: JobReport] = [:]
-    /// See `JobGenesis.outrankedBy`.
+    /// See `JobBootstrap.outrankedBy`.
     var outrankedBy: [NodeID] = [] { didSet { if outrankedBy != oldValue { reviewSoon() } } }
     /// This node takes a backup in.
     var isRestoring = false { didSet { reviewSoon() } }
@@ -89,7 +89,7 @@ final class HeldPartitions {
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
 
     /// Files follow only a record that is on the disk. Else a crash could leave a file whose log nobody knows.
-    var plane: JobPlane? { folder.keptPlane }
+    var plane: JobManifest? { folder.keptPlane }
 
     /// Milliseconds since 1970, as most nodes have it.
     var clusterTime: UInt64 { clock.wall(at: Moment(monotonic: loop.monotonicNow, wall: loop.now)) }
@@ -176,7 +176,8 @@ extension HeldPartitions {
             let settings = storeSettings
             let favourites = favourites
             groups = all.map {
-                JobGroup($0.id, plane, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
+                JobPartitionView(
+                    $0.id, plane, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
             }
             for (partition, group) in zip(all, groups) {
                 // Until a node has joined, its roster may be an old one.

@@ -7,7 +7,7 @@ import Reactor
 /// Files are written one at a time in libuv's thread pool.
 final class JobFolder {
     private struct Contents: Hashable, Sendable {
-        var record = JobGenesis.Record()
+        var record = JobBootstrap.Record()
         /// The log of each partition that had a file here before jobs were replicated.
         var unreplicated: [UInt16: UInt64] = [:]
         /// The last log of each partition that began here.
@@ -20,7 +20,7 @@ final class JobFolder {
     private let loop: EventLoop
     private var contents: Contents
     /// The record in force, once it is on the disk.
-    private(set) var keptPlane: JobPlane?
+    private(set) var keptPlane: JobManifest?
     private var isWriting = false
     private var waiting: [(HostFile.Fault?) -> Void] = []
 
@@ -48,7 +48,7 @@ final class JobFolder {
 
     private var file: String? { folder.map { "\($0)/jobs" } }
 
-    var record: JobGenesis.Record { contents.record }
+    var record: JobBootstrap.Record { contents.record }
 
     // MARK: Files of partitions
 
@@ -70,7 +70,7 @@ final class JobFolder {
 
     // MARK: The record
 
-    func keep(_ record: JobGenesis.Record, completion: @escaping (HostFile.Fault?) -> Void) {
+    func keep(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
         if let plane = record.plane {
             for id in contents.record.forgotten(in: plane, by: own) { contents.founded[id.rawValue] = plane[id].log }
         }
@@ -134,8 +134,8 @@ final class JobFolder {
         let checksum: UInt64 = try reader.number()
         guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
         var contents = Contents()
-        if try reader.flag() { contents.record.plane = try reader.jobPlane() }
-        if try reader.flag() { contents.record.draft = try reader.jobPlane() }
+        if try reader.flag() { contents.record.plane = try reader.jobManifest() }
+        if try reader.flag() { contents.record.draft = try reader.jobManifest() }
         contents.unreplicated = try logs(&reader)
         // Format 1 goes on with a list of nodes, which is no longer needed.
         guard format > 1 else { return contents }

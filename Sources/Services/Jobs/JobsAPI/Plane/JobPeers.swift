@@ -91,7 +91,7 @@ extension JobPeers {
             $0.append(sender)
             $0.append(span: message)
         }
-        if bytes.count <= Frame.messageMax { transmit([JobCalls.message(bytes, to: node)]) }
+        if bytes.count <= Frame.messageMax { transmit([JobForwarder.message(bytes, to: node)]) }
     }
 }
 

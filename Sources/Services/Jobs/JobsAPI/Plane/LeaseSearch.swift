@@ -5,7 +5,7 @@ import Reactor
 /// A lease over queues that may lie on several nodes (Job rule 31): asks these in the order of the queues, then waits
 /// at all of them. The first that has jobs wins; what others grant meanwhile is given back. Used on the first loop.
 final class LeaseSearch {
-    private let calls: JobCalls
+    private let calls: JobForwarder
     /// When to stop waiting for jobs, or 0 if the search does not wait.
     private let deadline: UInt64
     private let time: UInt64
@@ -24,7 +24,7 @@ final class LeaseSearch {
 
     /// `wait`: for work, in milliseconds; `time`: for an answer of a node, beside that.
     init(
-        _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobCalls, loop: EventLoop,
+        _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobForwarder, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
     ) {
         (self.calls, self.time, self.loop, self.completion) = (calls, time, loop, completion)

@@ -33,7 +33,7 @@ actor QueuePartition: LoopActor {
     let file: JobFile?
     var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
     /// The origin of the log that `state` refers to. Nil until jobs have begun.
-    private(set) var origin: JobPlane.Partition?
+    private(set) var origin: JobManifest.Partition?
     var download: Download?
     /// A copy that was set aside because it differed from the others, until an operator takes it away.
     private(set) var divergedFile: String?
@@ -219,7 +219,7 @@ extension QueuePartition {
         store.close()
     }
 
-    private func look(_ origin: JobPlane.Partition) {
+    private func look(_ origin: JobManifest.Partition) {
         let purpose = origin.founder == host.own ? host.folder.purpose(of: id, log: origin.log) : .resume
         guard purpose == .found else { return open(purpose) }
         if host.isAlone, file?.exists != true, file?.restored.exists != true {

@@ -22,7 +22,7 @@ final class WaitingLeases {
     private let partitions: HeldPartitions
     /// As of the last `dismissMisplaced`.
     private var led: Set<JobPartitionID> = []
-    private var desk = LeaseDesk()
+    private var desk = LeaseWaiters()
     private var waits: [UInt64: Wait] = [:]
     private var ids: [Asker: UInt64] = [:]
     private var latestID: UInt64 = 0
@@ -80,7 +80,7 @@ extension WaitingLeases {
         ids[asker] = id
         if waits {
             let requests = call.parts.map(\.request)
-            let waiter = LeaseDesk.Waiter(
+            let waiter = LeaseWaiters.Waiter(
                 queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
                 since: loop.monotonicNow - min(loop.monotonicNow, UInt64(call.waited)), nodes: Int(call.nodes),
                 place: Int(call.place))

@@ -28,7 +28,7 @@ final class Pusher: @unchecked Sendable {
 
     private let held: HeldPartitions
     private let leases: WaitingLeases
-    private let calls: JobCalls
+    private let calls: JobForwarder
     private let callsMax: Int
     private var pushLoop: PushLoop?
     /// The pushed queues of the partitions that this node leads.
@@ -39,7 +39,7 @@ final class Pusher: @unchecked Sendable {
     private var starved: [String] = []
     private var flights: [UInt64: Flight] = [:]
     private var bytes = 0
-    /// `JobCalls` numbers the other leases of this node, far below.
+    /// `JobForwarder` numbers the other leases of this node, far below.
     private var latestNumber: UInt64 = 1 << 63
     private var outbox: [JobPartitionID: [(number: UInt64, settlement: Settlement)]] = [:]
     private var unanswered = 0
@@ -54,7 +54,7 @@ final class Pusher: @unchecked Sendable {
     private static let bytesMax = 64 << 20
     private static let jobsPerLease = 100
 
-    init(_ held: HeldPartitions, _ leases: WaitingLeases, _ calls: JobCalls, descriptors: Int) {
+    init(_ held: HeldPartitions, _ leases: WaitingLeases, _ calls: JobForwarder, descriptors: Int) {
         (self.held, self.leases, self.calls, callsMax) = (held, leases, calls, min(1_000, descriptors / 4))
         timer = LoopTimer(loop: held.loop) { [unowned self] in tick() }
     }

@@ -47,7 +47,7 @@ final class QStashFront: HTTPFallback {
     }
 
     func respond(to exchange: HTTPExchange, body: Span<UInt8>) {
-        let request = QStashRequest(JobCall(service, exchange), body: Array(span: body))
+        let request = QStashRequest(JobExchange(service, exchange), body: Array(span: body))
         exchange.loop.run {
             do {
                 let (status, json) = try await request.answer()

@@ -6,7 +6,7 @@ import Web
 struct QStashRequest: Sendable {
     typealias Answer = (status: HTTPStatus, json: [UInt8])
 
-    let call: JobCall
+    let call: JobExchange
     let method: HTTPMethod
     let headers: [PushTarget.Header]
     let body: [UInt8]
@@ -16,7 +16,7 @@ struct QStashRequest: Sendable {
     private let segments: [String]
     private let rawQuery: String
 
-    init(_ call: JobCall, body: [UInt8]) {
+    init(_ call: JobExchange, body: [UInt8]) {
         let head = call.exchange.head
         (self.call, self.body, method, rawQuery) = (call, body, head.method, String(copying: head.query))
         headers = (0..<head.fieldCount).map {

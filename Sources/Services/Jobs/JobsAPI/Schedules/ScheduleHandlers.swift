@@ -10,7 +10,7 @@ enum ScheduleHandlers {
     private static let nextCount = 5
 
     static let put: APIRoute.Handler = { service, exchange, body in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let name = call.scheduleInPath(), let (schedule, isPaused) = exchange.readJSON(body, read) else { return }
         call.perform {
             try await call.requireZone(schedule.zone, member: "/timeZone")
@@ -39,15 +39,15 @@ enum ScheduleHandlers {
     }
 
     private static func handler(
-        _ body: @escaping @Sendable (JobCall, ScheduleName) async throws -> Void
+        _ body: @escaping @Sendable (JobExchange, ScheduleName) async throws -> Void
     ) -> APIRoute.Handler {
         { service, exchange, _ in
-            let call = JobCall(service, exchange)
+            let call = JobExchange(service, exchange)
             if let name = call.scheduleInPath() { call.perform { try await body(call, name) } }
         }
     }
 
-    private static func answer(_ call: JobCall, _ answer: JobAnswer) async throws {
+    private static func answer(_ call: JobExchange, _ answer: JobAnswer) async throws {
         guard case .schedules(let found) = answer else { throw Problem.unexpectedAnswer }
         guard let details = found.first else { throw Problem.noSuchSchedule }
         let zones = await call.jobs.zones([details.schedule.zone])
@@ -55,7 +55,7 @@ enum ScheduleHandlers {
     }
 
     static let list: APIRoute.Handler = { service, exchange, _ in
-        let (call, head) = (JobCall(service, exchange), exchange.head)
+        let (call, head) = (JobExchange(service, exchange), exchange.head)
         var query = QueryFields(head.query)
         var asked = ScheduleFilter(queue: query.text("queue"))
         asked.limit = query.integer("limit", in: 1...asked.limit) ?? asked.limit
@@ -82,7 +82,7 @@ enum ScheduleHandlers {
     }
 
     static let next: APIRoute.Handler = { service, exchange, _ in
-        let (call, head) = (JobCall(service, exchange), exchange.head)
+        let (call, head) = (JobExchange(service, exchange), exchange.head)
         var query = QueryFields(head.query)
         let (text, name) = (query.text("cron") ?? "", query.text("timeZone"))
         let parsed = Result { () throws(CronSpelling.Fault) in try CronSpelling(text, zone: name) }
@@ -192,7 +192,7 @@ extension Problem {
     static let noSuchSchedule = Problem(.notFound, "There is no such schedule.")
 }
 
-extension JobCall {
+extension JobExchange {
     /// Nil after having answered that the path names none, or not one of the caller's.
     fileprivate func scheduleInPath() -> ScheduleName? {
         guard let queue = queueInPath(), let match = exchange.match else { return nil }

@@ -7,7 +7,7 @@ import Web
 /// The routes about a job's steps.
 enum StepHandlers {
     static let list: APIRoute.Handler = { service, exchange, _ in
-        let call = JobCall(service, exchange)
+        let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
         call.admit(id) {
             call.perform {
@@ -18,14 +18,14 @@ enum StepHandlers {
     }
 
     static let save: APIRoute.Handler = { service, exchange, body in
-        change(JobCall(service, exchange), body) { fields in
+        change(JobExchange(service, exchange), body) { fields in
             let (token, result) = (fields.required("token", .jobToken), readResult(&fields))
             return token.map { .save($0, result: result) }
         }
     }
 
     static let wait: APIRoute.Handler = { service, exchange, body in
-        change(JobCall(service, exchange), body, takesEvents: true) { fields in
+        change(JobExchange(service, exchange), body, takesEvents: true) { fields in
             let token = fields.required("token", .jobToken)
             guard let start = JobBody.readStart(&fields) else {
                 // Reports the missing deadline, unless an invalid one has been reported.
@@ -37,7 +37,7 @@ enum StepHandlers {
     }
 
     static let notify: APIRoute.Handler = { service, exchange, body in
-        change(JobCall(service, exchange), body) { .notify(result: readResult(&$0)) }
+        change(JobExchange(service, exchange), body) { .notify(result: readResult(&$0)) }
     }
 
     private static func readEvents(_ fields: inout JSONFields, of name: String?) -> [String] {
@@ -59,7 +59,7 @@ enum StepHandlers {
     }
 
     private static func change(
-        _ call: JobCall, _ body: Span<UInt8>, takesEvents: Bool = false,
+        _ call: JobExchange, _ body: Span<UInt8>, takesEvents: Bool = false,
         _ readAction: (inout JSONFields) -> StepRequest.Action?
     ) {
         guard let id = call.jobInPath() else { return }
@@ -82,7 +82,7 @@ enum StepHandlers {
 
     /// Only a wait for several events needs the gate, but a node without peers opens it for any step. The gate never
     /// shuts again, so a request for a job that does not exist must not open it.
-    private static func passGate(_ request: StepRequest, _ call: JobCall) async throws {
+    private static func passGate(_ request: StepRequest, _ call: JobExchange) async throws {
         if let refusal = await call.jobs.gateRefusal {
             guard request.events.isEmpty else { throw refusal }
             return
@@ -98,7 +98,7 @@ enum StepHandlers {
     }
 }
 
-extension JobCall {
+extension JobExchange {
     fileprivate var isGateOpen: Bool { LoopParts.of(exchange.loop).registry.view.isGateOpen }
 }
 

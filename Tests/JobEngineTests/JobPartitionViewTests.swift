@@ -29,7 +29,7 @@ private struct Reports {
         }
     }
 
-    var group: JobGroup {
+    var group: JobPartitionView {
         var peers = others
         for (member, copy) in copies {
             var report = JobReport()
@@ -37,12 +37,12 @@ private struct Reports {
             #expect((try? JobReport(reading: report.bytes.span)) == report)
             peers[member.id] = .linked(member.uid, report)
         }
-        let plane = JobPlane(id: 1, revision: 1, partitions: [JobPlane.Partition(log: 7, founder: a)])
-        return JobGroup(partition, plane, homes: homes.map(\.id), favourite: favourite, peers: peers)
+        let plane = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(log: 7, founder: a)])
+        return JobPartitionView(partition, plane, homes: homes.map(\.id), favourite: favourite, peers: peers)
     }
 }
 
-struct JobGroupTests {
+struct JobPartitionViewTests {
     @Test func thePrimaryOfADatabaseIsPreferredWhileItCanLead() {
         var reports = Reports()
         reports.favourite = c.id

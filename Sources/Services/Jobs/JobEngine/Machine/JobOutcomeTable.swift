@@ -6,7 +6,7 @@ import Reactor
 ///
 /// The ids of one sender rise, so its rows are added at the end of a range and deleted at its start. Of a lease only
 /// the jobs' ids are kept: the answer is made anew, of those that are still out under the same token.
-final class JobRequests {
+final class JobOutcomeTable {
     enum Outcome {
         case answered(JobAnswer)
         case leased([JobID], JobToken)

@@ -7,14 +7,14 @@ import Testing
 /// Nodes that agree on where job partitions begin, with disks that forget what they have not kept yet.
 private struct GenesisNetwork {
     struct Node {
-        var core: JobGenesis
-        var disk = JobGenesis.Record()
+        var core: JobBootstrap
+        var disk = JobBootstrap.Record()
     }
 
     let roster: Roster
     var nodes: [NodeID: Node] = [:]
     var random = SeededRandom(seed: 7)
-    private var wires: [(from: NodeID, to: NodeID, question: JobPlaneQuestion)] = []
+    private var wires: [(from: NodeID, to: NodeID, question: JobManifestQuestion)] = []
 
     init(_ ids: [String]) {
         let members = ids.map { RosterNode(id: NodeID($0)!, host: "127.0.0.1", peer: 1, http: 2, resp: 3) }
@@ -23,9 +23,9 @@ private struct GenesisNetwork {
     }
 
     mutating func start(_ id: NodeID, uid: UInt64 = 1) {
-        let disk = uid == 1 ? nodes[id]?.disk ?? JobGenesis.Record() : JobGenesis.Record()
+        let disk = uid == 1 ? nodes[id]?.disk ?? JobBootstrap.Record() : JobBootstrap.Record()
         let own = PeerIdentity(id: id, uid: NodeUID(high: uid, low: 0), boot: BootID(rawValue: 1))
-        let core = JobGenesis(
+        let core = JobBootstrap(
             own: own, partitions: 16, seed: PlacementSeed(rawValue: 1), roster: roster,
             record: disk)
         nodes[id] = Node(core: core, disk: disk)
@@ -56,7 +56,7 @@ private struct GenesisNetwork {
         }
     }
 
-    mutating func perform(_ directives: [JobGenesisDirective], of id: NodeID) {
+    mutating func perform(_ directives: [JobBootstrapDirective], of id: NodeID) {
         for directive in directives {
             switch directive {
             case .keep:
@@ -65,7 +65,7 @@ private struct GenesisNetwork {
                 perform(nodes[id]!.core.advance(using: &random), of: id)
             case .ask(let other, let question):
                 // Each question passes its codec.
-                guard let read = try? JobPlaneQuestion(reading: question.bytes.span) else {
+                guard let read = try? JobManifestQuestion(reading: question.bytes.span) else {
                     preconditionFailure("\(question) can't be read")
                 }
                 wires.append((id, other, read))
@@ -74,14 +74,14 @@ private struct GenesisNetwork {
         }
     }
 
-    func plane(_ id: NodeID) -> JobPlane? { nodes[id]!.core.plane }
+    func plane(_ id: NodeID) -> JobManifest? { nodes[id]!.core.plane }
 }
 
-extension JobPlane {
+extension JobManifest {
     fileprivate var founders: [NodeID] { partitions.map(\.founder.id) }
 }
 
-struct JobGenesisTests {
+struct JobBootstrapTests {
     private let a = NodeID("a")!
     private let b = NodeID("b")!
     private let c = NodeID("c")!

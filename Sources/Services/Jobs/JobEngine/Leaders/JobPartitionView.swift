@@ -37,7 +37,7 @@ package enum JobPeer: Hashable, Sendable {
 
 /// The copies of one job partition, pieced together from the reports of all nodes, and what follows from them. A pure
 /// value. Nothing here is needed for safety: a wrong view only sends a request to a node that turns it down.
-package struct JobGroup: Sendable {
+package struct JobPartitionView: Sendable {
     package let id: JobPartitionID
     /// The nodes that should have copies, the preferred leader first.
     package let homes: [NodeID]
@@ -52,7 +52,7 @@ package struct JobGroup: Sendable {
 
     /// - Parameter peers: nodes that aren't among them are unreachable.
     package init(
-        _ id: JobPartitionID, _ plane: JobPlane, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]
+        _ id: JobPartitionID, _ plane: JobManifest, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]
     ) {
         let origin = plane[id]
         var copies: [RaftMember: JobReport.Copy] = [:]
@@ -80,7 +80,7 @@ package struct JobGroup: Sendable {
 
 // MARK: - Requests
 
-extension JobGroup {
+extension JobPartitionView {
     package var route: JobRoute {
         if let leader { return .leader(leader.id) }
         // Without word from any copy, the members are only a guess.
@@ -110,7 +110,7 @@ extension JobGroup {
 
 // MARK: - Members
 
-extension JobGroup {
+extension JobPartitionView {
     package var target: RaftTarget {
         let uids = homes.compactMap(member).map { ($0.id, $0.uid) }
         return RaftTarget(nodes: homes, leader: preferredLeader, uids: Dictionary(uniqueKeysWithValues: uids))
@@ -162,7 +162,7 @@ extension JobGroup {
 
 // MARK: - For operators
 
-extension JobGroup {
+extension JobPartitionView {
     package enum State: String, CaseIterable, Sendable {
         case ok
         /// It has fewer sound copies than it should, or is electing a leader.

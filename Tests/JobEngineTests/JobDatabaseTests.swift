@@ -5,8 +5,8 @@ import Testing
 
 @testable import JobEngine
 
-struct JobCopyTests {
-    private let copy: JobCopy
+struct JobDatabaseTests {
+    private let copy: JobDatabase
     private let enqueue = JobCommand.enqueue(EnqueueRequest(queue: "mail", jobs: [.make()]))
     private let start: UInt64 = 1_766_000_000_000
 

@@ -7,7 +7,7 @@ import Web
 
 /// A request about jobs while it is being answered: who asks, for how long, and how the job plane's replies look to a
 /// client. Used on the loop of its connection.
-struct JobCall: Sendable {
+struct JobExchange: Sendable {
     let exchange: HTTPExchange
     let node: NodeContext
     let jobs: JobService
@@ -96,7 +96,7 @@ struct JobCall: Sendable {
 
 // MARK: - Path parameters
 
-extension JobCall {
+extension JobExchange {
     /// The queue in the path; nil after having answered that it is none, or not the caller's.
     func queueInPath() -> String? {
         guard let bytes = exchange.withKey({ [UInt8](copying: $0) }) else { return nil }

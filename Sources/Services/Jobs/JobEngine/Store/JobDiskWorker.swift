@@ -6,7 +6,7 @@ import Reactor
 ///
 /// A snapshot is the database file itself. While one is sent, changes stay in the write-ahead log, so the file stands
 /// still. That takes no second connection, no copy on this disk, and no pause.
-final class JobStorage: @unchecked Sendable {
+final class JobDiskWorker: @unchecked Sendable {
     // Made on one thread and handed to another, which alone uses it then.
 
     enum Item: Sendable {
@@ -45,12 +45,12 @@ final class JobStorage: @unchecked Sendable {
 
     /// As the file was opened.
     let stored: RaftStored
-    let status: JobCopyStatus
+    let status: JobDatabaseStatus
 
     /// Nil: in memory.
     private let file: JobFile?
     /// Nil: closed.
-    private var copy: JobCopy?
+    private var copy: JobDatabase?
     private var settings: JobStoreSettings
     private var frozen: Frozen?
     private var statistics = JobStoreStatistics()
@@ -141,7 +141,7 @@ final class JobStorage: @unchecked Sendable {
     }
 
     /// Follows the orders among the items. Tasks in a row share a transaction. Returns whether any was a `tidy`.
-    private func follow(_ items: [Item], _ copy: JobCopy, _ send: (Report) -> Void) throws(DatabaseFault) -> Bool {
+    private func follow(_ items: [Item], _ copy: JobDatabase, _ send: (Report) -> Void) throws(DatabaseFault) -> Bool {
         var orders: ArraySlice<RedoCore.Order> = []
         for case .order(let order) in items { orders.append(order) }
         var isTidied = false
@@ -163,8 +163,8 @@ final class JobStorage: @unchecked Sendable {
 
 // MARK: - Transactions
 
-extension JobStorage {
-    private func transact(_ tasks: [JobTask], _ copy: JobCopy, _ send: (Report) -> Void) throws(DatabaseFault) {
+extension JobDiskWorker {
+    private func transact(_ tasks: [JobTask], _ copy: JobDatabase, _ send: (Report) -> Void) throws(DatabaseFault) {
         let results: JobResults
         var isSent = false
         if copy.isAlone(with: tasks) {
@@ -181,7 +181,7 @@ extension JobStorage {
     }
 
     private func noteCommit(
-        of tasks: [JobTask], _ results: JobResults?, written: UInt64?, _ copy: JobCopy, _ send: (Report) -> Void
+        of tasks: [JobTask], _ results: JobResults?, written: UInt64?, _ copy: JobDatabase, _ send: (Report) -> Void
     ) throws(DatabaseFault) {
         if copy.machine.isChanged { (statistics.commits, idle) = (statistics.commits + 1, 0) }
         if tasks.hasTidy {
@@ -203,10 +203,10 @@ extension JobStorage {
     }
 
     /// On a full disk settling goes on, as it makes room; failing that, reading does (Job rule 15).
-    private func transactAlone(_ tasks: [JobTask], _ copy: JobCopy) throws(DatabaseFault) -> JobResults {
+    private func transactAlone(_ tasks: [JobTask], _ copy: JobDatabase) throws(DatabaseFault) -> JobResults {
         let before = copy.log.state
         statistics.shortage = try shortage(copy)
-        var admission: JobCopy.Admission = statistics.shortage == nil ? .all : .noNewJobs
+        var admission: JobDatabase.Admission = statistics.shortage == nil ? .all : .noNewJobs
         while true {
             do throws(DatabaseFault) {
                 let results = try copy.stage(tasks, admitting: admission)
@@ -222,7 +222,7 @@ extension JobStorage {
     }
 
     /// Free pages of the file count as free disk (Job rule 15).
-    private func shortage(_ copy: JobCopy) throws(DatabaseFault) -> String? {
+    private func shortage(_ copy: JobDatabase) throws(DatabaseFault) -> String? {
         statistics.freeBytes = file.flatMap { DiskSpace.free(at: $0.path) }
         // Logs grow and are emptied all the time, which would move leaders back and forth at the edge of the reserve.
         let margin = EventLoop.nanoseconds < shortUntil ? settings.diskReserve / 8 : 0
@@ -240,9 +240,9 @@ extension [JobTask] {
 
 // MARK: - The ring
 
-extension JobStorage {
+extension JobDiskWorker {
     /// These writes may have been answered, so nothing is refused or undone. After a fault the next opening replays.
-    private func stage(_ tasks: [JobTask], _ commits: Bool, _ copy: JobCopy, _ send: (Report) -> Void)
+    private func stage(_ tasks: [JobTask], _ commits: Bool, _ copy: JobDatabase, _ send: (Report) -> Void)
         throws(DatabaseFault)
     {
         send(.staged(try copy.stage(tasks)))
@@ -253,7 +253,9 @@ extension JobStorage {
     }
 
     /// Makes the ring from its draft, and stores the mark if that succeeds.
-    private func store(_ mark: RedoMark, _ copy: JobCopy) throws(DatabaseFault) -> Result<SyncedFile, HostFile.Fault> {
+    private func store(_ mark: RedoMark, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
+        SyncedFile, HostFile.Fault
+    > {
         guard let file else { preconditionFailure("a copy in memory allows no ring") }
         try commitWithoutMark(copy)
         mayHaveRing = true
@@ -266,13 +268,13 @@ extension JobStorage {
         return ring
     }
 
-    private func commitWithoutMark(_ copy: JobCopy) throws(DatabaseFault) {
+    private func commitWithoutMark(_ copy: JobDatabase) throws(DatabaseFault) {
         if copy.storedMark != nil { try copy.stage(mark: nil) }
         try copy.commit()
         deleteUnusedRing(copy)
     }
 
-    private func deleteUnusedRing(_ copy: JobCopy) {
+    private func deleteUnusedRing(_ copy: JobDatabase) {
         guard mayHaveRing, copy.storedMark == nil, let file else { return }
         HostFile.remove(file.ring)
         mayHaveRing = false
@@ -281,10 +283,10 @@ extension JobStorage {
 
 // MARK: - Space
 
-extension JobStorage {
+extension JobDiskWorker {
     private var space: JobSpace { JobSpace(free: statistics.freeBytes, settings) }
 
-    private func checkpoint(_ copy: JobCopy, emptiesLog: Bool) throws(DatabaseFault) {
+    private func checkpoint(_ copy: JobDatabase, emptiesLog: Bool) throws(DatabaseFault) {
         guard file != nil, frozen == nil else { return }
         try unlessFull(copy) { () throws(DatabaseFault) in
             try copy.database.checkpoint(emptiesLog: emptiesLog)
@@ -295,7 +297,7 @@ extension JobStorage {
     }
 
     /// Without room the file and its log stay as they are; what is in them is safe.
-    private func unlessFull(_ copy: JobCopy, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
+    private func unlessFull(_ copy: JobDatabase, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
         do throws(DatabaseFault) {
             try body()
         } catch {
@@ -305,7 +307,7 @@ extension JobStorage {
     }
 
     /// Once a second, between transactions. Returns whether the file should be compacted.
-    private func giveSpaceBack(_ copy: JobCopy) throws(DatabaseFault) -> Bool {
+    private func giveSpaceBack(_ copy: JobDatabase) throws(DatabaseFault) -> Bool {
         idle += 1
         guard file != nil, frozen == nil else { return false }
         let database = copy.database
@@ -347,7 +349,7 @@ extension JobStorage {
         }
         copy = nil
         try file.replace(with: file.compacted)
-        copy = try JobCopy(try Database(file.path, settings.database(isInMemory: false)), partition)
+        copy = try JobDatabase(try Database(file.path, settings.database(isInMemory: false)), partition)
         copy?.machine.failures = status.failures
         copy?.machine.waitCounts = status.waitCounts
         logFileBytes = 0
@@ -356,8 +358,9 @@ extension JobStorage {
 
 // MARK: - Snapshots
 
-extension JobStorage {
-    private func part(_ transfer: UInt64, at offset: UInt64, _ copy: JobCopy) throws(DatabaseFault) -> SnapshotPart {
+extension JobDiskWorker {
+    private func part(_ transfer: UInt64, at offset: UInt64, _ copy: JobDatabase) throws(DatabaseFault) -> SnapshotPart
+    {
         let frozen = try freeze(copy)
         let (state, bytes) = (frozen.state, frozen.bytes)
         var part = SnapshotPart()
@@ -368,7 +371,7 @@ extension JobStorage {
         return part
     }
 
-    private func backupPart(at offset: UInt64, _ copy: JobCopy) throws(DatabaseFault) -> JobAnswer {
+    private func backupPart(at offset: UInt64, _ copy: JobDatabase) throws(DatabaseFault) -> JobAnswer {
         if offset == 0, let frozen, frozen.state.applied != copy.log.state.applied { return .refused(.busy) }
         guard file != nil, offset == 0 || offset < frozen?.figures.size ?? 0 else { return .refused(.notFound) }
         var part = try freeze(copy).figures
@@ -376,7 +379,7 @@ extension JobStorage {
         return .filePart(part)
     }
 
-    private func freeze(_ copy: JobCopy) throws(DatabaseFault) -> Frozen {
+    private func freeze(_ copy: JobDatabase) throws(DatabaseFault) -> Frozen {
         if let frozen { return frozen }
         precondition(copy.mark == nil, "a file is frozen while its ring is in use")
         try commitWithoutMark(copy)

@@ -5,7 +5,7 @@ import Reactor
 
 /// The requests of this node's clients about jobs: has each carried out by the node that leads its partition, which may
 /// be this one, and answers it once. Used on the first loop; `JobRequestTable` decides.
-final class JobCalls {
+final class JobForwarder {
     enum Work {
         case command(JobCommand, id: WriteID?)
         case query(JobQuery)
@@ -91,7 +91,7 @@ final class JobCalls {
 
 // MARK: - Calls
 
-extension JobCalls {
+extension JobForwarder {
     /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
     func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
         let place = Int(partition.rawValue)
@@ -228,7 +228,7 @@ extension JobCalls {
 
 // MARK: - Answers
 
-extension JobCalls {
+extension JobForwarder {
     /// - Parameter answer: nil: the node doesn't lead the partition.
     func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
         guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }

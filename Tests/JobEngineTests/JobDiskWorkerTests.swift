@@ -6,11 +6,11 @@ import Testing
 @testable import JobEngine
 
 /// The disk thread's part of a store, driven by hand.
-final class JobStorageTests {
+final class JobDiskWorkerTests {
     private let folder: String
     private let file: JobFile
-    private var storage: JobStorage?
-    private var reports: [JobStorage.Report] = []
+    private var storage: JobDiskWorker?
+    private var reports: [JobDiskWorker.Report] = []
     private var lastWrite: UInt64 = 0
 
     private static let pair = RaftMembers(
@@ -28,10 +28,10 @@ final class JobStorageTests {
     /// An open file is left as a crash would leave it.
     private func open(_ purpose: JobOpening.Purpose = .resume) throws(JobStoreFault) {
         storage = nil
-        storage = try JobStorage(TestJobStore.opening(file.path, purpose), JobStoreSettings())
+        storage = try JobDiskWorker(TestJobStore.opening(file.path, purpose), JobStoreSettings())
     }
 
-    private func work(_ item: JobStorage.Item) { storage?.work([item]) { reports.append($0) } }
+    private func work(_ item: JobDiskWorker.Item) { storage?.work([item]) { reports.append($0) } }
 
     private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
 
@@ -54,11 +54,11 @@ final class JobStorageTests {
 
     private func databaseBytes() throws -> [UInt8] { try HostFile.contents(of: file.path, bytesMax: 1 << 20) }
 
-    private func copyWithoutLog() throws -> JobCopy {
+    private func copyWithoutLog() throws -> JobDatabase {
         let copy = JobFile(path: folder + "/copy")
         copy.remove()
         try HostFile.replace(copy.path, with: try databaseBytes())
-        return try JobCopy(try Database(copy.path), TestJobStore.partition)
+        return try JobDatabase(try Database(copy.path), TestJobStore.partition)
     }
 
     @Test(arguments: [true, false]) func aDraftOutlastsNeitherACrashNorAClose(crashes: Bool) throws {

@@ -7,7 +7,7 @@
 import DequeModule
 
 /// Wakes workers for jobs that became ready. A pure core; times are monotonic milliseconds.
-package struct LeaseDesk: Sendable {
+package struct LeaseWaiters: Sendable {
     package struct Waiter: Hashable, Sendable {
         package var queues: [String]
         /// None: any type.
@@ -63,7 +63,7 @@ package struct LeaseDesk: Sendable {
     package var queues: [String] { lines.keys.sorted() }
 }
 
-extension LeaseDesk {
+extension LeaseWaiters {
     /// A worker takes its place. The caller is about to look for jobs, and tells by `wait` if there were none. So no
     /// job is missed that becomes ready while it looks.
     package mutating func enter(_ id: UInt64, _ waiter: Waiter) {

@@ -15,28 +15,28 @@ package import Raft
 // Two records meet when a node that has run alone joins a cluster. The one that has had jobs wins, then the one with
 // more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs (Job rule 44).
 
-package enum JobGenesisDirective: Hashable, Sendable {
+package enum JobBootstrapDirective: Hashable, Sendable {
     /// Keep `record` on the disk, then call `kept`.
     case keep
-    case ask(NodeID, JobPlaneQuestion)
+    case ask(NodeID, JobManifestQuestion)
     /// `plane` is another one.
     case changed
 }
 
 /// A pure core.
-package struct JobGenesis: Sendable {
+package struct JobBootstrap: Sendable {
     /// The state that a node keeps on disk.
     package struct Record: Hashable, Sendable {
         /// In force.
-        package var plane: JobPlane?
+        package var plane: JobManifest?
         /// This node has agreed to it; whether all have is not known here.
-        package var draft: JobPlane?
+        package var draft: JobManifest?
 
-        package init(plane: JobPlane? = nil, draft: JobPlane? = nil) { (self.plane, self.draft) = (plane, draft) }
+        package init(plane: JobManifest? = nil, draft: JobManifest? = nil) { (self.plane, self.draft) = (plane, draft) }
 
         /// The partitions of `next` that name this node as their founder, although it does not remember having agreed
         /// to that. It has lost its record, so it may have founded them before and must not do so again (Job rule 3).
-        package func forgotten(in next: JobPlane, by own: RaftMember) -> [JobPartitionID] {
+        package func forgotten(in next: JobManifest, by own: RaftMember) -> [JobPartitionID] {
             guard draft?.id != next.id else { return [] }
             return JobPartitionID.first(next.partitions.count).filter { id in
                 next[id].founder == own && (plane?.id != next.id || plane?[id] != next[id])
@@ -63,7 +63,7 @@ package struct JobGenesis: Sendable {
     /// The logs of those of them whose files are made already.
     private var logs: [JobPartitionID: UInt64] = [:]
     /// The records in force at linked nodes.
-    private var planes: [NodeID: JobPlane] = [:]
+    private var planes: [NodeID: JobManifest] = [:]
     /// Since when this node's record has been outranked and without jobs, in monotonic milliseconds.
     private var worthlessSince: UInt64?
     /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
@@ -89,7 +89,7 @@ package struct JobGenesis: Sendable {
     }
 
     /// Nil: jobs have not begun.
-    package var plane: JobPlane? { record.plane }
+    package var plane: JobManifest? { record.plane }
 
     private var isAlone: Bool { roster.nodes.allSatisfy { $0.id == own.id } }
 
@@ -105,11 +105,11 @@ package struct JobGenesis: Sendable {
 
 // MARK: - The node that proposes
 
-extension JobGenesis {
+extension JobBootstrap {
     /// Links or the roster have changed.
     package mutating func changed(
         _ roster: Roster, linked: [NodeID: NodeUID], using random: inout some RandomNumberGenerator
-    ) -> [JobGenesisDirective] {
+    ) -> [JobBootstrapDirective] {
         let new = linked.keys.filter { self.linked[$0] == nil }.sorted()
         let wasAlone = isAlone
         self.roster = roster
@@ -119,12 +119,12 @@ extension JobGenesis {
         asked = asked.filter { linked[$0] != nil }
         planes = planes.filter { linked[$0.key] != nil }
         // A newly linked peer may have a later record, or a different one.
-        let questions = new.map { JobGenesisDirective.ask($0, .know(above: 0)) }
+        let questions = new.map { JobBootstrapDirective.ask($0, .know(above: 0)) }
         return questions + advance(using: &random)
     }
 
     /// To be called every second until jobs have begun, and when `keep` is done.
-    package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
+    package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
         guard isKept, isProposing else { return learn(using: &random) }
         guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
         guard let draft = record.draft else {
@@ -138,24 +138,24 @@ extension JobGenesis {
         return open.map { .ask($0, .agree(draft, roster: roster.mark)) }
     }
 
-    private func learn(using random: inout some RandomNumberGenerator) -> [JobGenesisDirective] {
+    private func learn(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
         guard rivals.isEmpty, !isUnconfirmed else { return askAll() }
         guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
     }
 
-    private mutating func begin(_ draft: JobPlane) -> [JobGenesisDirective] {
-        let tell = others.map { JobGenesisDirective.ask($0, .begun(draft)) }
+    private mutating func begin(_ draft: JobManifest) -> [JobBootstrapDirective] {
+        let tell = others.map { JobBootstrapDirective.ask($0, .begun(draft)) }
         return adopt(draft) + tell
     }
 
-    private mutating func adopt(_ plane: JobPlane) -> [JobGenesisDirective] {
+    private mutating func adopt(_ plane: JobManifest) -> [JobBootstrapDirective] {
         (record, isUnconfirmed) = (Record(plane: plane), false)
         (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
         return keep() + [.changed]
     }
 
-    private mutating func keep() -> [JobGenesisDirective] {
+    private mutating func keep() -> [JobBootstrapDirective] {
         isKept = false
         return [.keep]
     }
@@ -165,25 +165,25 @@ extension JobGenesis {
 
     private func makeDraft(
         above revision: UInt32, using random: inout some RandomNumberGenerator
-    ) -> JobPlane {
+    ) -> JobManifest {
         let nodes = roster.nodes.filter { givenUp?.contains($0.id) != true }
         let placement = JobPlacement(
             nodes: nodes.map { PlacementNode(id: $0.id, weight: $0.weight, zone: $0.zone) }, replicas: 1,
             partitions: partitions, seed: seed)
-        let led = JobPartitionID.first(partitions).map { id -> JobPlane.Partition in
+        let led = JobPartitionID.first(partitions).map { id -> JobManifest.Partition in
             if let plane, renewed[id] == nil { return plane[id] }
             let node = renewed[id] ?? placement.replicas(of: id)[0]
             let founder = RaftMember(id: node, uid: linked[node] ?? own.uid)
-            return JobPlane.Partition(log: logs[id] ?? random.next(), founder: founder)
+            return JobManifest.Partition(log: logs[id] ?? random.next(), founder: founder)
         }
-        return JobPlane(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
+        return JobManifest(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
     }
 
     /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
     package mutating func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], logs: [JobPartitionID: UInt64] = [:],
         using random: inout some RandomNumberGenerator
-    ) -> [JobGenesisDirective] {
+    ) -> [JobBootstrapDirective] {
         (givenUp, renewed, self.logs) = (nodes, founders, logs)
         (record.draft, agreed, asked) = (nil, [], [])
         return advance(using: &random)
@@ -199,11 +199,11 @@ extension JobGenesis {
 
 // MARK: - Questions and answers
 
-extension JobGenesis {
+extension JobBootstrap {
     /// Another node asks. The answer must wait until `keep` is done, if that is directed.
     package mutating func answer(
-        _ question: JobPlaneQuestion, from node: NodeID
-    ) -> (JobPlaneAnswer, [JobGenesisDirective]) {
+        _ question: JobManifestQuestion, from node: NodeID
+    ) -> (JobManifestAnswer, [JobBootstrapDirective]) {
         switch question {
         case .know(let revision):
             guard let plane, plane.revision > revision else { return (.no, []) }
@@ -219,7 +219,7 @@ extension JobGenesis {
         }
     }
 
-    private mutating func note(_ plane: JobPlane, at node: NodeID) -> [JobGenesisDirective] {
+    private mutating func note(_ plane: JobManifest, at node: NodeID) -> [JobBootstrapDirective] {
         let hadRivals = !rivals.isEmpty
         if linked[node] != nil { planes[node] = plane }
         let directives = take(plane)
@@ -228,7 +228,7 @@ extension JobGenesis {
     }
 
     /// A record that is in force elsewhere.
-    private mutating func take(_ other: JobPlane) -> [JobGenesisDirective] {
+    private mutating func take(_ other: JobManifest) -> [JobBootstrapDirective] {
         guard other.partitions.count == partitions else { return [] }
         guard plane.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
         return adopt(other)
@@ -236,9 +236,9 @@ extension JobGenesis {
 
     /// - Parameter answer: nil: none has come.
     package mutating func answered(
-        _ node: NodeID, _ question: JobPlaneQuestion, _ answer: JobPlaneAnswer?,
+        _ node: NodeID, _ question: JobManifestQuestion, _ answer: JobManifestAnswer?,
         using random: inout some RandomNumberGenerator
-    ) -> [JobGenesisDirective] {
+    ) -> [JobBootstrapDirective] {
         if case .begun(let plane) = answer { return note(plane, at: node) }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
@@ -259,17 +259,18 @@ extension JobGenesis {
 
 // MARK: - Two records
 
-extension JobGenesis {
-    private var rivals: [NodeID: JobPlane] { planes.filter { plane != nil && $0.value.id != plane?.id } }
+extension JobBootstrap {
+    private var rivals: [NodeID: JobManifest] { planes.filter { plane != nil && $0.value.id != plane?.id } }
 
-    private func askAll() -> [JobGenesisDirective] { linked.keys.sorted().map { .ask($0, .know(above: 0)) } }
+    private func askAll() -> [JobBootstrapDirective] { linked.keys.sorted().map { .ask($0, .know(above: 0)) } }
 
     /// Decides between this node's record and those of others. To be called when reports change, and once a second.
     ///
     /// - Parameters:
     ///   - use: what nodes report, this one too.
     ///   - holders: the nodes that have copies under this node's record.
-    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64) -> [JobGenesisDirective]
+    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64)
+        -> [JobBootstrapDirective]
     {
         let (rivals, since) = (rivals, worthlessSince ?? now)
         (outrankedBy, worthlessSince) = ([], nil)

@@ -2,14 +2,14 @@ import JobEngine
 import Testing
 
 /// Workers that wait for jobs at their leader.
-struct LeaseDeskTests {
+struct LeaseWaitersTests {
     private func ready(_ count: Int, queue: String = "mail", type: String = "send") -> [ReadyJobs] {
         [ReadyJobs(queue: queue, type: type, count: count)]
     }
 
     /// Workers 1 to `count`, which have looked for jobs in vain.
-    private func desk(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseDesk {
-        var desk = LeaseDesk()
+    private func desk(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseWaiters {
+        var desk = LeaseWaiters()
         for id in 1...count {
             desk.enter(id, .init(queues: ["mail"], since: 100 + id, nodes: nodes, place: place))
             #expect(desk.wait(id) == false)
@@ -18,7 +18,7 @@ struct LeaseDeskTests {
     }
 
     @Test func aWorkerThatLeavesWithoutItsJobPassesItOn() {
-        var desk = LeaseDesk()
+        var desk = LeaseWaiters()
         for id: UInt64 in 1...2 {
             desk.enter(id, .init(queues: ["mail"], since: id))
             #expect(desk.wait(id) == false)
@@ -47,7 +47,7 @@ struct LeaseDeskTests {
     }
 
     @Test func onlyWorkersThatTakeTheTypeAreWoken() {
-        var desk = LeaseDesk()
+        var desk = LeaseWaiters()
         desk.enter(1, .init(queues: ["mail"], types: ["report"], since: 1))
         desk.enter(2, .init(queues: ["mail", "sms"], since: 2))
         #expect(desk.wait(1) == false)
@@ -60,7 +60,7 @@ struct LeaseDeskTests {
 
     /// It looked at the first queue, and a job came there while it looked at the second.
     @Test func noJobIsMissedThatComesWhileAWorkerLooks() {
-        var desk = LeaseDesk()
+        var desk = LeaseWaiters()
         desk.enter(1, .init(queues: ["mail"], since: 1))
         #expect(desk.wake(ready(1)).isEmpty)
         #expect(desk.wait(1) == true, "it looks again")
@@ -69,7 +69,7 @@ struct LeaseDeskTests {
     }
 
     @Test func aWorkerThatTakesManyIsOneForMany() {
-        var desk = LeaseDesk()
+        var desk = LeaseWaiters()
         for id: UInt64 in 1...3 {
             desk.enter(id, .init(queues: ["mail"], max: 10, since: id))
             #expect(desk.wait(id) == false)

@@ -4,9 +4,9 @@ import Logging
 import Reactor
 
 /// Keeps the record of where job partitions begin, and agrees with the other nodes on it. Used on the first loop;
-/// `JobGenesis` decides.
-final class JobPlaneKeeper {
-    private var core: JobGenesis
+/// `JobBootstrap` decides.
+final class JobManifestKeeper {
+    private var core: JobBootstrap
     private let folder: JobFolder
     private let loop: EventLoop
     private let logger: Logger
@@ -36,7 +36,7 @@ final class JobPlaneKeeper {
     }
 
     init(
-        _ core: JobGenesis, _ folder: JobFolder, loop: EventLoop, logger: Logger,
+        _ core: JobBootstrap, _ folder: JobFolder, loop: EventLoop, logger: Logger,
         ask: @escaping (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void,
         onChange: @escaping () -> Void
     ) {
@@ -46,12 +46,12 @@ final class JobPlaneKeeper {
         timer?.start(after: Self.retryTime, every: Self.retryTime)
     }
 
-    var plane: JobPlane? { core.plane }
+    var plane: JobManifest? { core.plane }
     var isUnconfirmed: Bool { core.isUnconfirmed }
     var missing: [NodeID] { core.missing }
     var outrankedBy: [NodeID] { core.outrankedBy }
 
-    /// See `JobGenesis.weigh`.
+    /// See `JobBootstrap.weigh`.
     func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>) {
         let directives = core.weigh(use, holders: holders, at: loop.monotonicNow)
         if !directives.isEmpty { logger.info("this node never had a job of its own, and joins the cluster's jobs") }
@@ -87,17 +87,17 @@ final class JobPlaneKeeper {
 
     /// Another node asks. An empty answer: the question is of a later version.
     func answer(_ payload: [UInt8], from node: NodeID, completion: @escaping ([UInt8]) -> Void) {
-        guard let question = try? JobPlaneQuestion(reading: payload.span) else { return completion([]) }
+        guard let question = try? JobManifestQuestion(reading: payload.span) else { return completion([]) }
         let (answer, directives) = core.answer(question, from: node)
         guard directives.contains(.keep) else {
             perform(directives)
             return completion(answer.bytes)
         }
-        keep { completion($0 == nil ? answer.bytes : JobPlaneAnswer.no.bytes) }
+        keep { completion($0 == nil ? answer.bytes : JobManifestAnswer.no.bytes) }
         perform(directives.filter { $0 != .keep })
     }
 
-    /// An operator gives nodes up; see `JobGenesis.giveUp`. Calls `completion` once another record is in force and all
+    /// An operator gives nodes up; see `JobBootstrap.giveUp`. Calls `completion` once another record is in force and all
     /// nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a time.
     func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: UInt64,
@@ -117,7 +117,7 @@ final class JobPlaneKeeper {
         change.completion(isInForce)
     }
 
-    private func perform(_ directives: [JobGenesisDirective]) {
+    private func perform(_ directives: [JobBootstrapDirective]) {
         for directive in directives {
             switch directive {
             case .keep: keep { _ in }
@@ -126,7 +126,7 @@ final class JobPlaneKeeper {
                 telling += tells
                 ask(node, question.bytes) { [self] bytes in
                     telling -= tells
-                    let answer = bytes.flatMap { try? JobPlaneAnswer(reading: $0.span) }
+                    let answer = bytes.flatMap { try? JobManifestAnswer(reading: $0.span) }
                     perform(core.answered(node, question, answer, using: &random))
                     if core.isUnconfirmed { onChange() }
                     endChange()

@@ -5,7 +5,7 @@ package import Reactor
 
 /// One copy of a partition: its log and its machine, in one database. It does the tasks of a `JobReplica`, reads no
 /// clock, and has no thread of its own.
-package final class JobCopy {
+package final class JobDatabase {
     let machine: JobMachine
     let log: JobLog
     /// The state in the file is out of date in a way that matters.
@@ -80,7 +80,7 @@ package final class JobCopy {
 
 // MARK: - Tasks
 
-extension JobCopy {
+extension JobDatabase {
     /// Does the tasks in a transaction that stays open until `commit`.
     package func stage(_ tasks: [JobTask], admitting admission: Admission = .all) throws(DatabaseFault) -> JobResults {
         if !database.isInTransaction { try machine.begin() }
@@ -145,9 +145,9 @@ extension JobCopy {
         adoptState()
     }
 
-    package func status() throws(DatabaseFault) -> JobCopyStatus {
+    package func status() throws(DatabaseFault) -> JobDatabaseStatus {
         let (due, wake) = (try machine.tables.deadlines(), try machine.automation?.nextWake)
-        return JobCopyStatus(
+        return JobDatabaseStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
@@ -192,7 +192,7 @@ extension JobCopy {
 
 // MARK: - The ring
 
-extension JobCopy {
+extension JobDatabase {
     /// Has the next commit store this mark, or remove the stored one.
     package func stage(mark: RedoMark?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
@@ -228,7 +228,7 @@ extension JobCopy {
 
 // MARK: - Entries
 
-extension JobCopy {
+extension JobDatabase {
     private func apply(
         through index: LogIndex, _ admission: Admission, _ results: inout JobResults
     ) throws(DatabaseFault) {
@@ -275,8 +275,8 @@ extension JobCopy {
 
     /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
     private func step(to time: UInt64) -> UInt64 {
-        if time > machine.time + JobRequests.stepMax {
-            log.state.skippedTime += time - machine.time - JobRequests.stepMax
+        if time > machine.time + JobOutcomeTable.stepMax {
+            log.state.skippedTime += time - machine.time - JobOutcomeTable.stepMax
             adoptState()
         }
         return max(time, machine.time)

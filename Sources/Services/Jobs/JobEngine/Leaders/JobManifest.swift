@@ -2,7 +2,7 @@ package import Cluster
 package import Raft
 
 /// Where the log of each job partition begins. All nodes of a cluster keep the same record of it on their disks.
-package struct JobPlane: Hashable, Sendable {
+package struct JobManifest: Hashable, Sendable {
     package struct Partition: Hashable, Sendable {
         /// Random: a partition that is begun anew has another log.
         package let log: UInt64
@@ -26,7 +26,7 @@ package struct JobPlane: Hashable, Sendable {
 }
 
 extension WireWriter {
-    package mutating func append(_ plane: JobPlane) {
+    package mutating func append(_ plane: JobManifest) {
         append(plane.id)
         append(plane.revision)
         append(UInt16(plane.partitions.count))
@@ -38,26 +38,26 @@ extension WireWriter {
 }
 
 extension WireReader {
-    package mutating func jobPlane() throws(WireFault) -> JobPlane {
+    package mutating func jobManifest() throws(WireFault) -> JobManifest {
         let (id, revision): (UInt64, UInt32) = (try number(), try number())
         let count = Int(try number(UInt16.self))
         guard 1...JobPartitionID.countMax ~= count else { throw .invalid }
-        var partitions: [JobPlane.Partition] = []
+        var partitions: [JobManifest.Partition] = []
         for _ in 0..<count {
-            partitions.append(JobPlane.Partition(log: try number(), founder: try raftMember()))
+            partitions.append(JobManifest.Partition(log: try number(), founder: try raftMember()))
         }
-        return JobPlane(id: id, revision: revision, partitions: partitions)
+        return JobManifest(id: id, revision: revision, partitions: partitions)
     }
 }
 
 /// A request to another node about the record, sent over the control link.
-package enum JobPlaneQuestion: Hashable, Sendable {
+package enum JobManifestQuestion: Hashable, Sendable {
     /// "Which record do you have?" Of those above this revision; 0: any.
     case know(above: UInt32)
     /// "Will you keep this one, and no other?" `roster`: the one that it was made for.
-    case agree(JobPlane, roster: RosterMark)
+    case agree(JobManifest, roster: RosterMark)
     /// "All have agreed to it."
-    case begun(JobPlane)
+    case begun(JobManifest)
 
     private enum Kind: UInt8 {
         case know = 1
@@ -89,20 +89,20 @@ package enum JobPlaneQuestion: Hashable, Sendable {
         case .know: self = .know(above: try reader.number())
         case .agree:
             let roster = RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
-            self = .agree(try reader.jobPlane(), roster: roster)
-        case .begun: self = .begun(try reader.jobPlane())
+            self = .agree(try reader.jobManifest(), roster: roster)
+        case .begun: self = .begun(try reader.jobManifest())
         }
         try reader.finish()
     }
 }
 
-package enum JobPlaneAnswer: Hashable, Sendable {
+package enum JobManifestAnswer: Hashable, Sendable {
     /// It has no newer record, or doesn't agree now.
     case no
     /// It keeps the record.
     case agreed
     /// Jobs have begun, with this record.
-    case begun(JobPlane)
+    case begun(JobManifest)
     /// It has agreed to another record of this revision.
     case promised(UInt32)
 
@@ -133,7 +133,7 @@ package enum JobPlaneAnswer: Hashable, Sendable {
         switch try reader.word(Kind.self) {
         case .no: self = .no
         case .agreed: self = .agreed
-        case .begun: self = .begun(try reader.jobPlane())
+        case .begun: self = .begun(try reader.jobManifest())
         case .promised: self = .promised(try reader.number())
         }
         try reader.finish()
