@@ -79,7 +79,7 @@ struct ReadLeaseTests {
         let (primary, copy) = (network[0], network[1])
         func streamPiece(key: UInt64) {
             let version = primary.clock.stamp(now: network.moment(at: primary).wall)
-            let entry = ReplicaEntry(keyHash: key, version: version, content: .drop(.deleted, leavesMark: true))
+            let entry = ReplicaEntry(keyHash: key, version: version, content: .drop(.deleted, leavesTombstone: true))
             _ = primary.store.apply(entry)
             primary.replica.executed(nil, behind: [entry])
             network.perform(primary.replica.flush(&primary.store, at: network.moment(at: primary)), primary)

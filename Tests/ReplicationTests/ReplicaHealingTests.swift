@@ -88,9 +88,9 @@ struct ReplicaHealingTests {
         network.kill(2)
         _ = try network.write(.delete)
         network.run(for: 20_000)
-        #expect(network[0].store.markCount == 1 && network[1].store.markCount == 1)
+        #expect(network[0].store.tombstoneCount == 1 && network[1].store.tombstoneCount == 1)
         network.start(2)
-        #expect(network.run(atMost: 20_000) { network[0].store.markCount + network[1].store.markCount == 0 })
+        #expect(network.run(atMost: 20_000) { network[0].store.tombstoneCount + network[1].store.tombstoneCount == 0 })
         #expect(network.isSettled)
     }
 
@@ -122,7 +122,7 @@ struct ReplicaHealingTests {
         network.run(for: 100)
         network.clear()
         network.run(for: 100)
-        #expect(network[0].store.entryCount == 0 && network[0].store.markCount == 1)
+        #expect(network[0].store.entryCount == 0 && network[0].store.tombstoneCount == 1)
         _ = try network.write(.put(7), key: 7 << 56, at: away)
         _ = try network.write(.put(8), key: 8 << 56, at: 0)
         network.heal()
@@ -147,7 +147,7 @@ struct ReplicaHealingTests {
         network.run(for: 1_500)
         let moment = network.moment
         network.perform(network[0].replica.voidAbsent(&network[0].store, at: moment), network[0])
-        #expect(network[0].store.markCount == 0)
+        #expect(network[0].store.tombstoneCount == 0)
         network.heal()
         let id = WriteID(high: 0, low: lost.request.id)
         var wasKnown = false
@@ -163,11 +163,11 @@ struct ReplicaHealingTests {
         network.kill(2)
         for key in 1...9 as ClosedRange<UInt64> { _ = try network.write(.delete, key: key) }
         let start = network.now
-        while network[0].store.markCount > 0, network.now < start + 3_000 {
+        while network[0].store.tombstoneCount > 0, network.now < start + 3_000 {
             network.perform(network[0].replica.voidAbsent(&network[0].store, at: network.moment), network[0])
             network.run(for: 200)
         }
-        #expect(network[0].store.markCount == 0 && network[1].store.markCount == 0)
+        #expect(network[0].store.tombstoneCount == 0 && network[1].store.tombstoneCount == 0)
     }
 
     /// Cache rule 20.
@@ -233,12 +233,12 @@ struct ReplicaHealingTests {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.pause(2, for: 5_000)
         network.run(for: 3_000)
-        #expect(network[0].replica.dropsLeaveMarks)
+        #expect(network[0].replica.dropsLeaveTombstones)
         network.put(1, key: 1, expiresIn: 500)
-        #expect(network.run(atMost: 5_000) { network[0].store.markCount == 1 })
+        #expect(network.run(atMost: 5_000) { network[0].store.tombstoneCount == 1 })
         network.run(for: 20)
         #expect(network[1].store.digestRoot == network[0].store.digestRoot)
-        #expect(network[1].store.markCount == 1)
+        #expect(network[1].store.tombstoneCount == 1)
     }
 
     /// Cache rule 19: an owner that was away does not bring back what expired without it.
@@ -247,12 +247,12 @@ struct ReplicaHealingTests {
         _ = try network.write(.put(1))
         network.pause(1, for: 8_000)
         network.run(for: 3_000)
-        #expect(network[0].replica.dropsLeaveMarks)
+        #expect(network[0].replica.dropsLeaveTombstones)
         network.put(2, key: 1, expiresIn: 500)
         network.run(for: 600)
         network.end(1, .expired)
         network.run(for: 3_000)
-        #expect(network[0].store.value(1) == nil && network[0].store.markCount == 1)
+        #expect(network[0].store.value(1) == nil && network[0].store.tombstoneCount == 1)
         #expect(network[1].store.value(1) == 1)
         #expect(network.run(atMost: 5_000) { network.isSettled })
         #expect(network[0].store.entryCount == 0 && network[1].store.entryCount == 0)
@@ -271,7 +271,7 @@ struct ReplicaHealingTests {
         network.start(1)
         network.run(for: 3_000)
         network.end(1, .expired)
-        #expect(network[0].store.markCount == 1)
+        #expect(network[0].store.tombstoneCount == 1)
         network.heal()
         #expect(network.run(atMost: 6_000) { network.isSettled })
         #expect(network[0].store.entryCount == 0)
@@ -292,7 +292,7 @@ struct ReplicaHealingTests {
         network.run(for: 100)
         network.heal()
         network.run(for: 20_000)
-        #expect(network[0].store.value(1) == nil && network[0].store.markCount == 1)
+        #expect(network[0].store.value(1) == nil && network[0].store.tombstoneCount == 1)
         #expect(network.run(atMost: 20_000) { network.isSettled })
         #expect(network[1].store.value(1) == nil)
     }
@@ -309,7 +309,7 @@ struct ReplicaHealingTests {
             _ = try network.write(.delete, key: key)
         }
         // The first mark began a round; the others go together in the next one.
-        #expect(network.run(atMost: 2_000) { network[0].store.markCount == 19 })
+        #expect(network.run(atMost: 2_000) { network[0].store.tombstoneCount == 19 })
         network.run(for: 500)
         // A node that is to keep nothing has them too: it has stood in, say.
         for mark in network[0].store.held.values { _ = network[2].store.apply(mark) }
@@ -318,8 +318,8 @@ struct ReplicaHealingTests {
             // There is something to take from it all the time.
             next += 1
             _ = network[2].store.apply(NaiveReplicaStore.put(next, 1, Version(time: 1, node: 9)))
-            #expect(network[0].store.markCount <= least)
-            least = min(least, network[0].store.markCount)
+            #expect(network[0].store.tombstoneCount <= least)
+            least = min(least, network[0].store.tombstoneCount)
         }
         #expect(least == 0)
     }

@@ -10,7 +10,7 @@ struct ReplicaMemoryTests {
     @Test func whatThePrimaryEvictsGoesFromTheCopiesAndLeavesNoMark() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
-        #expect(!network[0].replica.dropsLeaveMarks)
+        #expect(!network[0].replica.dropsLeaveTombstones)
         network.end(1, .evicted)
         network[1].store.pressure = 104
         network.run(for: 50)
@@ -25,12 +25,12 @@ struct ReplicaMemoryTests {
         let count = 2 * ReplicaRecord.entriesMax + 1
         let drops = (1...UInt64(count)).map { key in
             ReplicaEntry(
-                keyHash: key, version: Version(time: key, node: 1), content: .drop(.invalidated, leavesMark: true))
+                keyHash: key, version: Version(time: key, node: 1), content: .drop(.invalidated, leavesTombstone: true))
         }
         for drop in drops { _ = network[0].store.apply(drop) }
         network[0].replica.dropped(drops)
         network.run(for: 100)
-        #expect(network[1].store.markCount == count)
+        #expect(network[1].store.tombstoneCount == count)
         #expect(network[1].store.digestRoot == network[0].store.digestRoot)
     }
 

@@ -44,8 +44,9 @@ extension ReplicaNetwork {
     /// Simulates n0's table expiring or evicting a key.
     func end(_ key: UInt64, _ reason: DropReason) {
         guard let entry = nodes[0].store.held[key] else { return }
-        let leavesMark = nodes[0].replica.dropsLeaveMarks
-        let drop = ReplicaEntry(keyHash: key, version: entry.version, content: .drop(reason, leavesMark: leavesMark))
+        let leavesTombstone = nodes[0].replica.dropsLeaveTombstones
+        let drop = ReplicaEntry(
+            keyHash: key, version: entry.version, content: .drop(reason, leavesTombstone: leavesTombstone))
         _ = nodes[0].store.apply(drop)
         nodes[0].replica.dropped([drop])
         perform(nodes[0].replica.flush(&nodes[0].store, at: moment), nodes[0])

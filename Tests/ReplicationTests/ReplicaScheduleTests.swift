@@ -86,7 +86,7 @@ extension ReplicaNetwork {
         nodes.map { node in
             "\(node.id) \(node.isRunning ? "up" : "down") \(node.gate.isOpen) "
                 + "\(String(describing: node.replica.record)) \(node.replica.route(isRead: false)) "
-                + "\(node.store.entryCount)+\(node.store.markCount) \(node.store.digestRoot) links \(node.links)"
+                + "\(node.store.entryCount)+\(node.store.tombstoneCount) \(node.store.digestRoot) links \(node.links)"
         }.joined(separator: "\n")
     }
 }

@@ -16,7 +16,7 @@ struct ReplicationCodecTests {
     static let put = ReplicaEntry(
         keyHash: 1 << 63, version: Version(time: 99, node: 4), content: .put(Array("value".utf8)))
     static let drop = ReplicaEntry(
-        keyHash: 5, version: Version(time: 100, node: 1), content: .drop(.evicted, leavesMark: false))
+        keyHash: 5, version: Version(time: 100, node: 1), content: .drop(.evicted, leavesTombstone: false))
     static let edit = ReplicaEntry(
         keyHash: 5, version: drop.version, content: .edit(base: Journal.Base(keyHash: 6, version: put.version), [1]))
     static let stub = ReplicaEntry(keyHash: 6, version: drop.version, content: .stub)
@@ -32,7 +32,8 @@ struct ReplicationCodecTests {
                 records: [.init(entries: [put, drop, clear], mark: mark), .init(entries: [])],
                 upkeep: .forget(through: 8))),
         .replicate(
-            .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesMarks: true))),
+            .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesTombstones: true))
+        ),
         .acknowledge(stream: 3, sequence: 10, pressure: 101), .gap,
         .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsMarks: true)),
         .compare(.init(session: 1, mode: .equalise, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
@@ -40,11 +41,13 @@ struct ReplicationCodecTests {
         .versions(
             .init(
                 session: 5,
-                parts: [.init(from: 4, through: 6, held: [.init(keyHash: 5, version: drop.version, isMark: true)])],
+                parts: [
+                    .init(from: 4, through: 6, held: [.init(keyHash: 5, version: drop.version, isTombstone: true)])
+                ],
                 root: 6, isVacant: false)),
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
         .marks([mark, mark]), .holding, .dismiss(root: 8),
-        .offer(.init(session: 1, root: 2, time: 3, leavesMarks: true)),
+        .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)),
         .ready(session: 9), .surrender, .pull(number: 1, keyHash: 2, start: 3), .poll(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
         .polled(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),

@@ -5,8 +5,8 @@ import Testing
 @testable import Replication
 
 struct VersionDifferenceTests {
-    private func held(_ keyHash: UInt64, _ time: UInt64, isMark: Bool = false) -> HeldVersion {
-        HeldVersion(keyHash: keyHash, version: Version(time: time, node: 1), isMark: isMark)
+    private func held(_ keyHash: UInt64, _ time: UInt64, isTombstone: Bool = false) -> HeldVersion {
+        HeldVersion(keyHash: keyHash, version: Version(time: time, node: 1), isTombstone: isTombstone)
     }
 
     private func difference(
@@ -28,16 +28,16 @@ struct VersionDifferenceTests {
 
     /// An entry and the mark of its end have one version. Whoever asked for the entry would be sent it for ever.
     @Test func aMarkIsNewerThanTheEntryThatItEnded() {
-        #expect(difference([held(1, 5)], [held(1, 5, isMark: true)]) == [[], [1]])
-        #expect(difference([held(1, 5, isMark: true)], [held(1, 5)]) == [[1], []])
-        #expect(difference([held(1, 5, isMark: true)], [held(1, 6)]) == [[], [1]])
+        #expect(difference([held(1, 5)], [held(1, 5, isTombstone: true)]) == [[], [1]])
+        #expect(difference([held(1, 5, isTombstone: true)], [held(1, 5)]) == [[1], []])
+        #expect(difference([held(1, 5, isTombstone: true)], [held(1, 6)]) == [[], [1]])
     }
 
     /// Cache rule 24: after FLUSHALL the others hold much that is not to come back.
     @Test func whatIsVoidHereIsNotMissed() {
-        let mine = [held(0, 5, isMark: true), held(3, 6)]
+        let mine = [held(0, 5, isTombstone: true), held(3, 6)]
         #expect(difference(mine, [held(1, 4), held(2, 5), held(3, 6), held(4, 7)], voidThrough: 5) == [[0], [4]])
-        #expect(difference(mine, [held(0, 3, isMark: true), held(3, 6)], voidThrough: 5) == [[0], []])
+        #expect(difference(mine, [held(0, 3, isTombstone: true), held(3, 6)], voidThrough: 5) == [[0], []])
     }
 
     /// Against a naive twin: one key per hash.

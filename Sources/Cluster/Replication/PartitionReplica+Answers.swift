@@ -89,7 +89,7 @@ extension PartitionReplica {
         if comparison.wantsMarks, mayKnowMore {
             sendMarks(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
         }
-        _ = store.expire(through: comparison.time >> 16, leavesMarks: comparison.leavesMarks)
+        _ = store.expire(through: comparison.time >> 16, leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
             confirmedAt = max(confirmedAt, comparison.time)
             let lane: LinkKind = comparison.mode == .pull ? .bulk : .control

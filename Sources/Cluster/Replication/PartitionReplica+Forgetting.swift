@@ -82,7 +82,7 @@ extension PartitionReplica {
         var marks: [ReplicaEntry] = []
         for (keyHash, version) in unheard.sorted(by: { $0.key < $1.key })
         where store.versions(in: keyHash...keyHash, countMax: 1).isEmpty {
-            let mark = ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesMark: true))
+            let mark = ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true))
             if store.apply(mark) { marks.append(mark) }
         }
         dropped(marks)
@@ -92,18 +92,18 @@ extension PartitionReplica {
     /// leaves tombstones, because the other side must do the same. All followers are told to expire now too, since that
     /// choice may have changed by their next comparison.
     mutating func expire(_ store: inout some ReplicaStore & ~Copyable) -> Bool {
-        let leavesMarks = isPerhapsHeldElsewhere
-        if store.expire(through: wall, leavesMarks: leavesMarks) > 0 {
-            let expiry = ReplicationMessage.Upkeep.expire(through: wall, leavesMarks: leavesMarks)
+        let leavesTombstones = isPerhapsHeldElsewhere
+        if store.expire(through: wall, leavesTombstones: leavesTombstones) > 0 {
+            let expiry = ReplicationMessage.Upkeep.expire(through: wall, leavesTombstones: leavesTombstones)
             stream(expiry)
             if !writes.log.isEmpty { writes.expiryInLog = expiry }
         }
-        return leavesMarks
+        return leavesTombstones
     }
 
     /// The primary forgets tombstones once every roster node has known of them for `markTime`.
     mutating func forgetMarksIfDue(_ store: inout some ReplicaStore & ~Copyable) {
-        guard let reigning, case .serving = reigning.phase, store.markCount > 0 else { return }
+        guard let reigning, case .serving = reigning.phase, store.tombstoneCount > 0 else { return }
         guard let forgetting = reigning.forgetting else {
             if wall << 16 > floor { self.reigning?.forgetting = Forgetting(time: wall << 16) }
             return
@@ -123,7 +123,7 @@ extension PartitionReplica {
     /// Restarts the round if a copy has supplied a tombstone old enough to be forgotten in it, because the other nodes
     /// may not know of that tombstone yet.
     mutating func restartForgetting(for entry: ReplicaEntry) {
-        guard entry.leavesMark, let forgetting = reigning?.forgetting, entry.version.time <= forgetting.time else {
+        guard entry.leavesTombstone, let forgetting = reigning?.forgetting, entry.version.time <= forgetting.time else {
             return
         }
         reigning?.forgetting = nil
@@ -150,12 +150,12 @@ extension PartitionReplica {
     private mutating func forgetEverywhere(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
         reigning?.forgetting = nil
         flush()
-        forgetMarks(through: time, &store)
+        forgetTombstones(through: time, &store)
         stream(.forget(through: time))
     }
 
-    mutating func forgetMarks(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
-        store.forgetMarks(through: time)
+    mutating func forgetTombstones(through time: UInt64, _ store: inout some ReplicaStore & ~Copyable) {
+        store.forgetTombstones(through: time)
         floor = time
     }
 
@@ -169,6 +169,6 @@ extension PartitionReplica {
             // The writes made here are lost, so a retry must run again instead of getting the remembered outcome.
             recent = RecentWrites()
         }
-        forgetMarks(through: comparison.floor, &store)
+        forgetTombstones(through: comparison.floor, &store)
     }
 }

@@ -38,10 +38,11 @@ extension PartitionReplica {
         flush()
         lastNumber += 1
         self.reigning?.phase = .yielding(heir: heir, offer: lastNumber, until: now + settings.offerTime)
-        let leavesMarks = expire(&store)
+        let leavesTombstones = expire(&store)
         send(
             .offer(
-                .init(session: lastNumber, root: store.digestRoot, time: wall << 16, leavesMarks: leavesMarks)),
+                .init(session: lastNumber, root: store.digestRoot, time: wall << 16, leavesTombstones: leavesTombstones)
+            ),
             to: heir.node)
     }
 
@@ -57,7 +58,7 @@ extension PartitionReplica {
         _ offer: ReplicationMessage.Offer, from primary: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
-        _ = store.expire(through: offer.time >> 16, leavesMarks: offer.leavesMarks)
+        _ = store.expire(through: offer.time >> 16, leavesTombstones: offer.leavesTombstones)
         let isWilling = !declinesOffers || view.peer(primary.node)?.isLeaving == true
         guard isWilling, store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
             send(.differs(session: offer.session), to: primary.node, in: reign)

@@ -19,7 +19,7 @@ extension PartitionReplica {
         makeWayForReading()
         for peer in view.peers where peer.isLinked {
             guard self.reigning?.session(with: peer.id) == nil, now >= (reigning.retryAt[peer.id] ?? 0),
-                let mode = modeDue(peer.id, store.markCount)
+                let mode = modeDue(peer.id, store.tombstoneCount)
             else { continue }
             if busy.contains(peer.id), reigning.phase == .serving, !isUnread(peer.id) {
                 postponed.insert(peer.id)
@@ -51,7 +51,7 @@ extension PartitionReplica {
     }
 
     /// The kind of session that is due with this node. Nil if none is.
-    private func modeDue(_ id: NodeID, _ markCount: Int) -> SessionMode? {
+    private func modeDue(_ id: NodeID, _ tombstoneCount: Int) -> SessionMode? {
         guard let reigning, let record else { return nil }
         let follower = writes.followers.first { $0.copy.node == id }
         let isComplete = record.complete.contains { $0.node == id }
@@ -70,7 +70,7 @@ extension PartitionReplica {
         if record.missed.contains(id) || reigning.volunteers.contains(id) && follower == nil { return .pull }
         guard isDue else { return nil }
         if isComplete { return .equalise }
-        return markCount > 0 ? .pull : nil
+        return tombstoneCount > 0 ? .pull : nil
     }
 
     /// Whether the node will be an owner once all absent nodes are back, as opposed to a temporary stand-in. Leaving
@@ -110,7 +110,7 @@ extension PartitionReplica {
     private mutating func ask(_ index: Int, _ store: inout some ReplicaStore & ~Copyable) {
         flush()
         guard var session = reigning?.sessions[index] else { return }
-        let leavesMarks = expire(&store)
+        let leavesTombstones = expire(&store)
         session.time = wall << 16
         session.sequence = writes.sequence
         session.root = store.digestRoot
@@ -125,7 +125,7 @@ extension PartitionReplica {
                 .init(
                     session: session.number, mode: session.mode, time: session.time, floor: floor,
                     root: session.root, buckets: needsBuckets ? store.digests : [], cursor: session.cursor,
-                    wantsMarks: wantsMarks, leavesMarks: leavesMarks)),
+                    wantsMarks: wantsMarks, leavesTombstones: leavesTombstones)),
             to: session.peer)
     }
 
@@ -242,7 +242,7 @@ extension PartitionReplica {
         guard let index = current(number, copy), let session = reigning?.sessions[index] else { return }
         // If tombstones were forgotten since the request, skip those in the reply so that they do not come back. The
         // next round finds again any that are still needed.
-        let entries = session.floor == floor ? entries : entries.filter { !$0.leavesMark }
+        let entries = session.floor == floor ? entries : entries.filter { !$0.leavesTombstone }
         for entry in entries where store.apply(entry) {
             append(ReplicaRecord(entries: [entry]))
             restartForgetting(for: entry)

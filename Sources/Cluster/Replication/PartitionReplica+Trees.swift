@@ -65,7 +65,7 @@ extension PartitionReplica {
                 _ = store.install(tree, as: entry)
             } else if !store.apply(entry), entry.needsTree, store.version(of: entry.keyHash) ?? .zero < entry.version {
                 // The tree was removed before it could be pulled, so any older value here is obsolete.
-                let drop = ReplicaEntry.Content.drop(.deleted, leavesMark: false)
+                let drop = ReplicaEntry.Content.drop(.deleted, leavesTombstone: false)
                 _ = store.apply(ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: drop))
             }
         }

@@ -121,8 +121,9 @@ extension PartitionReplica {
             noteTear(after: record)
         }
         switch batch.upkeep {
-        case .expire(let wall, let leavesMarks): _ = store.expire(through: wall, leavesMarks: leavesMarks)
-        case .forget(let time) where time > floor: forgetMarks(through: time, &store)
+        case .expire(let wall, let leavesTombstones):
+            _ = store.expire(through: wall, leavesTombstones: leavesTombstones)
+        case .forget(let time) where time > floor: forgetTombstones(through: time, &store)
         case .forget, nil: break
         }
         if time > 0 { outbox.append(.merge(time: time)) }

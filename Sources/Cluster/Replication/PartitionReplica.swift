@@ -115,7 +115,7 @@ package struct PartitionReplica: Sendable {
     /// The reign, if the last review found the partition steady; see `+Steady`.
     private(set) var reignIfSteady: Reign?
     /// Whether expiry and eviction must leave tombstones (Cache rule 19), as of the last step.
-    package private(set) var dropsLeaveMarks = true
+    package private(set) var dropsLeaveTombstones = true
     /// The routes for a read and a write at the last `routeChanged`.
     private var lastRoutes: [ReplicaRoute] = []
     /// `structureGrant` at the last call of `noteRoute`.
@@ -291,7 +291,9 @@ package struct PartitionReplica: Sendable {
     private mutating func finish(_ store: inout some ReplicaStore & ~Copyable) -> [ReplicaDirective] {
         recent.forget(before: now - min(now, settings.memoryTime))
         // Any step may settle the writes that a handover waits for, or leave new tombstones to forget.
-        if isPrimary, !isInServingPhase || store.markCount > 0 && reigning?.forgetting == nil { isReviewDue = true }
+        if isPrimary, !isInServingPhase || store.tombstoneCount > 0 && reigning?.forgetting == nil {
+            isReviewDue = true
+        }
         if now >= reviewAt || wasBehind != isBehind { isReviewDue = true }
         if !isReviewDue { settlePending() }
         if isReviewDue { review(&store) }
@@ -320,7 +322,7 @@ package struct PartitionReplica: Sendable {
             forgetMarksIfDue(&store)
             tellHolding(&store)
         }
-        dropsLeaveMarks = isPerhapsHeldElsewhere
+        dropsLeaveTombstones = isPerhapsHeldElsewhere
         wasBehind = isBehind
         reignIfSteady = isSteady ? record?.reign : nil
         reviewAt = nextReview

@@ -59,8 +59,8 @@ package struct ReplicaEntry: Hashable, Sendable {
     package enum Content: Hashable, Sendable {
         /// The key, value and metadata, as the store encodes them. This layer does not look inside.
         case put([UInt8])
-        /// The entry was removed. With `leavesMark`, a tombstone keeps older versions from coming back (Cache rule 19).
-        case drop(DropReason, leavesMark: Bool)
+        /// The entry was removed. With `leavesTombstone`, a tombstone keeps older versions from coming back (Cache rule 19).
+        case drop(DropReason, leavesTombstone: Bool)
         /// The partition was cleared: every entry and tombstone up to this version is void. Only the latest clear is
         /// kept, and it is forgotten like a tombstone (Cache rule 19).
         case clear
@@ -82,9 +82,9 @@ package struct ReplicaEntry: Hashable, Sendable {
     }
 
     /// Whether applying it leaves a tombstone.
-    var leavesMark: Bool {
+    var leavesTombstone: Bool {
         switch content {
-        case .put, .edit, .stub, .drop(_, leavesMark: false): false
+        case .put, .edit, .stub, .drop(_, leavesTombstone: false): false
         case .drop, .clear: true
         }
     }
@@ -152,15 +152,15 @@ package struct ReplicaRecord: Hashable, Sendable {
     var byteCount: Int { entries.reduce(3 + (mark?.byteCount ?? 0)) { $0 + $1.byteCount } }
 }
 
-/// The version that a copy holds of a key. `isMark` says that it is a tombstone.
+/// The version that a copy holds of a key. `isTombstone` says that it is a tombstone.
 package struct HeldVersion: Hashable, Sendable {
     package let keyHash: UInt64
     package let version: Version
-    package let isMark: Bool
+    package let isTombstone: Bool
 
-    package init(keyHash: UInt64, version: Version, isMark: Bool) {
+    package init(keyHash: UInt64, version: Version, isTombstone: Bool) {
         self.keyHash = keyHash
         self.version = version
-        self.isMark = isMark
+        self.isTombstone = isTombstone
     }
 }

@@ -42,11 +42,11 @@ package protocol ReplicaStore: ~Copyable {
     mutating func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool
 
     /// Removes the entries that have expired by `wall`, in milliseconds since 1970, and returns their number.
-    /// `leavesMarks` asks for tombstones, because another node may hold older values (Cache rule 19).
-    mutating func expire(through wall: UInt64, leavesMarks: Bool) -> Int
+    /// `leavesTombstones` asks for tombstones, because another node may hold older values (Cache rule 19).
+    mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int
 
     /// Forgets the tombstones whose version's time is at most `time` (Cache rule 19).
-    mutating func forgetMarks(through time: UInt64)
+    mutating func forgetTombstones(through time: UInt64)
 
     mutating func dropAll()
 
@@ -54,7 +54,7 @@ package protocol ReplicaStore: ~Copyable {
     var clearedThrough: Version { get }
 
     var entryCount: Int { get }
-    var markCount: Int { get }
+    var tombstoneCount: Int { get }
     /// The node's memory use, in percent of its budget.
     var pressure: UInt8 { get }
 }
@@ -72,7 +72,7 @@ package protocol ReplicaTree: Sendable {
 extension ReplicaStore where Self: ~Copyable {
     package static var bucketCount: Int { 256 }
 
-    var isVacant: Bool { entryCount == 0 && markCount == 0 }
+    var isVacant: Bool { entryCount == 0 && tombstoneCount == 0 }
 
     var digests: [UInt64] { (0..<Self.bucketCount).map { digest(of: $0) } }
 }

@@ -45,7 +45,7 @@ extension ReplicationCodec {
             body = .offer(
                 .init(
                     session: try reader.number(), root: try reader.number(), time: try reader.number(),
-                    leavesMarks: try reader.flag()))
+                    leavesTombstones: try reader.flag()))
         case .ready: body = .ready(session: try reader.number())
         case .surrender: body = .surrender
         case .pull: body = .pull(number: try reader.number(), keyHash: try reader.number(), start: try start(&reader))
@@ -168,7 +168,7 @@ extension ReplicationCodec {
     private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {
         switch try reader.number(UInt8.self) {
         case 0: nil
-        case 1: .expire(through: try reader.number(), leavesMarks: try reader.flag())
+        case 1: .expire(through: try reader.number(), leavesTombstones: try reader.flag())
         case 2: .forget(through: try reader.number())
         default: throw .invalid
         }
@@ -191,7 +191,7 @@ extension ReplicationCodec {
             content = .put(try reader.raw(length))
         case 1:
             let reason = try reader.word(DropReason.self)
-            content = .drop(reason, leavesMark: try reader.flag())
+            content = .drop(reason, leavesTombstone: try reader.flag())
         case 2 where keyHash == 0: content = .clear
         case 3:
             let base = Journal.Base(keyHash: try reader.number(), version: try Self.version(&reader))
@@ -228,7 +228,7 @@ extension ReplicationCodec {
         var comparison = ReplicationMessage.Comparison(
             session: session, mode: try reader.word(), time: try reader.number(), floor: try reader.number(),
             root: try reader.number(), cursor: try reader.number(), wantsMarks: try reader.flag(),
-            leavesMarks: try reader.flag())
+            leavesTombstones: try reader.flag())
         if try reader.flag() {
             for _ in 0..<bucketCount { comparison.buckets.append(try reader.number()) }
         }
@@ -253,7 +253,7 @@ extension ReplicationCodec {
                 guard (from...through).contains(keyHash), held.last.map({ $0.keyHash < keyHash }) ?? true else {
                     throw .invalid
                 }
-                held.append(HeldVersion(keyHash: keyHash, version: version, isMark: try reader.flag()))
+                held.append(HeldVersion(keyHash: keyHash, version: version, isTombstone: try reader.flag()))
             }
             parts.append(.init(from: from, through: through, held: held))
         }

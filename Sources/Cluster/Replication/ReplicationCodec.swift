@@ -121,7 +121,7 @@ package enum ReplicationCodec {
             writer.append(offer.session)
             writer.append(offer.root)
             writer.append(offer.time)
-            writer.append(offer.leavesMarks)
+            writer.append(offer.leavesTombstones)
         case .versions(let versions): write(versions, to: &writer)
         case .exchange(let exchange):
             writer.append(exchange.session)
@@ -223,10 +223,10 @@ package enum ReplicationCodec {
         numbers.append(head.isStart)
         switch head.upkeep {
         case nil: numbers.append(UInt8(0))
-        case .expire(let time, let leavesMarks):
+        case .expire(let time, let leavesTombstones):
             numbers.append(UInt8(1))
             numbers.append(time)
-            numbers.append(leavesMarks)
+            numbers.append(leavesTombstones)
         case .forget(let time):
             numbers.append(UInt8(2))
             numbers.append(time)
@@ -255,10 +255,10 @@ package enum ReplicationCodec {
             case .put(let bytes):
                 $0.append(UInt8(0))
                 $0.append(UInt32(bytes.count))
-            case .drop(let reason, let leavesMark):
+            case .drop(let reason, let leavesTombstone):
                 $0.append(UInt8(1))
                 $0.append(reason.rawValue)
-                $0.append(leavesMark)
+                $0.append(leavesTombstone)
             case .clear: $0.append(UInt8(2))
             case .edit: $0.append(UInt8(3))
             case .stub: $0.append(UInt8(4))
@@ -295,7 +295,7 @@ package enum ReplicationCodec {
         writer.append(comparison.root)
         writer.append(comparison.cursor)
         writer.append(comparison.wantsMarks)
-        writer.append(comparison.leavesMarks)
+        writer.append(comparison.leavesTombstones)
         writer.append(!comparison.buckets.isEmpty)
         for bucket in comparison.buckets { writer.append(bucket) }
     }
@@ -313,7 +313,7 @@ package enum ReplicationCodec {
                 writer.append(held.keyHash)
                 writer.append(held.version.time)
                 writer.append(held.version.node)
-                writer.append(held.isMark)
+                writer.append(held.isTombstone)
             }
         }
     }

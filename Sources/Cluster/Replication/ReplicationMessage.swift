@@ -85,7 +85,7 @@ package struct ReplicationMessage: Hashable, Sendable {
     /// Maintenance that the primary runs on the whole partition. Followers repeat it to keep the same tombstones.
     package enum Upkeep: Hashable, Sendable {
         /// Removes the entries that have expired by `through`, in milliseconds since 1970, with or without tombstones.
-        case expire(through: UInt64, leavesMarks: Bool)
+        case expire(through: UInt64, leavesTombstones: Bool)
         /// Drops the tombstones whose version has a time at or before `through`.
         case forget(through: UInt64)
     }
@@ -135,11 +135,11 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// Asks the receiver to send its recent write marks before its answer.
         package var wantsMarks: Bool
         /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
-        package var leavesMarks: Bool
+        package var leavesTombstones: Bool
 
         package init(
             session: UInt64, mode: SessionMode, time: UInt64, floor: UInt64, root: UInt64, buckets: [UInt64] = [],
-            cursor: UInt64 = 0, wantsMarks: Bool = false, leavesMarks: Bool = true
+            cursor: UInt64 = 0, wantsMarks: Bool = false, leavesTombstones: Bool = true
         ) {
             self.session = session
             self.mode = mode
@@ -149,7 +149,7 @@ package struct ReplicationMessage: Hashable, Sendable {
             self.buckets = buckets
             self.cursor = cursor
             self.wantsMarks = wantsMarks
-            self.leavesMarks = leavesMarks
+            self.leavesTombstones = leavesTombstones
         }
     }
 
@@ -193,13 +193,13 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// Both sides expire entries up to this time of the hybrid clock before comparing.
         package var time: UInt64
         /// Whether entries that expire for this offer leave tombstones.
-        package var leavesMarks: Bool
+        package var leavesTombstones: Bool
 
-        package init(session: UInt64, root: UInt64, time: UInt64, leavesMarks: Bool) {
+        package init(session: UInt64, root: UInt64, time: UInt64, leavesTombstones: Bool) {
             self.session = session
             self.root = root
             self.time = time
-            self.leavesMarks = leavesMarks
+            self.leavesTombstones = leavesTombstones
         }
     }
 

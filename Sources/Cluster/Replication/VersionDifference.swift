@@ -30,6 +30,6 @@ struct VersionDifference {
 extension HeldVersion {
     /// At the same version the tombstone is newer, because it ends the entry.
     fileprivate func isNewer(than other: HeldVersion) -> Bool {
-        version == other.version ? isMark && !other.isMark : version > other.version
+        version == other.version ? isTombstone && !other.isTombstone : version > other.version
     }
 }

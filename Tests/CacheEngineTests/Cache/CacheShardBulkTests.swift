@@ -89,7 +89,7 @@ import Testing
         let (cache, ends) = (try TestCache(loops: 1), Monitor<[Bool]>([]))
         _ = cache.each { shard in
             shard.removeAll { isWhole in ends.withLock { $0.append(isWhole) } }
-            shard.keyspace.setReign(PartitionID(rawValue: 1_000), isPrimary: isPrimary, leavesMarks: true)
+            shard.keyspace.setReign(PartitionID(rawValue: 1_000), isPrimary: isPrimary, leavesTombstones: true)
         }
         #expect(ends.wait { !$0.isEmpty })
         #expect(ends.withLock { $0 } == [isPrimary])
@@ -132,7 +132,7 @@ import Testing
         // As their replicas would, the partitions forget the tombstones of the removal.
         _ = cache.each { shard in
             for place in 0..<shard.box.contents.table.partitions.count {
-                shard.box.contents.table.forgetMarks(through: .max, at: place)
+                shard.box.contents.table.forgetTombstones(through: .max, at: place)
             }
         }
         let pagesMax = SizeClasses().count * CacheArena.pageCost

@@ -185,7 +185,8 @@ import Testing
         func deleteElsewhere() {
             cache.on("key") { shard in
                 let version = Version(time: shard.keyspace.clockReading + 1, node: 9)
-                let mark = ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesMark: true))
+                let mark = ReplicaEntry(
+                    keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true))
                 _ = shard.keyspace.store(of: shard.partition(of: "key".utf8.span)).apply(mark)
                 shard.keyspace.merge(time: version.time)
             }
@@ -211,7 +212,7 @@ import Testing
         }
         cache.on("key") { shard in
             let partition = shard.partition(of: "key".utf8.span)
-            shard.keyspace.setReign(partition, isPrimary: false, leavesMarks: true)
+            shard.keyspace.setReign(partition, isPrimary: false, leavesTombstones: true)
         }
         #expect(callers.outcomes.wait { $0.count == 4 })
         #expect(callers.outcomes.now.suffix(2).allSatisfy { $0.outcome == .moved })

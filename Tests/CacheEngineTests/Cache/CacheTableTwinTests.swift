@@ -230,7 +230,7 @@ private struct History: ~Copyable {
             for number in 0..<5_000 {
                 #expect(harness.remove(bytes("key\(number)")) == .removed)
             }
-            for place in 0..<harness.table.partitions.count { harness.table.forgetMarks(through: .max, at: place) }
+            for place in 0..<harness.table.partitions.count { harness.table.forgetTombstones(through: .max, at: place) }
             while harness.table.maintain(now: harness.now) {}
             for _ in 0..<64 {
                 _ = harness.table.maintain(now: harness.now)

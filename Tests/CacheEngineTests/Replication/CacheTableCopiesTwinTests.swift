@@ -42,7 +42,7 @@ private struct Replicas: ~Copyable {
     init(seed: UInt64) throws {
         let first = try Self.table()
         var second = try Self.table()
-        second.table.setReign(at: 0, isPrimary: false, leavesMarks: false)
+        second.table.setReign(at: 0, isPrimary: false, leavesTombstones: false)
         self.first = first
         self.second = second
         random = SeededRandom(seed: seed)
@@ -94,7 +94,7 @@ private struct Replicas: ~Copyable {
         let expiresAt =
             Int.random(in: 0..<3, using: &random) == 0 ? first.now + .random(in: 1..<900, using: &random) : 0
         var content = ReplicaEntry.Content.drop(
-            DropReason.allCases.randomElement(using: &random)!, leavesMark: Bool.random(using: &random))
+            DropReason.allCases.randomElement(using: &random)!, leavesTombstone: Bool.random(using: &random))
         if Int.random(in: 0..<3, using: &random) > 0 {
             let size = Int.random(in: 0..<10, using: &random) == 0 ? 20_000 : Int.random(in: 0..<90, using: &random)
             let value = [UInt8](repeating: UInt8.random(in: 0..<4, using: &random), count: size)
@@ -123,17 +123,17 @@ private struct Replicas: ~Copyable {
 
     mutating func expire() {
         tell()
-        let leavesMarks = Bool.random(using: &random)
-        let count = twin.expire(through: first.now, leavesMarks: leavesMarks)
-        #expect(first.table.expire(through: first.now, leavesMarks: leavesMarks, at: 0) == count)
-        #expect(second.table.expire(through: first.now, leavesMarks: leavesMarks, at: 0) == count)
+        let leavesTombstones = Bool.random(using: &random)
+        let count = twin.expire(through: first.now, leavesTombstones: leavesTombstones)
+        #expect(first.table.expire(through: first.now, leavesTombstones: leavesTombstones, at: 0) == count)
+        #expect(second.table.expire(through: first.now, leavesTombstones: leavesTombstones, at: 0) == count)
     }
 
     mutating func forget() {
         let time = max(self.time, 200) - UInt64.random(in: 0..<200, using: &random)
-        first.table.forgetMarks(through: time, at: 0)
-        second.table.forgetMarks(through: time, at: 0)
-        twin.forgetMarks(through: time)
+        first.table.forgetTombstones(through: time, at: 0)
+        second.table.forgetTombstones(through: time, at: 0)
+        twin.forgetTombstones(through: time)
     }
 
     /// By a command, or by the word of another node, perhaps long after newer changes.
@@ -155,7 +155,7 @@ private struct Replicas: ~Copyable {
 
     mutating func reign() {
         first.table.setReign(
-            at: 0, isPrimary: Bool.random(using: &random), leavesMarks: Bool.random(using: &random))
+            at: 0, isPrimary: Bool.random(using: &random), leavesTombstones: Bool.random(using: &random))
     }
 
     mutating func check(_ note: String) {

@@ -11,7 +11,7 @@ struct DatabaseFlushTests {
     private static let place = Int(PartitionID(of: name.span, seed: PlacementSeed(rawValue: 1)).rawValue)
     private static let flush = ReplicaEntry(
         keyHash: DatabaseID.all[1].flushHash, version: Version(time: 5, node: 0),
-        content: .drop(.deleted, leavesMark: true))
+        content: .drop(.deleted, leavesTombstone: true))
 
     private func makeTable() throws -> CacheTable {
         try CacheTable(
@@ -42,6 +42,6 @@ struct DatabaseFlushTests {
         let late = put(in: 1, at: 4)
         for entry in [Self.flush, late] { _ = table.apply(entry, at: Self.place, now: 0) }
         let held = table.versions(in: late.keyHash...late.keyHash, countMax: 1, at: Self.place)
-        #expect(held == [HeldVersion(keyHash: late.keyHash, version: Self.flush.version, isMark: true)])
+        #expect(held == [HeldVersion(keyHash: late.keyHash, version: Self.flush.version, isTombstone: true)])
     }
 }

@@ -23,7 +23,7 @@ struct NaivePartition {
             held = held.filter { $0.value.version > entry.version }
             held[0] = Held(version: entry.version)
             return true
-        case .drop(_, leavesMark: false):
+        case .drop(_, leavesTombstone: false):
             guard let here, here.content != nil, here.version <= entry.version else { return false }
             held[entry.keyHash] = nil
             return true
@@ -45,18 +45,18 @@ struct NaivePartition {
         }
     }
 
-    mutating func expire(through wall: UInt64, leavesMarks: Bool) -> Int {
+    mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
         let expired = held.filter { $0.value.expiresAt != 0 && $0.value.expiresAt <= wall }
-        for (hash, entry) in expired { held[hash] = leavesMarks ? Held(version: entry.version) : nil }
+        for (hash, entry) in expired { held[hash] = leavesTombstones ? Held(version: entry.version) : nil }
         return expired.count
     }
 
-    mutating func forgetMarks(through time: UInt64) {
+    mutating func forgetTombstones(through time: UInt64) {
         held = held.filter { $0.value.content != nil || $0.value.version.time > time }
     }
 
     func versions(in range: ClosedRange<UInt64>, countMax: Int) -> [HeldVersion] {
         held.filter { range.contains($0.key) }.sorted { $0.key < $1.key }.prefix(countMax)
-            .map { HeldVersion(keyHash: $0.key, version: $0.value.version, isMark: $0.value.content == nil) }
+            .map { HeldVersion(keyHash: $0.key, version: $0.value.version, isTombstone: $0.value.content == nil) }
     }
 }

@@ -26,7 +26,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func store(of partition: PartitionID) -> NaiveStore { NaiveStore(contents: contents(partition)) }
 
-    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesMarks: Bool) {
+    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
         if isPrimary { primaries.insert(partition) } else { primaries.remove(partition) }
     }
 
@@ -39,7 +39,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
     var isOverfull: Bool { false }
     func takeOverfull() -> [PartitionID] { [] }
 
-    var hasTooManyMarks = false
+    var hasTooManyTombstones = false
 
     var hasChanges: Bool { !changes.parts.isEmpty }
 
@@ -66,7 +66,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func delete(_ keyHash: UInt64, _ partition: PartitionID, wall: UInt64) {
         let entry = ReplicaEntry(
-            keyHash: keyHash, version: clock.stamp(now: wall), content: .drop(.deleted, leavesMark: true))
+            keyHash: keyHash, version: clock.stamp(now: wall), content: .drop(.deleted, leavesTombstone: true))
         var store = store(of: partition)
         _ = store.apply(entry)
         note(partition) { $0.written.append(entry) }
@@ -75,7 +75,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
     func evict(_ keyHash: UInt64, _ partition: PartitionID) {
         guard let entry = contents(partition).held[keyHash] else { return }
         let drop = ReplicaEntry(
-            keyHash: keyHash, version: entry.version, content: .drop(.evicted, leavesMark: false))
+            keyHash: keyHash, version: entry.version, content: .drop(.evicted, leavesTombstone: false))
         var store = store(of: partition)
         _ = store.apply(drop)
         note(partition) { $0.dropped.append(drop) }
@@ -95,7 +95,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 struct NaiveStore: ReplicaStore {
     let contents: NaiveShard.Contents
 
-    private static func isMark(_ entry: ReplicaEntry) -> Bool {
+    private static func isTombstone(_ entry: ReplicaEntry) -> Bool {
         if case .put = entry.content { false } else { true }
     }
 
@@ -105,7 +105,7 @@ struct NaiveStore: ReplicaStore {
     private static func word(_ entry: ReplicaEntry) -> UInt64 {
         var word = entry.keyHash &* 0x9E37_79B9_7F4A_7C15 ^ entry.version.time &* 0xBF58_476D_1CE4_E5B9
         word ^= UInt64(entry.version.node) << 40
-        if isMark(entry) { word = ~word }
+        if isTombstone(entry) { word = ~word }
         return (word ^ word >> 31) &* 0x94D0_49BB_1331_11EB
     }
 
@@ -123,7 +123,7 @@ struct NaiveStore: ReplicaStore {
     func versions(in range: ClosedRange<UInt64>, countMax: Int) -> [HeldVersion] {
         contents.held.values.filter { range.contains($0.keyHash) }.sorted { $0.keyHash < $1.keyHash }
             .prefix(countMax)
-            .map { HeldVersion(keyHash: $0.keyHash, version: $0.version, isMark: Self.isMark($0)) }
+            .map { HeldVersion(keyHash: $0.keyHash, version: $0.version, isTombstone: Self.isTombstone($0)) }
     }
 
     func entries(of keyHashes: [UInt64], bytesMax: Int) -> [ReplicaEntry] {
@@ -134,8 +134,8 @@ struct NaiveStore: ReplicaStore {
         guard entry.version > clearedThrough else { return false }
         if case .clear = entry.content { contents.held = contents.held.filter { $1.version > entry.version } }
         let here = contents.held[entry.keyHash]
-        if case .drop(_, leavesMark: false) = entry.content {
-            guard let here, !Self.isMark(here), here.version <= entry.version else { return false }
+        if case .drop(_, leavesTombstone: false) = entry.content {
+            guard let here, !Self.isTombstone(here), here.version <= entry.version else { return false }
             contents.held[entry.keyHash] = nil
             return true
         }
@@ -145,18 +145,19 @@ struct NaiveStore: ReplicaStore {
     }
 
     private func isNewer(_ entry: ReplicaEntry, than here: ReplicaEntry) -> Bool {
-        entry.version == here.version ? Self.isMark(entry) && !Self.isMark(here) : entry.version > here.version
+        entry.version == here.version
+            ? Self.isTombstone(entry) && !Self.isTombstone(here) : entry.version > here.version
     }
 
-    mutating func expire(through wall: UInt64, leavesMarks: Bool) -> Int { 0 }
+    mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int { 0 }
 
-    mutating func forgetMarks(through time: UInt64) {
-        contents.held = contents.held.filter { !Self.isMark($1) || $1.version.time > time }
+    mutating func forgetTombstones(through time: UInt64) {
+        contents.held = contents.held.filter { !Self.isTombstone($1) || $1.version.time > time }
     }
 
     mutating func dropAll() { contents.held = [:] }
 
-    var entryCount: Int { contents.held.values.count { !Self.isMark($0) } }
-    var markCount: Int { contents.held.count - entryCount }
+    var entryCount: Int { contents.held.values.count { !Self.isTombstone($0) } }
+    var tombstoneCount: Int { contents.held.count - entryCount }
     var pressure: UInt8 { 0 }
 }

@@ -130,10 +130,10 @@ struct ReplicaHostTests {
             shard.delete(7, partition, wall: host.loop.now)
             host.commitDrops()
         }
-        func marks(_ id: NodeID) -> Int { cluster.ask(id, partition) { $1.store(of: partition).markCount } }
+        func marks(_ id: NodeID) -> Int { cluster.ask(id, partition) { $1.store(of: partition).tombstoneCount } }
         #expect(Deadline.waitUntil { marks(owners[1]) == 1 })
         #expect(marks(owners[0]) == 1)
-        cluster.ask(owners[0], partition) { $1.hasTooManyMarks = true }
+        cluster.ask(owners[0], partition) { $1.hasTooManyTombstones = true }
         #expect(Deadline.waitUntil { marks(owners[0]) + marks(owners[1]) == 0 })
         cluster.stop()
     }

@@ -128,7 +128,7 @@ import Testing
         let loading = try read(into: copy)
         #expect(loading.tally.entries == 1 && loading.tally.expired == 1 && copy.get("long") == "value")
         // Another node may have an older value.
-        #expect(copy.on("short") { $0.keyspace.store(of: $0.partition(of: "short".utf8.span)).markCount } == 1)
+        #expect(copy.on("short") { $0.keyspace.store(of: $0.partition(of: "short".utf8.span)).tombstoneCount } == 1)
 
         let now = cache.on("key") { $0.now }
         let entry = ahead(of: now)

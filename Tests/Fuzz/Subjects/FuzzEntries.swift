@@ -116,7 +116,8 @@ final class FuzzEntries: FuzzSubject {
         case .addPart:
             guard parts.add(part: bytes.span) else { return false }
             return !parts.isWhole || table.install(parts, as: entry(.stub), at: 0, now: Self.now)
-        case .drop: return table.apply(entry(.drop(.deleted, leavesMark: bytes.count % 2 == 0)), at: 0, now: Self.now)
+        case .drop:
+            return table.apply(entry(.drop(.deleted, leavesTombstone: bytes.count % 2 == 0)), at: 0, now: Self.now)
         case .clear: return table.apply(.clear(through: version), at: 0, now: Self.now)
         }
     }

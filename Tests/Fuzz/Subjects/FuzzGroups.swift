@@ -10,7 +10,7 @@ struct FuzzGroups: FuzzSubject {
     static let name = "groups"
 
     var seeds: [[UInt8]] {
-        let contents: [ReplicaEntry.Content] = [.put([1, 2, 3]), .drop(.expired, leavesMark: false), .stub]
+        let contents: [ReplicaEntry.Content] = [.put([1, 2, 3]), .drop(.expired, leavesTombstone: false), .stub]
         let version = Version(time: 9, node: 1)
         var writer = GroupRecordWriter()
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })

@@ -87,12 +87,12 @@ extension FuzzReplication {
         let mark = WriteMark(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
         let long = WriteMark(id: mark.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
         let contents: [ReplicaEntry.Content] = [
-            .put([1]), .drop(.evicted, leavesMark: true), .clear, .stub,
+            .put([1]), .drop(.evicted, leavesTombstone: true), .clear, .stub,
             .edit(base: Journal.Base(keyHash: 0, version: version), [1]),
         ]
         let entries = contents.map { ReplicaEntry(keyHash: 0, version: version, content: $0) }
         let records = [ReplicaRecord(entries: entries, mark: mark)]
-        let held = [HeldVersion(keyHash: 5, version: version, isMark: true)]
+        let held = [HeldVersion(keyHash: 5, version: version, isTombstone: true)]
         return [
             .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .marks([mark]), .marks([long]),
             .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
@@ -100,7 +100,7 @@ extension FuzzReplication {
             .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
             .versions(.init(session: 1, parts: [.init(from: 4, through: 6, held: held)], root: 2, isVacant: false)),
             .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),
-            .offer(.init(session: 1, root: 2, time: 3, leavesMarks: true)), .pull(number: 1, keyHash: 2, start: 3),
+            .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)), .pull(number: 1, keyHash: 2, start: 3),
             .part(.init(number: 1, version: version, bytes: [2], next: 3)), .poll(number: 1, until: 2),
             .polled(.init(number: 1, until: 2, tenure: 3, othersUntil: 4)),
         ]

@@ -112,7 +112,7 @@ final class CacheInvariants {
             else { continue }
             let missing = peer.stores[place].held.values.filter { entry in
                 let use = CacheLayout.use(of: entry.keyHash)
-                guard !entry.isMark, use == .register || use == .counter else { return false }
+                guard !entry.isTombstone, use == .register || use == .counter else { return false }
                 return cache.stores[place].held[entry.keyHash].map { $0.version < entry.version } ?? true
             }
             guard let entry = missing.min(by: { $0.keyHash < $1.keyHash }) else { continue }
@@ -277,10 +277,10 @@ final class CacheInvariants {
     func areEqual(_ place: Int, on nodes: [NodeID], _ world: CacheWorld) -> Bool {
         let soon = world.now.milliseconds + MachineClock.epoch / 1_000 + 1_000
         let stores = nodes.map { world.machines[ClusterLayout.machine(of: $0)].process?.cache?.stores[place] }
-        return [false, true].contains { leavesMarks in
+        return [false, true].contains { leavesTombstones in
             let digests = stores.map { store in
                 var store = store
-                _ = store?.expire(through: soon, leavesMarks: leavesMarks)
+                _ = store?.expire(through: soon, leavesTombstones: leavesTombstones)
                 return store?.digestRoot
             }
             return Set(digests).count <= 1

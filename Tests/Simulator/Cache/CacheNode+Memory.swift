@@ -45,21 +45,21 @@ extension CacheNode {
 
     private func evict(of places: [Int]) {
         let candidates = places.flatMap { place in
-            stores[place].held.values.filter { CacheLayout.use(of: $0.keyHash) == .spare && !$0.isMark }
+            stores[place].held.values.filter { CacheLayout.use(of: $0.keyHash) == .spare && !$0.isTombstone }
                 .map { (place: place, entry: $0) }
         }.sorted { ($0.entry.version, $0.entry.keyHash) < ($1.entry.version, $1.entry.keyHash) }
         for (place, entry) in candidates.prefix(Self.evictions) {
-            let leavesMark = replicas[place].dropsLeaveMarks
+            let leavesTombstone = replicas[place].dropsLeaveTombstones
             drop(
                 [
                     ReplicaEntry(
                         keyHash: entry.keyHash, version: entry.version,
-                        content: .drop(.evicted, leavesMark: leavesMark))
+                        content: .drop(.evicted, leavesTombstone: leavesTombstone))
                 ], at: place)
         }
     }
 }
 
 extension ReplicaEntry {
-    var isMark: Bool { if case .drop = content { true } else { false } }
+    var isTombstone: Bool { if case .drop = content { true } else { false } }
 }

@@ -204,7 +204,9 @@ final class CacheNode {
 
     /// As the upkeep of a table does where the node reigns.
     private func expire(_ place: Int) {
-        drop(stores[place].drops(through: moment.wall, leavesMarks: replicas[place].dropsLeaveMarks), at: place)
+        drop(
+            stores[place].drops(through: moment.wall, leavesTombstones: replicas[place].dropsLeaveTombstones), at: place
+        )
     }
 
     /// Applies and replicates drops that no client asked for.
@@ -235,7 +237,7 @@ final class CacheNode {
         } while isDirty.contains(true)
         let messages = outbox.take() + core.news() + forwarder.takeOutput()
         notePressure()
-        if mutation.leavesNoMarks { for place in stores.indices { stores[place].forgetMarks(through: .max) } }
+        if mutation.leavesNoMarks { for place in stores.indices { stores[place].forgetTombstones(through: .max) } }
         return messages
     }
 }

@@ -124,7 +124,7 @@ final class ListInvariants {
         for machine in world.machines {
             for (partition, store) in zip(cache.partitions, machine.process?.cache?.stores ?? []) {
                 for key in CacheLayout.lists {
-                    guard let version = store.version(of: key), store.held[key]?.isMark == false,
+                    guard let version = store.version(of: key), store.held[key]?.isTombstone == false,
                         let change = histories[CacheClients.Place(partition: partition, key: key)]?.changes[version],
                         change.made.content != store.held[key]?.content
                     else { continue }

@@ -9,7 +9,7 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     package private(set) var digests: [UInt64] = Array(repeating: 0, count: Self.bucketCount)
     package private(set) var digestRoot: UInt64 = 0
-    package private(set) var markCount = 0
+    package private(set) var tombstoneCount = 0
     /// Entries that end by themselves.
     private var endingCount = 0
 
@@ -20,7 +20,7 @@ package struct NaiveReplicaStore: ReplicaStore {
     }
 
     package static func delete(_ key: UInt64, _ version: Version) -> ReplicaEntry {
-        ReplicaEntry(keyHash: key, version: version, content: .drop(.deleted, leavesMark: true))
+        ReplicaEntry(keyHash: key, version: version, content: .drop(.deleted, leavesTombstone: true))
     }
 
     package static func bytes(_ number: UInt64) -> [UInt8] {
@@ -42,7 +42,7 @@ package struct NaiveReplicaStore: ReplicaStore {
         return number(bytes.suffix(8))
     }
 
-    private static func isMark(_ entry: ReplicaEntry) -> Bool {
+    private static func isTombstone(_ entry: ReplicaEntry) -> Bool {
         if case .put = entry.content { false } else { true }
     }
 
@@ -50,7 +50,7 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     private static func word(_ entry: ReplicaEntry) -> UInt64 {
         var random = entry.keyHash ^ entry.version.time &* 0x9E37_79B9_7F4A_7C15 &+ UInt64(entry.version.node)
-        if isMark(entry) { random = ~random }
+        if isTombstone(entry) { random = ~random }
         random = (random ^ random >> 30) &* 0xBF58_476D_1CE4_E5B9
         return (random ^ random >> 27) &* 0x94D0_49BB_1331_11EB
     }
@@ -65,7 +65,7 @@ package struct NaiveReplicaStore: ReplicaStore {
             let word = Self.word(entry)
             digestRoot ^= word
             digests[Int(key >> 56)] ^= word
-            if Self.isMark(entry) { markCount += sign }
+            if Self.isTombstone(entry) { tombstoneCount += sign }
             if Self.end(of: entry) > 0 { endingCount += sign }
         }
     }
@@ -74,7 +74,7 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     package func versions(in range: ClosedRange<UInt64>, countMax: Int) -> [HeldVersion] {
         held.values.filter { range.contains($0.keyHash) }.sorted { $0.keyHash < $1.keyHash }.prefix(countMax)
-            .map { HeldVersion(keyHash: $0.keyHash, version: $0.version, isMark: Self.isMark($0)) }
+            .map { HeldVersion(keyHash: $0.keyHash, version: $0.version, isTombstone: Self.isTombstone($0)) }
     }
 
     package func entries(of keyHashes: [UInt64], bytesMax: Int) -> [ReplicaEntry] {
@@ -102,8 +102,8 @@ package struct NaiveReplicaStore: ReplicaStore {
             return base.keyHash == entry.keyHash && here?.version == base.version
                 && install(list(base.keyHash), as: entry)
         }
-        if case .drop(_, leavesMark: false) = entry.content {
-            guard let here, !Self.isMark(here), here.version <= entry.version else { return false }
+        if case .drop(_, leavesTombstone: false) = entry.content {
+            guard let here, !Self.isTombstone(here), here.version <= entry.version else { return false }
             set(entry.keyHash, nil)
             return true
         }
@@ -121,27 +121,28 @@ package struct NaiveReplicaStore: ReplicaStore {
         }
     }
 
-    package mutating func expire(through wall: UInt64, leavesMarks: Bool) -> Int {
-        let drops = drops(through: wall, leavesMarks: leavesMarks)
+    package mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
+        let drops = drops(through: wall, leavesTombstones: leavesTombstones)
         for drop in drops { _ = apply(drop) }
         return drops.count
     }
 
     /// Returns a drop for each entry that has expired by `wall`.
-    package func drops(through wall: UInt64, leavesMarks: Bool) -> [ReplicaEntry] {
+    package func drops(through wall: UInt64, leavesTombstones: Bool) -> [ReplicaEntry] {
         guard endingCount > 0 else { return [] }
         return held.values.filter { entry in
             let end = Self.end(of: entry)
             return end > 0 && end <= wall
         }.sorted { $0.keyHash < $1.keyHash }.map { entry in
             ReplicaEntry(
-                keyHash: entry.keyHash, version: entry.version, content: .drop(.expired, leavesMark: leavesMarks))
+                keyHash: entry.keyHash, version: entry.version,
+                content: .drop(.expired, leavesTombstone: leavesTombstones))
         }
     }
 
-    package mutating func forgetMarks(through time: UInt64) {
-        guard markCount > 0 else { return }
-        for entry in held.values where Self.isMark(entry) && entry.version.time <= time { set(entry.keyHash, nil) }
+    package mutating func forgetTombstones(through time: UInt64) {
+        guard tombstoneCount > 0 else { return }
+        for entry in held.values where Self.isTombstone(entry) && entry.version.time <= time { set(entry.keyHash, nil) }
     }
 
     package mutating func dropAll() {
@@ -150,5 +151,5 @@ package struct NaiveReplicaStore: ReplicaStore {
         self.pressure = pressure
     }
 
-    package var entryCount: Int { held.count - markCount }
+    package var entryCount: Int { held.count - tombstoneCount }
 }

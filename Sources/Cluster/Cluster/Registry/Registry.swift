@@ -93,7 +93,7 @@ package struct Registry: Sendable {
 
     private static func isForgotten(_ record: RegistryRecord, now: UInt64) -> Bool {
         guard record.value == nil else { return false }
-        return max(record.version.milliseconds, record.until ?? 0) + RegistryLimits.markAge <= now
+        return max(record.version.milliseconds, record.until ?? 0) + RegistryLimits.tombstoneAge <= now
     }
 
     private mutating func put(_ record: RegistryRecord, at place: Int) {

@@ -64,5 +64,5 @@ package enum RegistryLimits {
     /// The limit for the author's name, and separately for the reason.
     package static let textBytes = 1_024
     /// How long a tombstone is kept, in milliseconds. A node that was away for longer may bring the value back.
-    package static let markAge: UInt64 = 30 * 24 * 3_600_000
+    package static let tombstoneAge: UInt64 = 30 * 24 * 3_600_000
 }

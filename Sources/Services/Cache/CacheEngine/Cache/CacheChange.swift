@@ -21,7 +21,7 @@ package struct CacheChange: Equatable, Sendable {
     package let partition: PartitionID
     package let kind: Kind
     /// Whether a tombstone keeps the version, so that an older one cannot come back (Cache rule 19).
-    package let leavesMark: Bool
+    package let leavesTombstone: Bool
 }
 
 /// Holds changes in order until they are read. It reuses its storage, because every write adds a change.

@@ -73,8 +73,9 @@ extension CacheTable {
         let (place, keyHash) = (partitions.place(of: partition), database.flushHash)
         guard isOwn(place) else { return }
         changes.append(
-            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesMark: true))
-        _ = leaveMark(keyHash, version, at: place)
+            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesTombstone: true)
+        )
+        _ = leaveTombstone(keyHash, version, at: place)
     }
 
     /// The version of the latest flush of `database` that the partition remembers.

@@ -206,7 +206,7 @@ extension CacheTable {
     @inline(__always)
     private mutating func log(put keyHash: UInt64, _ version: Version, _ partition: PartitionID) {
         changes.append(
-            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesMark: false))
+            CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesTombstone: false))
     }
 
     /// The key's hash for digests and changes, which is the same on every node.

@@ -72,7 +72,8 @@ extension CacheTable {
         if let database, !partition.isDurable { return flush(database, in: partition, version: version) }
         changes.append(
             CacheChange(
-                keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared, leavesMark: false))
+                keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
+                leavesTombstone: false))
         if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
     }
 

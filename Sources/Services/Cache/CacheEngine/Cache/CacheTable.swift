@@ -226,10 +226,11 @@ package struct CacheTable: ~Copyable {
     mutating func drop(_ ref: UInt32, _ key: borrowing CacheKey, _ cause: CacheChange.Kind, _ version: Version) {
         let place = partitions.place(of: key.partition)
         let keyHash = key.sharedHash
-        let leavesMark = leavesMark(cause, at: place)
+        let leavesTombstone = leavesTombstone(cause, at: place)
         changes.append(
             CacheChange(
-                keyHash: keyHash, version: version, partition: key.partition, kind: cause, leavesMark: leavesMark))
+                keyHash: keyHash, version: version, partition: key.partition, kind: cause,
+                leavesTombstone: leavesTombstone))
         switch cause {
         case .expired: counts.expired += 1
         case .invalidated: counts.invalidated += 1
@@ -237,7 +238,7 @@ package struct CacheTable: ~Copyable {
         }
         if cause == .expired || cause == .evicted { noteDeparture(of: ref, isEvicted: cause == .evicted, at: place) }
         takeOut(ref, key.indexHash, keyHash, place)
-        if leavesMark { _ = leaveMark(keyHash, version, at: place) }
+        if leavesTombstone { _ = leaveTombstone(keyHash, version, at: place) }
     }
 
     /// Removes an entry without logging a change.

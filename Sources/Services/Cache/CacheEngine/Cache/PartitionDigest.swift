@@ -22,11 +22,11 @@ struct PartitionDigest: ~Copyable {
     }
 
     /// Adds or removes an entry or a tombstone.
-    mutating func toggle(_ keyHash: UInt64, _ version: Version, isMark: Bool = false) {
+    mutating func toggle(_ keyHash: UInt64, _ version: Version, isTombstone: Bool = false) {
         if buckets.count == 0 {
             buckets = ZeroedWords(count: Self.bucketCount)
         }
-        let word = isMark ? Self.markWord(keyHash, version) : Self.word(keyHash, version)
+        let word = isTombstone ? Self.markWord(keyHash, version) : Self.word(keyHash, version)
         buckets[Self.bucket(of: keyHash)] ^= word
         root ^= word
     }

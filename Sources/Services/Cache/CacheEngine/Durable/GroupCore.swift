@@ -250,7 +250,7 @@ package struct GroupCore<Waiter> {
     }
 
     private mutating func beginServing(_ table: inout CacheTable) {
-        table.setReign(at: table.place(of: database), isPrimary: true, leavesMarks: false)
+        table.setReign(at: table.place(of: database), isPrimary: true, leavesTombstones: false)
         (phase, isWanted, fault) = (.serving, false, nil)
         counts.loads += 1
     }
@@ -289,7 +289,7 @@ package struct GroupCore<Waiter> {
     }
 
     private mutating func giveUp(_ table: inout CacheTable, now: UInt64) {
-        table.setReign(at: table.place(of: database), isPrimary: false, leavesMarks: false)
+        table.setReign(at: table.place(of: database), isPrimary: false, leavesTombstones: false)
         dropSome(&table)
         ended += waiting.map { ($0.waiter, nil) }
         (load, writer, call) = (nil, nil, nil)

@@ -13,8 +13,8 @@ extension CacheTable {
         case .put(let bytes): return applyPut(entry, bytes, at: place, now: now)
         case .edit(let base, let bytes): return applyEdit(entry, base, bytes, at: place, now: now)
         case .stub: return false
-        case .drop(_, leavesMark: true): return leaveMark(entry.keyHash, entry.version, at: place)
-        case .drop(_, leavesMark: false): return takeOut(entry.keyHash, through: entry.version, at: place)
+        case .drop(_, leavesTombstone: true): return leaveTombstone(entry.keyHash, entry.version, at: place)
+        case .drop(_, leavesTombstone: false): return takeOut(entry.keyHash, through: entry.version, at: place)
         case .clear: return clear(through: entry.version, at: place)
         }
     }
@@ -31,7 +31,7 @@ extension CacheTable {
         // Comparisons see only hashes, not databases. Without its own tombstone, a flushed key would be offered
         // forever.
         let flushed = flushedThrough(key.database, at: place)
-        guard entry.version > flushed else { return leaveMark(entry.keyHash, flushed, at: place) }
+        guard entry.version > flushed else { return leaveTombstone(entry.keyHash, flushed, at: place) }
         shedForCopy(elements?.footprint ?? bytes.count, now: now)
         hasReservedRoom = true
         defer { hasReservedRoom = false }
@@ -85,7 +85,7 @@ extension CacheTable {
 
     /// Removes the entries that are past all their deadlines at `wall`, in milliseconds since 1970. Returns their
     /// number.
-    mutating func expire(through wall: UInt64, leavesMarks: Bool, at place: Int) -> Int {
+    mutating func expire(through wall: UInt64, leavesTombstones: Bool, at place: Int) -> Int {
         guard partitions[place].deadlines > 0, partitions[place].earliestExpiry <= wall else { return 0 }
         var earliest = UInt64.max
         var count = 0
@@ -101,7 +101,7 @@ extension CacheTable {
             noteDeparture(of: ref, isEvicted: false, at: place)
             takeOut(ref, key.indexHash, keyHash, place)
             count += 1
-            if leavesMarks { _ = leaveMark(keyHash, version, at: place) }
+            if leavesTombstones { _ = leaveTombstone(keyHash, version, at: place) }
         }
         counts.expired += UInt64(count)
         partitions.change(place) { $0.earliestExpiry = earliest }
@@ -114,7 +114,7 @@ extension CacheTable {
             let record = arena.record(ref)
             takeOut(ref, key(record.key).indexHash, keyHash(record), place)
         }
-        forgetMarks(through: .max, at: place)
+        forgetTombstones(through: .max, at: place)
     }
 
     func refs(at place: Int) -> [UInt32] {
@@ -144,16 +144,16 @@ extension CacheTable {
                 let record = arena.record(ref)
                 let keyHash = keyHash(record)
                 guard range.contains(keyHash) else { continue }
-                held.append(HeldVersion(keyHash: keyHash, version: record.version, isMark: false))
+                held.append(HeldVersion(keyHash: keyHash, version: record.version, isTombstone: false))
             }
             copies[place].marks.forEach(in: start..<min(next, end)) { mark in
                 guard range.contains(mark.keyHash) else { return }
-                held.append(HeldVersion(keyHash: mark.keyHash, version: mark.version, isMark: true))
+                held.append(HeldVersion(keyHash: mark.keyHash, version: mark.version, isTombstone: true))
             }
         }
         let cleared = copies[place].clearedThrough
         if cleared != .zero, range.contains(Self.clearedHash) {
-            held.append(HeldVersion(keyHash: Self.clearedHash, version: cleared, isMark: true))
+            held.append(HeldVersion(keyHash: Self.clearedHash, version: cleared, isTombstone: true))
         }
         held.sort { ($0.keyHash, $0.version) < ($1.keyHash, $1.version) }
         return held.count > countMax ? Array(held.prefix(countMax)) : held
@@ -177,7 +177,7 @@ extension CacheTable {
             }
             if let version = copies[place].marks.version(of: keyHash) {
                 entries.append(
-                    ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesMark: true)))
+                    ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true)))
                 bytes += Self.markBytes
                 continue
             }

@@ -32,10 +32,10 @@ extension CacheTable {
             guard ref != 0, arena.record(ref).version == change.version else { return nil }
             let record = arena.record(ref)
             return record.flags.hasTree ? publish(record) : .put(EntryCodec.encode(record))
-        case .deleted: return .drop(.deleted, leavesMark: change.leavesMark)
-        case .expired: return .drop(.expired, leavesMark: change.leavesMark)
-        case .evicted: return .drop(.evicted, leavesMark: change.leavesMark)
-        case .invalidated: return .drop(.invalidated, leavesMark: change.leavesMark)
+        case .deleted: return .drop(.deleted, leavesTombstone: change.leavesTombstone)
+        case .expired: return .drop(.expired, leavesTombstone: change.leavesTombstone)
+        case .evicted: return .drop(.evicted, leavesTombstone: change.leavesTombstone)
+        case .invalidated: return .drop(.invalidated, leavesTombstone: change.leavesTombstone)
         case .cleared: return .clear
         }
     }

@@ -22,22 +22,22 @@ extension CacheTable {
             ?? false
     }
 
-    /// - Parameter leavesMarks: whether evicted, expired and invalidated entries leave tombstones from now on.
-    mutating func setReign(at place: Int, isPrimary: Bool, leavesMarks: Bool) {
+    /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
+    mutating func setReign(at place: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[place].isPrimary != isPrimary {
             foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
         }
         copies.change(place) {
             $0.isPrimary = isPrimary
-            $0.leavesMarks = leavesMarks
+            $0.leavesTombstones = leavesTombstones
         }
     }
 
-    func leavesMark(_ cause: CacheChange.Kind, at place: Int) -> Bool {
+    func leavesTombstone(_ cause: CacheChange.Kind, at place: Int) -> Bool {
         switch cause {
         case .put, .cleared: false
         case .deleted: true
-        case .expired, .evicted, .invalidated: copies[place].leavesMarks
+        case .expired, .evicted, .invalidated: copies[place].leavesTombstones
         }
     }
 
@@ -64,8 +64,8 @@ extension CacheTable {
         guard ref(of: keyHash, at: partitions.place(of: key.partition)) == 0 else { return }
         changes.append(
             CacheChange(
-                keyHash: keyHash, version: version, partition: key.partition, kind: .deleted, leavesMark: true))
-        _ = leaveMark(keyHash, version, at: partitions.place(of: key.partition))
+                keyHash: keyHash, version: version, partition: key.partition, kind: .deleted, leavesTombstone: true))
+        _ = leaveTombstone(keyHash, version, at: partitions.place(of: key.partition))
     }
 
     /// The ref of the entry with this key hash, or zero if there is none.
@@ -80,7 +80,7 @@ extension CacheTable {
     // MARK: Tombstones
 
     /// Records a tombstone for this key hash at `version`. Returns false if it, or anything newer, is already known.
-    mutating func leaveMark(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
+    mutating func leaveTombstone(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
         guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
         if let known = copies[place].marks.version(of: keyHash), known >= version { return false }
         if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
@@ -89,11 +89,11 @@ extension CacheTable {
         let old = changeCopy(place) { $0.marks.set(keyHash, version) }
         changePartition(place) { partition in
             if let old {
-                partition.digest.toggle(keyHash, old, isMark: true)
+                partition.digest.toggle(keyHash, old, isTombstone: true)
             } else {
                 partition.marks += 1
             }
-            partition.digest.toggle(keyHash, version, isMark: true)
+            partition.digest.toggle(keyHash, version, isTombstone: true)
         }
         return true
     }
@@ -102,7 +102,7 @@ extension CacheTable {
         guard partitions[place].marks > 0, let old = changeCopy(place, { $0.marks.remove(keyHash) }) else { return }
         changePartition(place) { partition in
             partition.marks -= 1
-            partition.digest.toggle(keyHash, old, isMark: true)
+            partition.digest.toggle(keyHash, old, isTombstone: true)
         }
     }
 
@@ -114,24 +114,24 @@ extension CacheTable {
         return true
     }
 
-    mutating func forgetMarks(through time: UInt64, at place: Int) {
+    mutating func forgetTombstones(through time: UInt64, at place: Int) {
         guard partitions[place].marks > 0 else { return }
-        forgetMarks(at: place) { $0.time <= time }
+        forgetTombstones(at: place) { $0.time <= time }
         let cleared = copies[place].clearedThrough
         guard cleared != .zero, cleared.time <= time else { return }
         copies.change(place) { $0.clearedThrough = .zero }
         changePartition(place) { partition in
             partition.marks -= 1
-            partition.digest.toggle(Self.clearedHash, cleared, isMark: true)
+            partition.digest.toggle(Self.clearedHash, cleared, isTombstone: true)
         }
     }
 
-    private mutating func forgetMarks(at place: Int, where isOld: (Version) -> Bool) {
+    private mutating func forgetTombstones(at place: Int, where isOld: (Version) -> Bool) {
         let forgotten = changeCopy(place) { $0.marks.forget(where: isOld) }
         guard !forgotten.isEmpty else { return }
         changePartition(place) { partition in
             partition.marks -= forgotten.count
-            for mark in forgotten { partition.digest.toggle(mark.keyHash, mark.version, isMark: true) }
+            for mark in forgotten { partition.digest.toggle(mark.keyHash, mark.version, isTombstone: true) }
         }
     }
 
@@ -150,15 +150,15 @@ extension CacheTable {
             if old == .zero {
                 partition.marks += 1
             } else {
-                partition.digest.toggle(Self.clearedHash, old, isMark: true)
+                partition.digest.toggle(Self.clearedHash, old, isTombstone: true)
             }
-            partition.digest.toggle(Self.clearedHash, version, isMark: true)
+            partition.digest.toggle(Self.clearedHash, version, isTombstone: true)
         }
         for ref in refs(at: place) where arena.record(ref).version <= version {
             let record = arena.record(ref)
             takeOut(ref, key(record.key).indexHash, keyHash(record), place)
         }
-        forgetMarks(at: place) { $0 <= version }
+        forgetTombstones(at: place) { $0 <= version }
         return true
     }
 

@@ -6,14 +6,14 @@ struct PartitionCopy: ~Copyable {
     /// nodes, and peers identify entries only by it. It is not secret, so a client could craft collisions; client
     /// lookups therefore never use this index.
     var byKeyHash = PartitionIndex()
-    var marks = DeletionMarks()
+    var marks = Tombstones()
     /// The version of the latest clear. Every entry and tombstone is later. It counts as a tombstone itself. Zero if
     /// there was no clear, or it was forgotten.
     var clearedThrough = Version.zero
     /// This node is the partition's primary, so only it evicts, expires and invalidates (Cache rule 22).
     var isPrimary = true
     /// Evicted, expired and invalidated entries leave tombstones, because an owner is missing (Cache rule 19).
-    var leavesMarks = false
+    var leavesTombstones = false
 
     var indexBytes: Int { byKeyHash.bytes }
 

@@ -59,12 +59,12 @@ package struct PartitionStore: ReplicaStore {
         shard.assumeIsolated { $0.endLease(of: key.span, answersLater: true) }
     }
 
-    package func expire(through wall: UInt64, leavesMarks: Bool) -> Int {
-        box.contents.table.expire(through: wall, leavesMarks: leavesMarks, at: place)
+    package func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
+        box.contents.table.expire(through: wall, leavesTombstones: leavesTombstones, at: place)
     }
 
-    package func forgetMarks(through time: UInt64) {
-        box.contents.table.forgetMarks(through: time, at: place)
+    package func forgetTombstones(through time: UInt64) {
+        box.contents.table.forgetTombstones(through: time, at: place)
     }
 
     package var clearedThrough: Version { box.contents.table.copies[place].clearedThrough }
@@ -73,7 +73,7 @@ package struct PartitionStore: ReplicaStore {
 
     package var entryCount: Int { box.contents.table.partitions[place].index.count }
 
-    package var markCount: Int { box.contents.table.partitions[place].marks }
+    package var tombstoneCount: Int { box.contents.table.partitions[place].marks }
 
     package var pressure: UInt8 { shard.account.pressure }
 }

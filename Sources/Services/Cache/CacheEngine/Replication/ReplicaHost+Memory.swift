@@ -21,14 +21,14 @@ extension ReplicaHost {
         if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: pressed) > 0 { commitDrops() }
         guard ranAt >= relievedAt + Self.reliefInterval else { return }
         relievedAt = ranAt
-        if shard.hasTooManyMarks { voidAbsent() }
+        if shard.hasTooManyTombstones { voidAbsent() }
         surrenderExcess()
     }
 
     /// Stops waiting for absent nodes, so that tombstones can be dropped (Cache rule 19).
     private func voidAbsent() {
         for place in replicas.indices where ask(place, { $0.isServing }) {
-            guard shard.store(of: partition(at: place)).markCount > 0 else { continue }
+            guard shard.store(of: partition(at: place)).tombstoneCount > 0 else { continue }
             step(place) { $0.voidAbsent(&$1, at: $2) }
         }
     }

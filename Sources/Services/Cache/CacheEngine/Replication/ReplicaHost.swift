@@ -93,7 +93,7 @@ package final class ReplicaHost: @unchecked Sendable {
     /// The state of a replica after its last review.
     struct Review {
         var isServing = false
-        var leavesMarks = true
+        var leavesTombstones = true
         var isSolo = false
         var grant = StructureGrant()
         var isOrphan = false
@@ -129,7 +129,7 @@ package final class ReplicaHost: @unchecked Sendable {
         readLeases = ReadLeases(loop: loop.index, loopCount: loopCount, settings: settings)
         ranAt = EventLoop.nanoseconds / 1_000_000
         watch = StallWatch(at: Moment(monotonic: ranAt, wall: loop.now))
-        for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesMarks: true) }
+        for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesTombstones: true) }
         // Not weak, which would slow down every retain of this object. `close` ends the cycle.
         shard.whenUpkeepChanges { [self] in commitDrops() }
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
@@ -351,13 +351,14 @@ extension ReplicaHost {
         let (partition, before, wanted) = (partition(at: place), reviews[place], copiesWanted)
         let after = ask(place) {
             Review(
-                isServing: $0.isServing, leavesMarks: $0.dropsLeaveMarks, isSolo: $0.isSolo, grant: $0.structureGrant,
+                isServing: $0.isServing, leavesTombstones: $0.dropsLeaveTombstones, isSolo: $0.isSolo,
+                grant: $0.structureGrant,
                 isOrphan: $0.isOrphan, steadyRoute: $0.steadyRoute, compared: $0.compared,
                 leaseGiver: $0.leaseGiver.flatMap(readLeases.index))
         }
         reviews[place] = after
-        if (before.isServing, before.leavesMarks) != (after.isServing, after.leavesMarks) {
-            shard.setReign(partition, isPrimary: after.isServing, leavesMarks: after.leavesMarks)
+        if (before.isServing, before.leavesTombstones) != (after.isServing, after.leavesTombstones) {
+            shard.setReign(partition, isPrimary: after.isServing, leavesTombstones: after.leavesTombstones)
         }
         if after.isOrphan != before.isOrphan { orphans.add(after.isOrphan ? 1 : -1, ordering: .relaxed) }
         soloCount += (after.isSolo ? 1 : 0) - (before.isSolo ? 1 : 0)

@@ -19,8 +19,8 @@ package protocol ReplicaShard: AnyObject {
 
     /// Sets whether this node is the partition's primary. Only the primary evicts or expires its entries.
     ///
-    /// - Parameter leavesMarks: evicted, expired and invalidated entries must leave tombstones (Cache rule 19).
-    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesMarks: Bool)
+    /// - Parameter leavesTombstones: evicted, expired and invalidated entries must leave tombstones (Cache rule 19).
+    func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
     /// Merges another node's time into the clock, so that future stamps are later.
     func merge(time: UInt64)
@@ -39,7 +39,7 @@ package protocol ReplicaShard: AnyObject {
     var isOverfull: Bool { get }
 
     /// Whether tombstones exceed their share of the budget.
-    var hasTooManyMarks: Bool { get }
+    var hasTooManyTombstones: Bool { get }
 }
 
 /// The changes that commands and upkeep have made in a shard.

@@ -12,11 +12,11 @@ extension ShardKeyspace: ReplicaShard {
     /// Sets whether this node is the partition's primary. A shard starts as primary of all, until replication says
     /// otherwise.
     ///
-    /// - Parameter leavesMarks: whether evicted, expired and invalidated entries leave tombstones from now on.
-    package func setReign(_ partition: PartitionID, isPrimary: Bool, leavesMarks: Bool) {
+    /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
+    package func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
         loop.assertInLoop()
         let place = box.contents.table.partitions.place(of: partition)
-        box.contents.table.setReign(at: place, isPrimary: isPrimary, leavesMarks: leavesMarks)
+        box.contents.table.setReign(at: place, isPrimary: isPrimary, leavesTombstones: leavesTombstones)
         guard !isPrimary else { return }
         moveLeases(of: partition)
         box.contents.waitingRoom?.noteReignLost(partition)
@@ -86,7 +86,7 @@ extension ShardKeyspace: ReplicaShard {
 
     /// Whether tombstones exceed a 20th of this shard's share of the budget. If so, absent nodes are no longer waited
     /// for (Cache rule 19).
-    package var hasTooManyMarks: Bool {
+    package var hasTooManyTombstones: Bool {
         loop.assertInLoop()
         return box.contents.table.use.marks > account.budget / account.shards / 20
     }

@@ -87,7 +87,7 @@ extension CacheTable {
         guard key.partition == partitions.id(at: place) else { return .foreign }
         let deadlines = parts.deadlines
         if deadlines.expiresAt != 0, now >= max(deadlines.expiresAt, deadlines.staleUntil) {
-            _ = leaveMark(key.sharedHash, version, at: place)
+            _ = leaveTombstone(key.sharedHash, version, at: place)
             return .expired
         }
         let flushed = flushedThrough(key.database, at: place)
@@ -119,7 +119,7 @@ extension CacheTable {
         guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
         let isNew =
             keyHash == Self.clearedHash
-            ? clear(through: version, at: place) : leaveMark(keyHash, version, at: place)
+            ? clear(through: version, at: place) : leaveTombstone(keyHash, version, at: place)
         return isNew ? .taken : .outdone
     }
 }

@@ -5,7 +5,7 @@ import Cluster
 ///
 /// Only the latest tombstone per key hash is kept. They are stored in an array, and a `PartitionIndex` finds and orders
 /// them by the upper half of the key hash. A tombstone costs 34 to 60 bytes.
-struct DeletionMarks: ~Copyable {
+struct Tombstones: ~Copyable {
     struct Mark {
         let keyHash: UInt64
         var version: Version

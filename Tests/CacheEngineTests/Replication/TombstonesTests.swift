@@ -4,11 +4,11 @@ import Testing
 
 @testable import CacheEngine
 
-@Suite struct DeletionMarksTests {
+@Suite struct TombstonesTests {
     @Test(arguments: [1, 2, 3] as [UInt64])
     func marksAgreeWithADictionary(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        var marks = DeletionMarks()
+        var marks = Tombstones()
         var twin: [UInt64: Version] = [:]
         for turn in 1...4_000 {
             // Many share an upper half.
