@@ -4,8 +4,8 @@ import TestSupport
 import Testing
 
 struct RecentWritesTests {
-    private func mark(_ id: UInt64, at time: UInt64 = 10_000) -> WriteMark {
-        WriteMark(id: WriteID(high: 0, low: id), executedAt: time, outcome: [UInt8(id)])
+    private func mark(_ id: UInt64, at time: UInt64 = 10_000) -> WriteReceipt {
+        WriteReceipt(id: WriteID(high: 0, low: id), executedAt: time, outcome: [UInt8(id)])
     }
 
     private func id(_ id: UInt64) -> WriteID { WriteID(high: 0, low: id) }
@@ -21,9 +21,9 @@ struct RecentWritesTests {
     /// Cache rule 32.
     @Test func theNewestLongOutcomesAreKept() {
         var recent = RecentWrites()
-        let long = [UInt8](repeating: 2, count: WriteMark.longOutcomeBytesMax)
+        let long = [UInt8](repeating: 2, count: WriteReceipt.longOutcomeBytesMax)
         for number in 1...10 as ClosedRange<UInt64> {
-            recent.insert(WriteMark(id: id(number), executedAt: 1, outcome: long), now: number)
+            recent.insert(WriteReceipt(id: id(number), executedAt: 1, outcome: long), now: number)
             recent.insert(mark(100 + number), now: number)
         }
         #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: []))
@@ -37,7 +37,7 @@ struct RecentWritesTests {
     @Test func theFirstOutcomeStands() {
         var recent = RecentWrites()
         recent.insert(mark(1), now: 1)
-        recent.insert(WriteMark(id: id(1), executedAt: 10_005, outcome: [9]), now: 2)
+        recent.insert(WriteReceipt(id: id(1), executedAt: 10_005, outcome: [9]), now: 2)
         #expect(recent.answer(to: id(1), issuedAt: 0) == .done(outcome: [1]))
         #expect(recent.count == 1)
     }
@@ -59,7 +59,7 @@ struct RecentWritesTests {
         for number in 1...100_000 as ClosedRange<UInt64> {
             let time = 10_000 + number / 100
             if recent.answer(to: id(number), issuedAt: time) != .unknown { refused += 1 }
-            recent.insert(WriteMark(id: id(number), executedAt: time, outcome: []), now: time)
+            recent.insert(WriteReceipt(id: id(number), executedAt: time, outcome: []), now: time)
         }
         #expect(refused == 0)
     }
@@ -69,13 +69,13 @@ struct RecentWritesTests {
         var random = SeededRandom(seed: seed)
         let countMax = Int.random(in: 1...300, using: &random)
         var recent = RecentWrites(countMax: countMax)
-        var twin: [(mark: WriteMark, at: UInt64)] = []
+        var twin: [(mark: WriteReceipt, at: UInt64)] = []
         var now: UInt64 = 0
         for _ in 0..<3_000 {
             now += UInt64.random(in: 0...3, using: &random)
             let id = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
             let length = Int.random(in: 0...20, using: &random)
-            let mark = WriteMark(
+            let mark = WriteReceipt(
                 id: id, executedAt: now, outcome: (0..<length).map { _ in .random(in: 0...9, using: &random) })
             if !twin.contains(where: { $0.mark.id == id }) {
                 if twin.count == countMax { twin.removeFirst() }
@@ -98,7 +98,7 @@ struct RecentWritesTests {
         var recent = RecentWrites(countUsual: 10)
         for time in 10_000..<15_000 as Range<UInt64> {
             #expect(recent.answer(to: id(time), issuedAt: time - 900) == .unknown)
-            recent.insert(WriteMark(id: id(time), executedAt: time, outcome: []), now: time)
+            recent.insert(WriteReceipt(id: id(time), executedAt: time, outcome: []), now: time)
         }
         #expect(recent.count == 1_500)
         recent.insert(mark(1), now: 20_000)

@@ -204,7 +204,7 @@ final class ReplicaClients {
             _ = node.store.apply(entry)
             record = ReplicaRecord(
                 entries: [entry],
-                mark: WriteMark(
+                mark: WriteReceipt(
                     id: id, executedAt: network.moment(at: node).wall, outcome: outcome,
                     touched: touched ?? TouchedKey([entry])))
         }

@@ -11,7 +11,7 @@ struct ReplicationCodecTests {
         reign: Reign(rawValue: 7), edit: 3, primary: copy,
         complete: [copy, CopyID(node: NodeID("b")!, boot: BootID(rawValue: 2))], missed: [NodeID("z")!, NodeID("c")!],
         base: Edition(reign: Reign(rawValue: 5), primary: copy, edit: 2))
-    static let mark = WriteMark(
+    static let mark = WriteReceipt(
         id: WriteID(high: 1, low: .max), executedAt: 77, outcome: [1, 2, 3], touched: .init(rawValue: 4))
     static let put = ReplicaEntry(
         keyHash: 1 << 63, version: Version(time: 99, node: 4), content: .put(Array("value".utf8)))
@@ -35,7 +35,7 @@ struct ReplicationCodecTests {
             .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesTombstones: true))
         ),
         .acknowledge(stream: 3, sequence: 10, pressure: 101), .gap,
-        .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsMarks: true)),
+        .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, cursor: 5, wantsReceipts: true)),
         .compare(.init(session: 1, mode: .equalise, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),
         .equal(session: 3), .differs(session: 4),
         .versions(
@@ -51,7 +51,7 @@ struct ReplicationCodecTests {
         .ready(session: 9), .surrender, .pull(number: 1, keyHash: 2, start: 3), .poll(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
         .polled(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
-        .marks([WriteMark(id: mark.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
+        .marks([WriteReceipt(id: mark.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
 
     static let messages = bodies.map {

@@ -86,8 +86,8 @@ extension PartitionReplica {
         askedSession = comparison.session
         outbox.append(.merge(time: comparison.time))
         voidIfForgotten(comparison, &store)
-        if comparison.wantsMarks, mayKnowMore {
-            sendMarks(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
+        if comparison.wantsReceipts, mayKnowMore {
+            sendReceipts(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
         }
         _ = store.expire(through: comparison.time >> 16, leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {

@@ -71,7 +71,7 @@ extension PartitionReplica {
             flush()
             stream([], first: writes.sequence + 1, expiry, to: index)
         }
-        if holdsAll { tellMarks(to: copy.node) }
+        if holdsAll { tellReceipts(to: copy.node) }
     }
 
     /// The nodes that should follow. Takes nodes in placement order until `view.copies` healthy ones are found,

@@ -41,7 +41,7 @@ extension PartitionReplica {
         }
         dropAll(&store)
         // These write marks belong to the dropped contents. The primary sends them again if this node follows again.
-        marksAhead = [:]
+        receiptsAhead = [:]
     }
 
     /// The number of copies that are possible without the nodes that have declined, including this one.

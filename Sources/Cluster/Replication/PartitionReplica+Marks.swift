@@ -3,37 +3,37 @@ import Cluster
 /// Write marks from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
 ///
 /// A mark that arrives with its write counts immediately. Other marks are sent separately, to followers and to new
-/// primaries, and wait in `marksAhead` until their writes have arrived too. Otherwise a retry would be told of copies
+/// primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of copies
 /// that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one key that
 /// the mark names.
 extension PartitionReplica {
-    mutating func heard(_ marks: [WriteMark], of copy: CopyID) {
-        marksAhead[copy.node, default: []].append(contentsOf: marks)
-        let excess = marksAhead[copy.node, default: []].count - ReplicationLimits.marksMax
-        if excess > 0 { marksAhead[copy.node]?.removeFirst(excess) }
+    mutating func heard(_ marks: [WriteReceipt], of copy: CopyID) {
+        receiptsAhead[copy.node, default: []].append(contentsOf: marks)
+        let excess = receiptsAhead[copy.node, default: []].count - ReplicationLimits.marksMax
+        if excess > 0 { receiptsAhead[copy.node]?.removeFirst(excess) }
         countMarksOfPrimary()
     }
 
     /// Accepts all marks from a node. Call this once all of that node's contents are here.
-    mutating func countMarks(of id: NodeID) {
-        if let marks = marksAhead.removeValue(forKey: id) { count(marks) }
+    mutating func countReceipts(of id: NodeID) {
+        if let marks = receiptsAhead.removeValue(forKey: id) { count(marks) }
     }
 
     /// Accepts a node's marks for the keys of `entries`, which are now at least as new here as on that node.
-    mutating func countMarks(of id: NodeID, touching entries: [ReplicaEntry]) {
-        guard let marks = marksAhead[id], !marks.isEmpty else { return }
+    mutating func countReceipts(of id: NodeID, touching entries: [ReplicaEntry]) {
+        guard let marks = receiptsAhead[id], !marks.isEmpty else { return }
         let keys = Set(entries.map(\.keyHash))
         count(marks.filter { keys.contains($0.touched.rawValue) })
-        marksAhead[id] = marks.filter { !keys.contains($0.touched.rawValue) }
+        receiptsAhead[id] = marks.filter { !keys.contains($0.touched.rawValue) }
     }
 
     /// Remembers new marks and passes them on. Followers get the entries through the stream, but also need the marks in
     /// case one of them takes over.
-    private mutating func count(_ marks: [WriteMark]) {
+    private mutating func count(_ marks: [WriteReceipt]) {
         let news = marks.filter { recent.touched(by: $0.id) == nil }
         guard !news.isEmpty else { return }
         for mark in news { recent.insert(mark, now: now) }
-        let followers = writes.followers.filter(\.knowsMarks)
+        let followers = writes.followers.filter(\.knowsReceipts)
         guard !followers.isEmpty else { return }
         flush()
         for follower in followers { send(news, to: follower.copy.node, over: .control) }
@@ -41,32 +41,32 @@ extension PartitionReplica {
 
     /// Sends a follower the recent marks, once per stream; it needs them before it becomes complete. They do not go
     /// with the first record, because a returning node would then get the marks of all partitions at once.
-    mutating func tellMarks(to id: NodeID) {
-        guard let index = writes.follower(id), !writes.followers[index].knowsMarks else { return }
-        writes.followers[index].knowsMarks = true
-        sendMarks(to: id, over: .control)
+    mutating func tellReceipts(to id: NodeID) {
+        guard let index = writes.follower(id), !writes.followers[index].knowsReceipts else { return }
+        writes.followers[index].knowsReceipts = true
+        sendReceipts(to: id, over: .control)
     }
 
     /// A complete copy has all of its primary's contents, so the primary's marks count.
     mutating func countMarksOfPrimary() {
-        if let record, reigning == nil, record.isComplete(own) { countMarks(of: record.primary.node) }
+        if let record, reigning == nil, record.isComplete(own) { countReceipts(of: record.primary.node) }
     }
 
     /// Drops the waiting marks of nodes that are no longer linked. They are sent again if they are needed.
-    mutating func forgetMarksAhead() {
-        guard !marksAhead.isEmpty else { return }
-        marksAhead = marksAhead.filter { view.peer($0.key)?.isLinked ?? false }
+    mutating func forgetReceiptsAhead() {
+        guard !receiptsAhead.isEmpty else { return }
+        receiptsAhead = receiptsAhead.filter { view.peer($0.key)?.isLinked ?? false }
     }
 
     /// Whether this node may have marks that the primary lacks. Only marks from before the last change of primary can
     /// be such, and they expire after `memoryTime`.
     var mayKnowMore: Bool { now < ruledSince + settings.memoryTime }
 
-    mutating func sendMarks(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }
+    mutating func sendReceipts(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }
 
-    private mutating func send(_ marks: [WriteMark], to id: NodeID, over lane: LinkKind) {
+    private mutating func send(_ marks: [WriteReceipt], to id: NodeID, over lane: LinkKind) {
         let parts = marks.chunks(
-            countMax: ReplicationLimits.marksPerMessage, bytesMax: ReplicationLimits.controlBytes
+            countMax: ReplicationLimits.receiptsPerMessage, bytesMax: ReplicationLimits.controlBytes
         ) { $0.byteCount }
         for marks in parts { send(.marks(marks), to: id, over: lane) }
     }

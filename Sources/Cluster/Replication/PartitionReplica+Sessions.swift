@@ -97,13 +97,13 @@ extension PartitionReplica {
         let isComplete = record.complete.contains { $0.node == peer.id }
         let session = SyncSession(
             number: lastNumber, peer: peer.id, link: link, mode: mode,
-            wantsMarks: !isComplete || reigning?.phase != .serving, heardAt: now,
+            wantsReceipts: !isComplete || reigning?.phase != .serving, heardAt: now,
             patience: reigning?.patience[peer.id] ?? settings.sessionTime)
         let sessions = reigning?.sessions ?? []
         let index = sessions.firstIndex { $0.peer > peer.id } ?? sessions.count
         reigning?.sessions.insert(session, at: index)
-        if session.wantsMarks { marksAhead[peer.id] = nil }
-        if mode == .equalise { tellMarks(to: peer.id) }
+        if session.wantsReceipts { receiptsAhead[peer.id] = nil }
+        if mode == .equalise { tellReceipts(to: peer.id) }
         ask(index, &store)
     }
 
@@ -116,8 +116,8 @@ extension PartitionReplica {
         session.root = store.digestRoot
         session.wasVacant = store.isVacant
         session.floor = floor
-        let wantsMarks = session.wantsMarks
-        session.wantsMarks = false
+        let wantsReceipts = session.wantsReceipts
+        session.wantsReceipts = false
         reigning?.sessions[index] = session
         let needsBuckets = session.isDetailed && session.mode == .equalise
         send(
@@ -125,7 +125,7 @@ extension PartitionReplica {
                 .init(
                     session: session.number, mode: session.mode, time: session.time, floor: floor,
                     root: session.root, buckets: needsBuckets ? store.digests : [], cursor: session.cursor,
-                    wantsMarks: wantsMarks, leavesTombstones: leavesTombstones)),
+                    wantsReceipts: wantsReceipts, leavesTombstones: leavesTombstones)),
             to: session.peer)
     }
 
@@ -248,7 +248,7 @@ extension PartitionReplica {
             restartForgetting(for: entry)
             reigning?.sessions[index].pulled += 1
         }
-        countMarks(of: copy.node, touching: entries)
+        countReceipts(of: copy.node, touching: entries)
         if let time = entries.map(\.version.time).max() { outbox.append(.merge(time: time)) }
         ask(index, &store)
     }
@@ -282,7 +282,7 @@ extension PartitionReplica {
 
     /// Finishes a session after which the primary has everything that the peer holds.
     private mutating func converged(_ session: SyncSession) {
-        countMarks(of: session.peer)
+        countReceipts(of: session.peer)
         noteRead(in: session)
         reigning?.sessions.removeAll { $0.number == session.number }
         reigning?.comparedAt[session.peer] = now + settings.compareInterval

@@ -37,7 +37,7 @@ package struct RecentWrites: Sendable {
     private var outcomes: Deque<UInt8> = []
     /// The capacity reserved for `outcomes`: `outcomes.count <= outcomeRoom`.
     private var outcomeRoom = 0
-    /// The writes whose outcome exceeds `WriteMark.outcomeBytesMax`, oldest first. Their heads have an empty outcome,
+    /// The writes whose outcome exceeds `WriteReceipt.outcomeBytesMax`, oldest first. Their heads have an empty outcome,
     /// which remains if the long one is dropped early.
     private var longIDs: Deque<WriteID> = []
     private var longOutcomes: [WriteID: [UInt8]] = [:]
@@ -77,7 +77,7 @@ package struct RecentWrites: Sendable {
     }
 
     /// Remembers a mark, unless its id is already known. `now` is in monotonic milliseconds.
-    package mutating func insert(_ mark: WriteMark, now: UInt64) {
+    package mutating func insert(_ mark: WriteReceipt, now: UInt64) {
         if let slot = slot(of: mark.id), slots[slot] != 0 { return }
         while heads.count == countMax
             || heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.markTimeMin <= now
@@ -85,8 +85,8 @@ package struct RecentWrites: Sendable {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()
         }
-        guard mark.outcome.count <= WriteMark.outcomeBytesMax else {
-            insert(WriteMark(id: mark.id, executedAt: mark.executedAt, outcome: [], touched: mark.touched), now: now)
+        guard mark.outcome.count <= WriteReceipt.outcomeBytesMax else {
+            insert(WriteReceipt(id: mark.id, executedAt: mark.executedAt, outcome: [], touched: mark.touched), now: now)
             longIDs.append(mark.id)
             longOutcomes[mark.id] = mark.outcome
             longBytes += mark.outcome.count
@@ -116,9 +116,9 @@ package struct RecentWrites: Sendable {
     }
 
     /// All marks, oldest first.
-    var all: [WriteMark] {
+    var all: [WriteReceipt] {
         heads.indices.map { place in
-            WriteMark(
+            WriteReceipt(
                 id: heads[place].id, executedAt: heads[place].executedAt, outcome: outcome(at: place),
                 touched: heads[place].touched)
         }

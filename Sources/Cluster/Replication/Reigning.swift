@@ -82,7 +82,7 @@ struct SyncSession: Hashable, Sendable {
     /// The root digests differed, so further rounds compare buckets.
     var isDetailed = false
     /// Whether to ask the peer for its write marks. Only the first `compare` does.
-    var wantsMarks: Bool
+    var wantsReceipts: Bool
     /// The key hash at which the current page of a `pull` starts.
     var cursor: UInt64 = 0
     /// The start of the following page. Nil if the current page is the last, or none has arrived yet.

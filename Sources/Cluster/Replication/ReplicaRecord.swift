@@ -24,7 +24,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
 
 /// The remembered outcome of a write, with which a retry is answered (Cache rule 16). The code also says "mark" for a
 /// tombstone, which is unrelated.
-package struct WriteMark: Hashable, Sendable {
+package struct WriteReceipt: Hashable, Sendable {
     package let id: WriteID
     /// Milliseconds since 1970 by the clock of the primary that executed it.
     package let executedAt: UInt64
@@ -130,11 +130,11 @@ package enum DropReason: UInt8, CaseIterable, Sendable {
 package struct ReplicaRecord: Hashable, Sendable {
     package let entries: [ReplicaEntry]
     /// Nil if no request caused the changes, or if its outcome need not be remembered.
-    package let mark: WriteMark?
+    package let mark: WriteReceipt?
 
     package static let entriesMax = 1 << 12
 
-    package init(entries: [ReplicaEntry], mark: WriteMark? = nil) {
+    package init(entries: [ReplicaEntry], mark: WriteReceipt? = nil) {
         precondition(entries.count <= Self.entriesMax, "a record of \(entries.count) entries")
         self.entries = entries
         self.mark = mark

@@ -35,8 +35,8 @@ extension ReplicationCodec {
             let session = try reader.number(UInt64.self)
             body = .exchanged(session: session, try entries(&reader))
         case .marks:
-            let count = try count(&reader, UInt16.self, max: ReplicationLimits.marksPerMessage)
-            var marks: [WriteMark] = []
+            let count = try count(&reader, UInt16.self, max: ReplicationLimits.receiptsPerMessage)
+            var marks: [WriteReceipt] = []
             for _ in 0..<count { marks.append(try mark(&reader)) }
             body = .marks(marks)
         case .holding: body = .holding
@@ -207,7 +207,7 @@ extension ReplicationCodec {
         return Version(time: time, node: try reader.number())
     }
 
-    static func mark(_ reader: inout WireReader) throws(WireFault) -> WriteMark {
+    static func mark(_ reader: inout WireReader) throws(WireFault) -> WriteReceipt {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let executedAt = try reader.number(UInt64.self)
@@ -215,19 +215,19 @@ extension ReplicationCodec {
         let touched = TouchedKey(rawValue: try reader.number())
         var length = Int(try reader.number(UInt16.self))
         if length == UInt16.max {
-            length = try count(&reader, UInt32.self, max: WriteMark.longOutcomeBytesMax)
-            guard length > WriteMark.outcomeBytesMax else { throw .invalid }
-        } else if length > WriteMark.outcomeBytesMax {
+            length = try count(&reader, UInt32.self, max: WriteReceipt.longOutcomeBytesMax)
+            guard length > WriteReceipt.outcomeBytesMax else { throw .invalid }
+        } else if length > WriteReceipt.outcomeBytesMax {
             throw .tooLong
         }
-        return WriteMark(id: id, executedAt: executedAt, outcome: try reader.raw(length), touched: touched)
+        return WriteReceipt(id: id, executedAt: executedAt, outcome: try reader.raw(length), touched: touched)
     }
 
     private static func comparison(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Comparison {
         let session = try reader.number(UInt64.self)
         var comparison = ReplicationMessage.Comparison(
             session: session, mode: try reader.word(), time: try reader.number(), floor: try reader.number(),
-            root: try reader.number(), cursor: try reader.number(), wantsMarks: try reader.flag(),
+            root: try reader.number(), cursor: try reader.number(), wantsReceipts: try reader.flag(),
             leavesTombstones: try reader.flag())
         if try reader.flag() {
             for _ in 0..<bucketCount { comparison.buckets.append(try reader.number()) }

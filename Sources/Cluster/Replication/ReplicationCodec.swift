@@ -275,15 +275,15 @@ package enum ReplicationCodec {
         writer.append(raw: bytes)
     }
 
-    static func write(_ mark: WriteMark, to writer: inout WireWriter) {
+    static func write(_ mark: WriteReceipt, to writer: inout WireWriter) {
         writer.appendNumbers {
             $0.append(mark.id.high)
             $0.append(mark.id.low)
             $0.append(mark.executedAt)
             $0.append(mark.touched.rawValue)
-            $0.append(mark.outcome.count > WriteMark.outcomeBytesMax ? .max : UInt16(mark.outcome.count))
+            $0.append(mark.outcome.count > WriteReceipt.outcomeBytesMax ? .max : UInt16(mark.outcome.count))
         }
-        if mark.outcome.count > WriteMark.outcomeBytesMax { writer.append(UInt32(mark.outcome.count)) }
+        if mark.outcome.count > WriteReceipt.outcomeBytesMax { writer.append(UInt32(mark.outcome.count)) }
         writer.append(raw: mark.outcome)
     }
 
@@ -294,7 +294,7 @@ package enum ReplicationCodec {
         writer.append(comparison.floor)
         writer.append(comparison.root)
         writer.append(comparison.cursor)
-        writer.append(comparison.wantsMarks)
+        writer.append(comparison.wantsReceipts)
         writer.append(comparison.leavesTombstones)
         writer.append(!comparison.buckets.isEmpty)
         for bucket in comparison.buckets { writer.append(bucket) }

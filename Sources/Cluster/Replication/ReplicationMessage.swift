@@ -42,7 +42,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
         /// Marks of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
-        case marks([WriteMark])
+        case marks([WriteReceipt])
         /// The sender holds entries of a partition that it does not own (Cache rule 18).
         case holding
         /// Enough other nodes have the holder's entries. It may drop them if its digest is still `root`.
@@ -133,13 +133,13 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// The key hash at which a `pull` continues.
         package var cursor: UInt64
         /// Asks the receiver to send its recent write marks before its answer.
-        package var wantsMarks: Bool
+        package var wantsReceipts: Bool
         /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
         package var leavesTombstones: Bool
 
         package init(
             session: UInt64, mode: SessionMode, time: UInt64, floor: UInt64, root: UInt64, buckets: [UInt64] = [],
-            cursor: UInt64 = 0, wantsMarks: Bool = false, leavesTombstones: Bool = true
+            cursor: UInt64 = 0, wantsReceipts: Bool = false, leavesTombstones: Bool = true
         ) {
             self.session = session
             self.mode = mode
@@ -148,7 +148,7 @@ package struct ReplicationMessage: Hashable, Sendable {
             self.root = root
             self.buckets = buckets
             self.cursor = cursor
-            self.wantsMarks = wantsMarks
+            self.wantsReceipts = wantsReceipts
             self.leavesTombstones = leavesTombstones
         }
     }

@@ -61,7 +61,7 @@ package enum ReplicationLimits {
     /// looks like a retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
     package static let markTimeMin: UInt64 = 1_500
     package static let marksMax = 1 << 20
-    package static let marksPerMessage = 1 << 10
+    package static let receiptsPerMessage = 1 << 10
     /// Bytes in one message on the control link, so that it fits one frame. A single record may be longer.
     package static let controlBytes = 60 << 10
     /// Bytes of entries in one message on the bulk link. A single entry may be longer.

@@ -15,7 +15,7 @@ struct FuzzGroups: FuzzSubject {
         var writer = GroupRecordWriter()
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })
         writer.add(
-            [.clear(through: version)], mark: WriteMark(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4]))
+            [.clear(through: version)], mark: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4]))
         let log = writer.take(max: .max)
         return [[0] + log, [200] + log]
     }

@@ -84,8 +84,8 @@ extension FuzzReplication {
 
     private var bodies: [ReplicationMessage.Body] {
         let version = Version(time: 99, node: 4)
-        let mark = WriteMark(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
-        let long = WriteMark(id: mark.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
+        let mark = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
+        let long = WriteReceipt(id: mark.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
         let contents: [ReplicaEntry.Content] = [
             .put([1]), .drop(.evicted, leavesTombstone: true), .clear, .stub,
             .edit(base: Journal.Base(keyHash: 0, version: version), [1]),

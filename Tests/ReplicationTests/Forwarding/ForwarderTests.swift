@@ -312,7 +312,7 @@ struct ForwarderTests {
         let bench = Bench()
         bench.setRoute(.execute)
         _ = bench.begin(isChange: true, hops: 1)
-        _ = bench.ran(1, Array(repeating: 7, count: WriteMark.outcomeBytesMax))
+        _ = bench.ran(1, Array(repeating: 7, count: WriteReceipt.outcomeBytesMax))
         bench.remembered = .done(outcome: bench.commits[0].outcome)
         #expect(bench.begin(isChange: true, hops: 1) == [.finish(2, .answered(.refused(.forgotten)))])
         bench.remembered = .done(outcome: [0, 1])

@@ -134,7 +134,7 @@ extension CacheNode: ReplicaService {
         let entries = changes
         changes = []
         waiting[token] = try? CacheOutcome(Array(outcome.dropFirst()))
-        let mark = WriteMark(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
+        let mark = WriteReceipt(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
         let record =
             entries.isEmpty && replicas[place].knows(id)
             ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, mark: mark)

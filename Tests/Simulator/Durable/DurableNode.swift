@@ -71,13 +71,13 @@ final class DurableNode {
         case .done(let outcome): hold(DurableReply(outcome))
         case .unknown:
             let reply = keys.run(request, now: moment.wall)
-            let mark = WriteMark(id: id, executedAt: moment.wall, outcome: reply.bytes)
+            let mark = WriteReceipt(id: id, executedAt: moment.wall, outcome: reply.bytes)
             recordChanges(mark: request.isWrite && mutant != .dropWriteMarks ? mark : nil, at: moment)
             hold(reply)
         }
     }
 
-    private func recordChanges(mark: WriteMark?, at moment: Moment) {
+    private func recordChanges(mark: WriteReceipt?, at moment: Moment) {
         for part in keys.table.takeDurableChanges().parts {
             core.record(part.written + part.dropped, mark: mark, now: moment.monotonic)
         }

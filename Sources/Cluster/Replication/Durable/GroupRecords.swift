@@ -19,7 +19,7 @@ package struct GroupRecordWriter: Sendable {
     /// The total number of bytes added.
     package var end: Int { taken + untaken }
 
-    package mutating func add(_ entries: [ReplicaEntry], mark: WriteMark? = nil) {
+    package mutating func add(_ entries: [ReplicaEntry], mark: WriteReceipt? = nil) {
         writer.append(sized: { writer in
             writer.append(mark != nil)
             if let mark { ReplicationCodec.write(mark, to: &writer) }
@@ -59,7 +59,7 @@ package struct GroupRecordReader: Sendable {
     }
 
     /// Returns nil if the next record has not fully arrived.
-    package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {
+    package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], mark: WriteReceipt?)? {
         let bytes = bytes
         var rest = WireReader(bytes.span.extracting(droppingFirst: place))
         guard let length = try? rest.number(UInt32.self), length <= rest.remaining else { return nil }

@@ -393,7 +393,7 @@ extension Forwarder {
 
     private func commit(_ request: Request, _ outcome: [UInt8], isStructure: Bool) {
         let isPrecious = isStructure || request.head.partition.isDurable
-        let isShort = outcome.count < (isPrecious ? WriteMark.longOutcomeBytesMax : WriteMark.outcomeBytesMax)
+        let isShort = outcome.count < (isPrecious ? WriteReceipt.longOutcomeBytesMax : WriteReceipt.outcomeBytesMax)
         let tag = !isShort ? Self.lostOutcome : isStructure ? Self.structureOutcome : Self.wholeOutcome
         var remembered = [UInt8](repeating: tag, count: isShort ? outcome.count + 1 : 1)
         if isShort { remembered.replaceSubrange(1..., with: outcome) }

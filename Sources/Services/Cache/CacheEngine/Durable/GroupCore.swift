@@ -80,7 +80,7 @@ package struct GroupCore<Waiter> {
     }
 
     /// Logs changes that the table has just made.
-    package mutating func record(_ entries: [ReplicaEntry], mark: WriteMark? = nil, now: UInt64) {
+    package mutating func record(_ entries: [ReplicaEntry], mark: WriteReceipt? = nil, now: UInt64) {
         guard phase == .serving else { return }
         writer?.tail.add(entries, mark: mark)
         if let mark { recent.insert(mark, now: now) }

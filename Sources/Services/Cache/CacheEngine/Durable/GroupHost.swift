@@ -59,7 +59,7 @@ final class GroupHost {
 
     /// A request that changed nothing is logged too, or a late copy of it could run at the next primary.
     func commit(_ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], token: WriteToken) {
-        let mark = WriteMark(id: id, executedAt: loop.now, outcome: outcome)
+        let mark = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome)
         core.record(changes.written + changes.dropped, mark: mark, now: loop.monotonicNow)
         hold(.request(token), bytes: outcome.count)
     }

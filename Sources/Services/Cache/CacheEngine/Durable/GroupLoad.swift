@@ -64,7 +64,7 @@ package struct GroupLoad {
 
     /// Takes the answer to `request`. After a fault the keys must be dropped.
     mutating func take(
-        _ page: GroupAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteMark) -> Void
+        _ page: GroupAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
     ) throws(Fault) {
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
@@ -101,7 +101,7 @@ package struct GroupLoad {
         return chunks
     }
 
-    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], mark: WriteMark?)? {
+    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], mark: WriteReceipt?)? {
         do { return try reader.next() } catch { throw .unreadable }
     }
 
