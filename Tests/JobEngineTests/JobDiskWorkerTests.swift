@@ -37,7 +37,7 @@ final class JobDiskWorkerTests {
 
     private func mark() {
         #expect(throws: Never.self) { try file.makeRingDraft() }
-        work(.order(.mark(RedoMark(generation: 9, write: lastWrite))))
+        work(.order(.mark(RedoCheckpoint(generation: 9, write: lastWrite))))
     }
 
     private func apply(_ content: RaftContent) {

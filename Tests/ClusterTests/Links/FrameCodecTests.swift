@@ -5,7 +5,7 @@ import Testing
 struct FrameCodecTests {
     static let hello = Hello(
         versions: 1...3, cluster: "prod", identity: LinkNetwork.identity(NodeID("n1")!, uid: 5, boot: 9), kind: .bulk,
-        round: 70_000, roster: RosterMark(generation: 12, hash: 0xABCD_EF01_2345_6789))
+        round: 70_000, roster: RosterVersion(generation: 12, hash: 0xABCD_EF01_2345_6789))
 
     private func decode(_ bytes: [UInt8], piece: Int = .max) -> (frames: [Frame], fault: FrameFault?) {
         var decoder = FrameDecoder()
@@ -159,7 +159,7 @@ struct FrameCodecTests {
         let longest = Hello(
             versions: 1...65_535, cluster: String(repeating: "x", count: Roster.clusterLengthMax),
             identity: LinkNetwork.identity(NodeID(String(repeating: "n", count: NodeID.lengthMax))!), kind: .control,
-            round: .max, roster: RosterMark(generation: Roster.generationMax, hash: .max))
+            round: .max, roster: RosterVersion(generation: Roster.generationMax, hash: .max))
         #expect(decode(FrameCodec.encode(longest.frame)).frames == [longest.frame])
     }
 

@@ -194,7 +194,7 @@ struct LinkNetwork {
     private static let opening = FrameCodec.encode(
         Hello(
             versions: 1...4, cluster: "", identity: identity(NodeID("a")!), kind: .bulk, round: 1,
-            roster: RosterMark(generation: 0, hash: 0)
+            roster: RosterVersion(generation: 0, hash: 0)
         ).frame)
 
     /// Whether the connection that one node writes to is the one that the other does.

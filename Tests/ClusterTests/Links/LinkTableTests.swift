@@ -185,7 +185,7 @@ struct LinkTableTests {
     ) -> Hello {
         Hello(
             versions: versions, cluster: cluster, identity: identity, kind: kind, round: round,
-            roster: RosterMark(generation: generation, hash: 1))
+            roster: RosterVersion(generation: generation, hash: 1))
     }
 
     /// A node that has missed a change of the roster does not put others out of service.

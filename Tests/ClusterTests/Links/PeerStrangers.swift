@@ -126,7 +126,7 @@ final class RoguePeer: @unchecked Sendable {
         let context = TLSContext.peer(.client, try TLSSecrets(name: key, secrets: [secret]))
         let hello = Hello(
             versions: 4...6, cluster: "test", identity: identity, kind: .control, round: 1,
-            roster: RosterMark(generation: 1, hash: 0))
+            roster: RosterVersion(generation: 1, hash: 0))
         loop.wait {
             _ = TCPDial(loop: loop, to: [address], time: 2_000) { result in
                 guard case .success(let connection) = result else { return }

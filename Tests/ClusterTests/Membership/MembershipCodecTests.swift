@@ -15,7 +15,7 @@ struct MembershipCodecTests {
             ]),
         MemberClaim(identity: peer, incarnation: .highest, state: .left),
     ]
-    private static let mark = RosterMark(generation: Roster.generationMax, hash: .max)
+    private static let mark = RosterVersion(generation: Roster.generationMax, hash: .max)
     private static let held = MembershipMessage.HeldView(state: .unreachable, incarnation: .none)
 
     static let messages: [MembershipMessage] = [
@@ -28,7 +28,7 @@ struct MembershipCodecTests {
             .init(
                 sequence: .max, incarnation: .highest, state: .left,
                 cargo: HeartbeatCargo(
-                    clock: 0, roster: RosterMark(generation: 0, hash: 0), epoch: 0, ahead: [NodeID("n3")!]),
+                    clock: 0, roster: RosterVersion(generation: 0, hash: 0), epoch: 0, ahead: [NodeID("n3")!]),
                 held: .init(state: .alive, incarnation: .highest))),
         .relay(.init(step: .ask, origin: NodeID("n1")!, target: NodeID("node-2")!, askedAt: 4, held: held)),
         .relay(

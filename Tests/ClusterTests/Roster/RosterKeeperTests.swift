@@ -98,7 +98,7 @@ struct RosterKeeperTests {
 
     @Test func numberToWriteIsAboveAllThatAnybodyHasNamed() {
         var keeper = Self.keeper(Self.roster(3))
-        _ = keeper.heard(RosterMark(generation: 41, hash: 7), from: Self.n2, at: 0)
+        _ = keeper.heard(RosterVersion(generation: 41, hash: 7), from: Self.n2, at: 0)
         #expect(keeper.read(Self.roster(41, replicas: 1)).ruling == .refused(write: 42))
         #expect(keeper.read(Self.roster(42, replicas: 1)).ruling == .accepted)
     }
@@ -216,19 +216,19 @@ struct RosterKeeperTests {
 
     // MARK: Peers that announce a roster they lack
 
-    private static func want(_ mark: RosterMark, _ peer: NodeID) -> [RosterKeeper.Directive] {
+    private static func want(_ mark: RosterVersion, _ peer: NodeID) -> [RosterKeeper.Directive] {
         [.send(.want(mark, part: 0), to: peer)]
     }
 
     @Test func numberThatIsOnlyNamedIsUsedUpWithinBounds() {
         var keeper = Self.keeper(Self.roster(3))
         for generation in [1_004, 70_000, Roster.generationMax] {
-            _ = keeper.heard(RosterMark(generation: generation, hash: 7), from: Self.n2, at: 0)
+            _ = keeper.heard(RosterVersion(generation: generation, hash: 7), from: Self.n2, at: 0)
         }
         #expect(keeper.read(Self.roster(3, replicas: 1)).ruling == .refused(write: 4))
         // Nor is the bound moved by what is named.
-        _ = keeper.heard(RosterMark(generation: 1_003, hash: 7), from: Self.n2, at: 0)
-        _ = keeper.heard(RosterMark(generation: 2_003, hash: 7), from: Self.n2, at: 0)
+        _ = keeper.heard(RosterVersion(generation: 1_003, hash: 7), from: Self.n2, at: 0)
+        _ = keeper.heard(RosterVersion(generation: 2_003, hash: 7), from: Self.n2, at: 0)
         #expect(keeper.read(Self.roster(3, replicas: 1)).ruling == .refused(write: 1_004))
         #expect(keeper.read(Self.roster(1_004)).ruling == .accepted)
     }
@@ -248,7 +248,7 @@ struct RosterKeeperTests {
             let (real, begin) = (Self.roster(generation), UInt64(generation) * 10_000)
             var time = begin
             while keeper.pending == nil {
-                let lie = RosterMark(generation: 1_000 + Int(time), hash: 7)
+                let lie = RosterVersion(generation: 1_000 + Int(time), hash: 7)
                 _ = keeper.heard(lie, from: Self.n1, at: time)
                 if time % 250 == 0, keeper.heard(real.mark, from: Self.n2, at: time) == Self.want(real.mark, Self.n2) {
                     let part = MembershipMessage.RosterMessage.part(real.mark, part: 0, of: 1, text: real.text)
@@ -266,7 +266,7 @@ struct RosterKeeperTests {
     /// A part before each deadline.
     @Test func whoSendsItsPartsOneByOneIsGivenUpToo() {
         var keeper = Self.keeper(Self.roster(3))
-        let lie = RosterMark(generation: 9, hash: 7)
+        let lie = RosterVersion(generation: 9, hash: 7)
         #expect(keeper.heard(lie, from: Self.n1, at: 0) == Self.want(lie, Self.n1))
         for part in 0..<5 {
             let time = UInt64(part) * 990 + 990
@@ -283,7 +283,7 @@ struct RosterKeeperTests {
 
     @Test func whoDidNotDeliverIsAskedAgainLaterAndInDoubtNoLongerOnceItDelivers() {
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(Self.roster(8)))
-        let (mark, lie) = (Self.roster(8).mark, RosterMark(generation: 20, hash: 7))
+        let (mark, lie) = (Self.roster(8).mark, RosterVersion(generation: 20, hash: 7))
         #expect(keeper.heard(mark, from: Self.n2, at: 0) == Self.want(mark, Self.n2))
         #expect(keeper.heard(mark, from: Self.n2, at: 1_000) == [])
         #expect(keeper.heard(mark, from: Self.n2, at: 2_999) == [])

@@ -119,14 +119,14 @@ struct RosterTests {
     // MARK: Marks
 
     @Test func higherGenerationSupersedesAndOfOneGenerationTheLowerHash() {
-        let mark = RosterMark(generation: 5, hash: 500)
-        #expect(RosterMark(generation: 6, hash: 900).supersedes(mark))
-        #expect(!RosterMark(generation: 4, hash: 1).supersedes(mark))
-        #expect(RosterMark(generation: 5, hash: 499).supersedes(mark))
-        #expect(!RosterMark(generation: 5, hash: 501).supersedes(mark))
+        let mark = RosterVersion(generation: 5, hash: 500)
+        #expect(RosterVersion(generation: 6, hash: 900).supersedes(mark))
+        #expect(!RosterVersion(generation: 4, hash: 1).supersedes(mark))
+        #expect(RosterVersion(generation: 5, hash: 499).supersedes(mark))
+        #expect(!RosterVersion(generation: 5, hash: 501).supersedes(mark))
         #expect(!mark.supersedes(mark))
         #expect(!mark.conflicts(with: mark))
-        #expect(mark.conflicts(with: RosterMark(generation: 5, hash: 1)))
-        #expect(!mark.conflicts(with: RosterMark(generation: 6, hash: 1)))
+        #expect(mark.conflicts(with: RosterVersion(generation: 5, hash: 1)))
+        #expect(!mark.conflicts(with: RosterVersion(generation: 6, hash: 1)))
     }
 }

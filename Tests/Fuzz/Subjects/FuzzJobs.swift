@@ -23,7 +23,7 @@ struct FuzzJobs: FuzzSubject {
             JobTick(time: 1, leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
             JobRewind(time: 2, relativeSince: 1).bytes, report.bytes, noted.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
-            JobManifestQuestion.agree(plane, roster: RosterMark(generation: 1, hash: 2)).bytes,
+            JobManifestQuestion.agree(plane, roster: RosterVersion(generation: 1, hash: 2)).bytes,
             JobManifestAnswer.begun(plane).bytes,
         ]
     }

@@ -7,7 +7,7 @@ import Raft
 struct FuzzRedo: FuzzSubject {
     static let name = "redo"
 
-    private let mark = RedoMark(generation: 7, write: 1)
+    private let mark = RedoCheckpoint(generation: 7, write: 1)
 
     var seeds: [[UInt8]] {
         var writes = (1...3).map { RaftWrite(number: $0, committed: .zero) }

@@ -34,7 +34,7 @@ final class ClusterInvariants {
     }
 
     struct TableKey: Hashable {
-        let roster: RosterMark
+        let roster: RosterVersion
         let present: [NodeID]
     }
 
@@ -49,7 +49,7 @@ final class ClusterInvariants {
     var hasHealed = false
     private(set) var violation: Violation?
     /// An operator's edit that must be refused, by machine.
-    var refusalsDue: [Int: RosterMark] = [:]
+    var refusalsDue: [Int: RosterVersion] = [:]
 
     init(machines: Int) {
         watches = Array(repeating: Watch(), count: machines)
@@ -168,7 +168,7 @@ final class ClusterInvariants {
     }
 
     private func check(
-        _ ruling: RosterKeeper.Ruling, of file: RosterMark, by machine: ClusterMachine, in world: ClusterWorld
+        _ ruling: RosterKeeper.Ruling, of file: RosterVersion, by machine: ClusterMachine, in world: ClusterWorld
     ) {
         guard refusalsDue[machine.index] == file else { return }
         refusalsDue[machine.index] = nil

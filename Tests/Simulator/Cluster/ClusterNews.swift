@@ -10,7 +10,7 @@ package enum ClusterNews: Sendable {
     /// The epoch names the table.
     case placement(epoch: UInt64)
     /// The ruling on the operator's file with this mark.
-    case ruling(RosterKeeper.Ruling, of: RosterMark)
+    case ruling(RosterKeeper.Ruling, of: RosterVersion)
     case condition(ClusterCondition, text: String?)
 }
 

@@ -41,7 +41,7 @@ package struct ClusterProcess: SimulatedProcess {
     var inbox: [Input] = []
     var transport = ClusterTransport()
     /// Writes under way and what they keep.
-    var marks: [UInt64: RosterMark] = [:]
+    var marks: [UInt64: RosterVersion] = [:]
     var lastWrite: UInt64 = 0
     /// When the core wants to be woken.
     var coreWake: UInt64?
@@ -54,9 +54,9 @@ package struct ClusterProcess: SimulatedProcess {
     /// The operator's file as it was read again before the start.
     var file: Roster?
     /// The mark of the operator's file that the core last received.
-    var fileRead: RosterMark
+    var fileRead: RosterVersion
     /// The mark last reported as news.
-    var shownRoster: RosterMark?
+    var shownRoster: RosterVersion?
     var hasRosterKept: Bool
     var mutation: Mutation
     /// Nil: it is left out.

@@ -31,8 +31,8 @@ struct JobDisks {
     private enum Wait {
         /// `results`: nil if they did not have to wait.
         case commit(write: UInt64?, results: JobResults?)
-        case header(RedoMark)
-        case mark(RedoMark)
+        case header(RedoCheckpoint)
+        case mark(RedoCheckpoint)
     }
 
     /// So small that each run arms, wraps, fills and drops its rings, and has writes that are too large for them.

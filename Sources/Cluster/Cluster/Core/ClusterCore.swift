@@ -235,7 +235,7 @@ package struct ClusterCore: Sendable {
         perform(links.start(at: moment), at: moment)
     }
 
-    private mutating func kept(_ mark: RosterMark, at moment: Moment) {
+    private mutating func kept(_ mark: RosterVersion, at moment: Moment) {
         let directives = keeper.kept(mark)
         if phase == .starting, keeper.current.mark == mark {
             membership.cargo.roster = mark

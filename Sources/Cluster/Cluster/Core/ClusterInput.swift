@@ -10,8 +10,8 @@ package enum ClusterInput: Sendable {
     case file(Roster)
     case settings(MembershipSettings)
     /// `persist` is done: the roster is on the disk.
-    case rosterKept(RosterMark)
-    case rosterNotKept(RosterMark, reason: String)
+    case rosterKept(RosterVersion)
+    case rosterNotKept(RosterVersion, reason: String)
     /// The worst lag of the node's loops since the last `lag` input.
     case lag(milliseconds: UInt64)
     /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.

@@ -25,7 +25,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     /// The ruling on the file that `read` is processing.
     private var ruling: RosterKeeper.Ruling?
     /// Callers waiting for a roster to take effect or fail to be saved.
-    private var waiters: [(mark: RosterMark, completion: (String?) -> Void)] = []
+    private var waiters: [(mark: RosterVersion, completion: (String?) -> Void)] = []
 
     /// Changes collected since the observer was last notified.
     private var events: [MemberEvent] = []
@@ -107,7 +107,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 
     /// Calls `completion` once: with nil when this roster or one that supersedes it is in force, or with the reason why
     /// it could not be saved.
-    package func whenInForce(_ mark: RosterMark, completion: @escaping (_ failure: String?) -> Void) {
+    package func whenInForce(_ mark: RosterVersion, completion: @escaping (_ failure: String?) -> Void) {
         guard !isClosed else { return completion("the node is stopping") }
         waiters.append((mark, completion))
         tellWaiters()
@@ -210,7 +210,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         tellWaiters()
     }
 
-    private func tellWaiters(notKept: (mark: RosterMark, reason: String)? = nil) {
+    private func tellWaiters(notKept: (mark: RosterVersion, reason: String)? = nil) {
         let current = core.roster.mark
         let all = waiters
         waiters = []

@@ -12,11 +12,11 @@ package struct Hello: Hashable, Sendable {
     /// ones, or had lost them. The reply repeats the round.
     package let round: UInt32
     /// The roster in force at the sender.
-    package let roster: RosterMark
+    package let roster: RosterVersion
 
     package init(
         versions: ClosedRange<UInt16>, cluster: String, identity: PeerIdentity, kind: LinkKind, round: UInt32,
-        roster: RosterMark
+        roster: RosterVersion
     ) {
         self.versions = versions
         self.cluster = cluster
@@ -76,6 +76,6 @@ package struct Hello: Hashable, Sendable {
         self.kind = kind
         round = try reader.number()
         guard round <= Self.roundMax else { throw .invalid }
-        roster = RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
+        roster = RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
     }
 }

@@ -17,7 +17,7 @@ package final class PeerProbe: @unchecked Sendable {
         hello = Hello(
             versions: Hello.probeVersions, cluster: cluster,
             identity: PeerIdentity(id: own, uid: NodeUID(high: 0, low: 1), boot: BootID(rawValue: 1)), kind: .control,
-            round: 0, roster: RosterMark(generation: 0, hash: 0))
+            round: 0, roster: RosterVersion(generation: 0, hash: 0))
         links = try PeerLinks(loop: loop, claim: nil, secrets: secrets, own: own) { [weak self] in self?.step($0) }
         for (index, node) in nodes.enumerated() { links?.dial(ConnectionID(rawValue: UInt64(2 * index + 1)), node) }
     }

@@ -98,7 +98,7 @@ package enum MembershipCodec {
         }
     }
 
-    private static func write(_ mark: RosterMark, to writer: inout WireWriter) {
+    private static func write(_ mark: RosterVersion, to writer: inout WireWriter) {
         writer.append(UInt32(mark.generation))
         writer.append(mark.hash)
     }
@@ -200,8 +200,8 @@ package enum MembershipCodec {
         return .init(node: node, timeLeft: timeLeft, claim: claim)
     }
 
-    private static func mark(_ reader: inout WireReader) throws(WireFault) -> RosterMark {
-        RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
+    private static func mark(_ reader: inout WireReader) throws(WireFault) -> RosterVersion {
+        RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
     }
 
     private static func held(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.HeldView {

@@ -115,8 +115,8 @@ package enum MembershipMessage: Hashable, Sendable {
 
     /// A roster is sent in parts, each requested separately.
     package enum RosterMessage: Hashable, Sendable {
-        case want(RosterMark, part: Int)
-        case part(RosterMark, part: Int, of: Int, text: [UInt8])
+        case want(RosterVersion, part: Int)
+        case part(RosterVersion, part: Int, of: Int, text: [UInt8])
 
         /// The size of every part but the last. A roster of `RosterText.bytesMax` has 32 parts.
         package static let partBytes = 32 << 10
@@ -128,7 +128,7 @@ package enum MembershipMessage: Hashable, Sendable {
 package struct HeartbeatCargo: Hashable, Sendable {
     /// The sender's hybrid clock: milliseconds in the upper 48 bits, as `Version.time`.
     package var clock: UInt64
-    package var roster: RosterMark
+    package var roster: RosterVersion
     /// The sender's placement epoch.
     package var epoch: UInt64
     /// The sender's wall clock, in milliseconds since 1970. Unlike `clock`, it is not affected by other nodes.
@@ -136,7 +136,7 @@ package struct HeartbeatCargo: Hashable, Sendable {
     /// Members whose clocks are ahead of the sender's by more than `HybridClock.aheadMax`.
     package var ahead: [NodeID]
 
-    package init(clock: UInt64, roster: RosterMark, epoch: UInt64, wall: UInt64 = 0, ahead: [NodeID] = []) {
+    package init(clock: UInt64, roster: RosterVersion, epoch: UInt64, wall: UInt64 = 0, ahead: [NodeID] = []) {
         self.clock = clock
         self.roster = roster
         self.epoch = epoch

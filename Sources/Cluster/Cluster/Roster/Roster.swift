@@ -40,7 +40,7 @@ package struct Roster: Hashable, Sendable {
 
     package func hash(into hasher: inout Hasher) { hasher.combine(mark) }
 
-    package var mark: RosterMark { RosterMark(generation: generation, hash: hash) }
+    package var mark: RosterVersion { RosterVersion(generation: generation, hash: hash) }
 
     /// The canonical form in which this roster is sent and saved (`RosterText`).
     package var text: [UInt8] { RosterText.write(cluster, generation, nodes, replicas) }
@@ -59,7 +59,7 @@ package struct Roster: Hashable, Sendable {
 }
 
 /// Identifies a roster in 12 bytes, for heartbeats and HELLO.
-package struct RosterMark: Hashable, Sendable {
+package struct RosterVersion: Hashable, Sendable {
     package let generation: Int
     package let hash: UInt64
 
@@ -70,10 +70,10 @@ package struct RosterMark: Hashable, Sendable {
 
     /// Whether this roster replaces the other: the higher generation wins, then the lower hash. So all nodes converge
     /// on the same roster, whichever they hear of first.
-    package func supersedes(_ other: RosterMark) -> Bool {
+    package func supersedes(_ other: RosterVersion) -> Bool {
         generation == other.generation ? hash < other.hash : generation > other.generation
     }
 
     /// Two operators used one generation for different contents.
-    package func conflicts(with other: RosterMark) -> Bool { generation == other.generation && hash != other.hash }
+    package func conflicts(with other: RosterVersion) -> Bool { generation == other.generation && hash != other.hash }
 }

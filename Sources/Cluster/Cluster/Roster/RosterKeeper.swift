@@ -20,11 +20,11 @@ package struct RosterKeeper: Sendable {
     /// Whether `current` is on the disk. Until it is the node does not start.
     private var isKept: Bool
     /// The operator's file as it was last accepted or found at the start.
-    private var file: RosterMark
+    private var file: RosterVersion
     /// The highest generation that was in force here, or that a peer has announced within `generationLeap`.
     private var generationSeen: Int
     /// The best roster that a peer has announced within `generationLeap`.
-    private var named: RosterMark?
+    private var named: RosterVersion?
     private var fetch: Fetch?
     /// Nodes that announced a roster and did not deliver it, each with the time when it may be asked again.
     private var doubted: [NodeID: UInt64] = [:]
@@ -43,7 +43,7 @@ package struct RosterKeeper: Sendable {
     package static let generationLeap = 1_000
 
     private struct Fetch: Sendable {
-        let mark: RosterMark
+        let mark: RosterVersion
         let from: NodeID
         var text: [UInt8] = []
         var part = 0
@@ -125,7 +125,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// `persist` is done.
-    package mutating func kept(_ mark: RosterMark) -> [Directive] {
+    package mutating func kept(_ mark: RosterVersion) -> [Directive] {
         isKeeping = false
         if mark == current.mark { isKept = true }
         guard let pending, pending.mark == mark else {
@@ -146,7 +146,7 @@ package struct RosterKeeper: Sendable {
 
     /// `persist` has failed. The pending roster is dropped, because peers announce it again with each heartbeat. The
     /// first roster is the exception: it stays pending for `retry`.
-    package mutating func notKept(_ mark: RosterMark, reason: String) -> [Directive] {
+    package mutating func notKept(_ mark: RosterVersion, reason: String) -> [Directive] {
         isKeeping = false
         guard let pending, pending.mark == mark else {
             keepPending()
@@ -166,7 +166,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// Handles a peer's announcement of its roster.
-    package mutating func heard(_ mark: RosterMark, from peer: NodeID, at now: UInt64) -> [Directive] {
+    package mutating func heard(_ mark: RosterVersion, from peer: NodeID, at now: UInt64) -> [Directive] {
         if mark.generation <= newest.generation + Self.generationLeap {
             generationSeen = max(generationSeen, mark.generation)
             if named.map(mark.supersedes) ?? true { named = mark }
@@ -210,7 +210,7 @@ package struct RosterKeeper: Sendable {
         (text.count + MembershipMessage.RosterMessage.partBytes - 1) / MembershipMessage.RosterMessage.partBytes
     }
 
-    private mutating func send(_ mark: RosterMark, part: Int, to peer: NodeID) {
+    private mutating func send(_ mark: RosterVersion, part: Int, to peer: NodeID) {
         let (size, count) = (MembershipMessage.RosterMessage.partBytes, partCount)
         guard mark == current.mark, pending?.mark != mark, part < count else { return }
         let bytes = Array(text[part * size..<min((part + 1) * size, text.count)])
@@ -218,7 +218,7 @@ package struct RosterKeeper: Sendable {
     }
 
     private mutating func collect(
-        _ bytes: [UInt8], of mark: RosterMark, part: Int, of count: Int, from peer: NodeID, at now: UInt64
+        _ bytes: [UInt8], of mark: RosterVersion, part: Int, of count: Int, from peer: NodeID, at now: UInt64
     ) {
         // A roster arrives unrequested when it removes this node, just before the sender closes the link.
         if part == 0, fetch?.from != peer || fetch?.mark != mark { _ = beginFetch(of: mark, from: peer, at: now) }
@@ -243,7 +243,7 @@ package struct RosterKeeper: Sendable {
     // MARK: Choosing a peer to fetch from
 
     /// Returns false if that roster is no better, or the current fetch takes priority.
-    private mutating func beginFetch(of mark: RosterMark, from peer: NodeID, at now: UInt64) -> Bool {
+    private mutating func beginFetch(of mark: RosterVersion, from peer: NodeID, at now: UInt64) -> Bool {
         if let fetch, fetch.isLate(at: now) {
             giveUp(fetch, at: now)
             if fetch.from == peer { return false }
@@ -258,7 +258,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// Whether to abandon the current fetch in favour of that roster.
-    private func isOvertaken(_ fetch: Fetch, by mark: RosterMark, of peer: NodeID) -> Bool {
+    private func isOvertaken(_ fetch: Fetch, by mark: RosterVersion, of peer: NodeID) -> Bool {
         switch (doubted[fetch.from] != nil, doubted[peer] != nil) {
         case (true, false): true
         case (false, true): false

@@ -28,7 +28,7 @@ package actor JobService: NodeService {
     /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
     package nonisolated let developmentKeys: PushKeys?
     /// The roster whose ports the guard knows.
-    var guardedRoster: RosterMark?
+    var guardedRoster: RosterVersion?
     /// See `DataDirectory.isRenamed`.
     private var isRenamed: Bool
 

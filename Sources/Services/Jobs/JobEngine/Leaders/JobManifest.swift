@@ -55,7 +55,7 @@ package enum JobManifestQuestion: Hashable, Sendable {
     /// "Which record do you have?" Of those above this revision; 0: any.
     case know(above: UInt32)
     /// "Will you keep this one, and no other?" `roster`: the one that it was made for.
-    case agree(JobManifest, roster: RosterMark)
+    case agree(JobManifest, roster: RosterVersion)
     /// "All have agreed to it."
     case begun(JobManifest)
 
@@ -88,7 +88,7 @@ package enum JobManifestQuestion: Hashable, Sendable {
         switch try reader.word(Kind.self) {
         case .know: self = .know(above: try reader.number())
         case .agree:
-            let roster = RosterMark(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
+            let roster = RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
             self = .agree(try reader.jobManifest(), roster: roster)
         case .begun: self = .begun(try reader.jobManifest())
         }

@@ -94,7 +94,7 @@ enum JobSchema {
     /// version, so the next step waits for the entry `raise` (Job rule 46).
     private static let openingVersion = 2
 
-    /// `isMarked`: the file has a `RedoMark`.
+    /// `isMarked`: the file has a `RedoCheckpoint`.
     typealias Version = (tables: Int, isMarked: Bool)
 
     /// A mark adds this to `user_version`. Only the next two functions touch that number.

@@ -48,7 +48,9 @@ enum RedoCodec {
 
     /// The writes that follow the mark without a gap. `damage` says why acknowledged ones may be missing. Batches are
     /// written one at a time, so only the last can be torn, and that one was never acknowledged.
-    static func writes(in ring: [UInt8], of size: Int, after mark: RedoMark) -> (writes: [RaftWrite], damage: String?) {
+    static func writes(in ring: [UInt8], of size: Int, after mark: RedoCheckpoint) -> (
+        writes: [RaftWrite], damage: String?
+    ) {
         var found: [UInt64: RaftWrite] = [:]
         for offset in stride(from: blockBytes, to: ring.count, by: blockBytes) {
             let batch = body(in: ring, at: offset, of: mark.generation).flatMap { try? readWrites($0) }

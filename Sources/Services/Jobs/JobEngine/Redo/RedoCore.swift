@@ -17,7 +17,7 @@ package struct RedoCore: Sendable {
         /// Under a mark, the transaction stays open unless `commits`. Without one, every write is committed.
         case tasks([JobTask], commits: Bool)
         /// Remove any old mark, rename the draft, sync its header, and commit with this mark. Then call `marked`.
-        case mark(RedoMark)
+        case mark(RedoCheckpoint)
         /// Commit without a mark. Only then may the ring be deleted.
         case unmark
     }
@@ -254,7 +254,7 @@ extension RedoCore {
         isMarking = true
         latestGeneration &+= 1
         phase = .arming(generation: latestGeneration)
-        orders.append(.mark(RedoMark(generation: latestGeneration, write: lastWrite)))
+        orders.append(.mark(RedoCheckpoint(generation: latestGeneration, write: lastWrite)))
     }
 }
 

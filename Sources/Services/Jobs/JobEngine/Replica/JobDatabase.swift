@@ -15,9 +15,9 @@ package final class JobDatabase {
     /// Waits for its entry to be applied.
     private var probe: StateProbe?
     /// The mark that the next commit stores. Nil: there is no ring, and only a commit makes a write count.
-    package private(set) var mark: RedoMark?
+    package private(set) var mark: RedoCheckpoint?
     /// As of the last commit. One that a crash left, with no writes behind it, stays until something is saved.
-    package private(set) var storedMark: RedoMark?
+    package private(set) var storedMark: RedoCheckpoint?
 
     /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
     private static let logBytesMax = 256 << 20
@@ -33,7 +33,7 @@ package final class JobDatabase {
         machine = try JobMachine(database, partition)
         do throws(DatabaseFault) {
             log = try JobLog(database, try JobLogState(in: database))
-            storedMark = try RedoMark.stored(in: database)
+            storedMark = try RedoCheckpoint.stored(in: database)
         } catch {
             throw .database(error)
         }
@@ -116,7 +116,7 @@ extension JobDatabase {
         if needsSave || mark != nil && mark != storedMark { machine.noteChange() }
         if machine.isChanged {
             try log.save()
-            if mark != storedMark { try RedoMark.store(mark, in: database) }
+            if mark != storedMark { try RedoCheckpoint.store(mark, in: database) }
         }
         try machine.commit()
         if machine.isChanged { storedMark = mark }
@@ -157,7 +157,7 @@ extension JobDatabase {
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
         results.write = write.number
-        if let old = mark { mark = RedoMark(generation: old.generation, write: write.number) }
+        if let old = mark { mark = RedoCheckpoint(generation: old.generation, write: write.number) }
         if let promise = write.promise { log.state.promise = promise }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
         let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
@@ -194,7 +194,7 @@ extension JobDatabase {
 
 extension JobDatabase {
     /// Has the next commit store this mark, or remove the stored one.
-    package func stage(mark: RedoMark?) throws(DatabaseFault) {
+    package func stage(mark: RedoCheckpoint?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
         (self.mark, needsSave) = (mark, true)
     }

@@ -253,7 +253,7 @@ extension JobDiskWorker {
     }
 
     /// Makes the ring from its draft, and stores the mark if that succeeds.
-    private func store(_ mark: RedoMark, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
+    private func store(_ mark: RedoCheckpoint, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
         SyncedFile, HostFile.Fault
     > {
         guard let file else { preconditionFailure("a copy in memory allows no ring") }

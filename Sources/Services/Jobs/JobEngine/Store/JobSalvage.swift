@@ -90,7 +90,7 @@ package struct JobSalvage: Sendable {
     private mutating func replay(_ ring: [UInt8], from old: Database, to new: Database, _ partition: JobPartitionID)
         throws
     {
-        let (state, mark) = (try JobLogState(in: old), try RedoMark.stored(in: old))
+        let (state, mark) = (try JobLogState(in: old), try RedoCheckpoint.stored(in: old))
         try new.execute("BEGIN IMMEDIATE")
         try Rows("vote", key: "id", from: old, to: new).copy(1, 1)
         try Rows("entries", key: "number", from: old, to: new).copy(Int(clamping: state.applied.index.next.rawValue))

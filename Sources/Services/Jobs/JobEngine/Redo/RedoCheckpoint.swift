@@ -3,11 +3,11 @@ import Reactor
 
 /// Says that a database is incomplete without its ring: the writes after this one may be only there. It is row 2 of the
 /// table `vote`, and the file's version shows it too, so that 0.3.0 refuses the file.
-package struct RedoMark: Hashable, Sendable {
+package struct RedoCheckpoint: Hashable, Sendable {
     package let generation: UInt64
     package let write: UInt64
 
-    static func stored(in database: Database) throws(DatabaseFault) -> RedoMark? {
+    static func stored(in database: Database) throws(DatabaseFault) -> RedoCheckpoint? {
         let row = try database.prepare("SELECT checksum, state FROM vote WHERE id = 2").first {
             ($0.uint(0), $0.blob(1))
         }
@@ -17,11 +17,11 @@ package struct RedoMark: Hashable, Sendable {
         guard checksum == XXH3.hash(bytes.span, seed: 0), let generation = try? reader.number(UInt64.self),
             let write = try? reader.number(UInt64.self)
         else { throw DatabaseFault(.corrupt, "the mark of its redo file can't be read") }
-        return RedoMark(generation: generation, write: write)
+        return RedoCheckpoint(generation: generation, write: write)
     }
 
     /// Within the caller's transaction. Nil removes the mark.
-    static func store(_ mark: RedoMark?, in database: Database) throws(DatabaseFault) {
+    static func store(_ mark: RedoCheckpoint?, in database: Database) throws(DatabaseFault) {
         try JobSchema.changeVersion(of: database) { $0.isMarked = mark != nil }
         guard let mark else { return try database.execute("DELETE FROM vote WHERE id = 2") }
         var writer = WireWriter(capacity: 16)
