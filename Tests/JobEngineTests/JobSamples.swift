@@ -93,8 +93,8 @@ enum JobSamples {
                 .step(StepRequest(id: id, name: "w", .wait(JobToken(rawValue: 7), until: .at(9)), events: ["a", "b"]))
             ),
             ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
-            ("entry-group-claim", .group(GroupCall(group: 8, .claim))),
-            ("entry-group-append", .group(GroupCall(group: 15, .append(.sample)))),
+            ("entry-group-claim", .group(DurableLogCall(group: 8, .claim))),
+            ("entry-group-append", .group(DurableLogCall(group: 15, .append(.sample)))),
         ]
     }
 
@@ -180,7 +180,10 @@ enum JobSamples {
             ("answer-events", .steps([JobStep(name: "w", state: .notified, at: 1, events: ["a", "b"], event: "b")])),
             ("answer-too-many-steps", .refused(.tooManySteps)),
             ("answer-many", .many([.enqueued([Enqueued(id: id)]), .refused(.keyReused)])),
-            ("answer-group", .group(GroupAnswer(GroupState(), chunks: [GroupChunk(number: 1, epoch: 2, bytes: [3])]))),
+            (
+                "answer-group",
+                .group(DurableLogAnswer(DurableLogState(), chunks: [DurableChunk(number: 1, epoch: 2, bytes: [3])]))
+            ),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
             ("answer-queues", .queues([figures])),
             ("answer-changed", .changed(count: 1_000, hasMore: true)),
@@ -204,8 +207,8 @@ enum JobSamples {
         ("query-search", .search(JobSearch(filter, text: "ann", after: JobPosition(rank: 1, id: id), limit: 100))),
         ("query-steps", .steps(id)),
         ("query-run-times", .runTimes(queue: "mail")),
-        ("query-group-check", .group(GroupCall(group: 8, .check(epoch: 1, last: 2)))),
-        ("query-group-page", .group(GroupCall(group: 8, .page(epoch: 1, lane: .tail, from: 2)))),
+        ("query-group-check", .group(DurableLogCall(group: 8, .check(epoch: 1, last: 2)))),
+        ("query-group-page", .group(DurableLogCall(group: 8, .page(epoch: 1, lane: .tail, from: 2)))),
         ("query-key", .key("k", queue: "mail")),
     ]
 
@@ -222,10 +225,10 @@ enum JobSamples {
     }
 }
 
-extension GroupAppend {
-    fileprivate static var sample: GroupAppend {
-        var append = GroupAppend(epoch: 1, number: 3)
-        (append.base, append.tail, append.seals, append.size) = ([4], [5, 6], 2, GroupSize(keys: 7, bytes: 8))
+extension DurableAppend {
+    fileprivate static var sample: DurableAppend {
+        var append = DurableAppend(epoch: 1, number: 3)
+        (append.base, append.tail, append.seals, append.size) = ([4], [5, 6], 2, DurableSize(keys: 7, bytes: 8))
         return append
     }
 }

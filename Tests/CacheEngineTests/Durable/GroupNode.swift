@@ -16,13 +16,13 @@ func groupKey(_ index: Int) -> [UInt8] {
 
 /// The log's rules, without a disk.
 final class NaiveLog {
-    var state = GroupState()
-    var lanes: [GroupLane: [GroupChunk]] = [:]
+    var state = DurableLogState()
+    var lanes: [DurableLane: [DurableChunk]] = [:]
     var seals = 0
     /// Pages of the base that were asked for.
     var baseReads = 0
 
-    func perform(_ request: GroupRequest) -> GroupAnswer? {
+    func perform(_ request: DurableLogRequest) -> DurableLogAnswer? {
         switch request {
         case .claim: state.epoch += 1
         case .figures: break
@@ -32,43 +32,43 @@ final class NaiveLog {
             let chunks = lanes[lane, default: []].filter {
                 $0.number >= from && (lane == .tail || $0.number <= state.sealed)
             }
-            return epoch == state.epoch ? GroupAnswer(state, chunks: Array(chunks.prefix(40))) : nil
+            return epoch == state.epoch ? DurableLogAnswer(state, chunks: Array(chunks.prefix(40))) : nil
         case .append(let append):
             guard append.epoch == state.epoch, state.last...state.last + 1 ~= append.number else { return nil }
             guard append.number > state.last else { break }
-            for (lane, bytes) in [(GroupLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
-                lanes[lane, default: []].append(GroupChunk(number: append.number, epoch: append.epoch, bytes: bytes))
+            for (lane, bytes) in [(DurableLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
+                lanes[lane, default: []].append(DurableChunk(number: append.number, epoch: append.epoch, bytes: bytes))
             }
             (state.last, state.size) = (append.number, append.size)
             guard let start = append.seals else { break }
             (state.start, state.sealed, seals) = (start, append.number, seals + 1)
             lanes = lanes.mapValues { $0.filter { $0.number >= start } }
         }
-        return GroupAnswer(state)
+        return DurableLogAnswer(state)
     }
 }
 
 /// A node that takes itself for the primary, or follows the log as a standby.
 final class GroupNode {
     var harness: TableHarness
-    var core: GroupCore<() -> Void>
+    var core: DurableCore<() -> Void>
     var time: UInt64 = 0
 
     init(loops: Int = 1, chunkBytes: Int = 4_000, seed: UInt64 = TableHarness.seed) throws {
         harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
-        var limits = GroupLimits()
+        var limits = DurableLimits()
         (limits.chunkBytes, limits.tailBytesMin, limits.outcomeTime, limits.restTime) = (chunkBytes, 500, 50, 5)
         (limits.coldBytesMin, limits.dropKeysMax) = (0, 2)
-        core = GroupCore(testGroup, limits)
+        core = DurableCore(testGroup, limits)
         core.home = .here(isWhole: true)
     }
 
-    func nextCall() -> (ticket: UInt64, request: GroupRequest)? {
+    func nextCall() -> (ticket: UInt64, request: DurableLogRequest)? {
         (time, core.isWanted) = (time + 1, true)
         return core.nextCall(&harness.table, now: time)
     }
 
-    func answered(_ ticket: UInt64, _ answer: GroupAnswer?) {
+    func answered(_ ticket: UInt64, _ answer: DurableLogAnswer?) {
         core.answered(ticket, answer, &harness.table, at: Moment(monotonic: time, wall: harness.now))
         for (reply, copies) in core.takeEnded() where copies != nil { reply() }
     }
@@ -82,7 +82,7 @@ final class GroupNode {
         try #require(core.fault == nil)
     }
 
-    var report: GroupReport { core.report(harness.table, now: time) }
+    var report: DurableReport { core.report(harness.table, now: time) }
 
     func commit(reply: @escaping () -> Void) {
         for part in harness.table.takeDurableChanges().parts { core.record(part.written + part.dropped, now: time) }

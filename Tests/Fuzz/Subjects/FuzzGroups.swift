@@ -12,7 +12,7 @@ struct FuzzGroups: FuzzSubject {
     var seeds: [[UInt8]] {
         let contents: [ReplicaEntry.Content] = [.put([1, 2, 3]), .drop(.expired, leavesTombstone: false), .stub]
         let version = Version(time: 9, node: 1)
-        var writer = GroupRecordWriter()
+        var writer = DurableRecordWriter()
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })
         writer.add(
             [.clear(through: version)], mark: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4]))
@@ -22,7 +22,7 @@ struct FuzzGroups: FuzzSubject {
 
     func run(_ input: [UInt8]) -> Bool {
         let log = Array(input.dropFirst())
-        var (whole, pieces) = (GroupRecordReader(), GroupRecordReader())
+        var (whole, pieces) = (DurableRecordReader(), DurableRecordReader())
         let records = try? rewrite(log, chunk: Self.lengthMax, epoch: 1, &whole)
         check(records == (try? rewrite(log, chunk: Int(input.number(at: 0)) + 1, epoch: 1, &pieces)), "chunks matter")
         guard let records else { return false }
@@ -32,11 +32,12 @@ struct FuzzGroups: FuzzSubject {
     }
 
     /// Reads the whole records of `log`, and writes them again.
-    private func rewrite(_ log: [UInt8], chunk: Int, epoch: UInt64, _ reader: inout GroupRecordReader) throws -> [UInt8]
+    private func rewrite(_ log: [UInt8], chunk: Int, epoch: UInt64, _ reader: inout DurableRecordReader) throws
+        -> [UInt8]
     {
-        var writer = GroupRecordWriter()
+        var writer = DurableRecordWriter()
         for start in stride(from: 0, to: log.count, by: chunk) {
-            reader.add(GroupChunk(number: UInt64(start), epoch: epoch, bytes: Array(log[start...].prefix(chunk))))
+            reader.add(DurableChunk(number: UInt64(start), epoch: epoch, bytes: Array(log[start...].prefix(chunk))))
             while let record = try reader.next() { writer.add(record.entries, mark: record.mark) }
         }
         return writer.take(max: .max)

@@ -3,9 +3,9 @@ import Cluster
 import Replication
 import TestSupport
 
-/// One node's part in a durable database: the shipping `GroupCore`, behind an imitation of `GroupHost`.
+/// One node's part in a durable database: the shipping `DurableCore`, behind an imitation of `DurableHost`.
 final class DurableNode {
-    var core: GroupCore<DurableReply>
+    var core: DurableCore<DurableReply>
     private(set) var keys: DurableKeys
     /// Requests that have arrived and not run.
     var requests: [DurableRequest] = []
@@ -15,22 +15,22 @@ final class DurableNode {
     private(set) var tickAt: UInt64 = 0
     private let mutant: Mutant?
     /// For `Mutant.hideNewStart`: the state in the first page of this load.
-    private var firstPage: GroupState?
+    private var firstPage: DurableLogState?
 
     private static let tickInterval: UInt64 = 250
 
     /// The limits are so small that records span chunks, and that each run meets compactions and backlogs.
     init(machine: Int, mutant: Mutant?, using random: inout SeededRandom) {
-        var limits = GroupLimits()
+        var limits = DurableLimits()
         limits.chunkBytes = .random(in: 500...4_000, using: &random)
         (limits.tailBytesMin, limits.backlogBytesMax, limits.dropKeysMax) = (2_000, 3_000, 4)
-        core = GroupCore(DurableKeys.database, limits)
+        core = DurableCore(DurableKeys.database, limits)
         keys = DurableKeys(machine: machine, using: &random)
         self.mutant = mutant
     }
 
     /// Runs the waiting requests if it may, and returns the next call to the log.
-    func nextCall(at moment: Moment) -> (ticket: UInt64, request: GroupRequest)? {
+    func nextCall(at moment: Moment) -> (ticket: UInt64, request: DurableLogRequest)? {
         if tickAt <= moment.monotonic { expireKeys(at: moment) }
         requests.removeAll {
             !ForwardDeadline.allows($0.issuedAt + ForwardDeadline.changeTimeMax, now: moment.wall, hops: 1)
@@ -51,7 +51,7 @@ final class DurableNode {
         return nil
     }
 
-    func answered(_ ticket: UInt64, _ request: GroupRequest, _ answer: GroupAnswer?, at moment: Moment) {
+    func answered(_ ticket: UInt64, _ request: DurableLogRequest, _ answer: DurableLogAnswer?, at moment: Moment) {
         let answer = tampered(answer, to: request)
         core.answered(ticket, answer, &keys.table, at: moment)
         releaseReplies()
@@ -91,7 +91,7 @@ final class DurableNode {
         for (reply, copies) in core.takeEnded() where copies != nil { replies.append(reply) }
     }
 
-    private func tampered(_ answer: GroupAnswer?, to request: GroupRequest) -> GroupAnswer? {
+    private func tampered(_ answer: DurableLogAnswer?, to request: DurableLogRequest) -> DurableLogAnswer? {
         switch (mutant, request, answer) {
         case (.trustFailedAppend, .append(let append), nil):
             var stored = core.known
@@ -103,7 +103,7 @@ final class DurableNode {
             (firstPage, page.state.start, page.state.sealed) = (first, first.start, first.sealed)
             return page
         case (.eraseChunkEpochs, .page, var page?):
-            page.chunks = page.chunks.map { GroupChunk(number: $0.number, epoch: 0, bytes: $0.bytes) }
+            page.chunks = page.chunks.map { DurableChunk(number: $0.number, epoch: 0, bytes: $0.bytes) }
             return page
         default: return answer
         }

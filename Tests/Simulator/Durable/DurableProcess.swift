@@ -25,7 +25,7 @@ struct DurableProcess: SimulatedProcess {
     /// Times are monotonic milliseconds.
     private struct Call {
         let ticket: UInt64
-        let request: GroupRequest
+        let request: DurableLogRequest
         let failsAt: UInt64
         var sendAt: UInt64
         var attempt: (number: UInt64, member: RaftMember)?
@@ -53,7 +53,8 @@ struct DurableProcess: SimulatedProcess {
             while !log.news.isEmpty { take(log.news.removeFirst(), at: moment, calls: &calls) }
             if call?.failsAt ?? .max <= moment.monotonic { finish(nil, at: moment) }
             if let (ticket, request) = node.nextCall(at: moment) {
-                call = Call(ticket: ticket, request: request, failsAt: moment.monotonic + GroupRequest.time, sendAt: 0)
+                call = Call(
+                    ticket: ticket, request: request, failsAt: moment.monotonic + DurableLogRequest.time, sendAt: 0)
             }
             sendIfDue(at: moment.monotonic, calls: &calls)
         } while !log.news.isEmpty
@@ -84,7 +85,7 @@ struct DurableProcess: SimulatedProcess {
         }
     }
 
-    private mutating func finish(_ answer: GroupAnswer?, at moment: Moment) {
+    private mutating func finish(_ answer: DurableLogAnswer?, at moment: Moment) {
         if let call = call.take() { node.answered(call.ticket, call.request, answer, at: moment) }
     }
 
@@ -95,7 +96,7 @@ struct DurableProcess: SimulatedProcess {
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
         if call.attempt != nil { lastLeader = nil }
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
-        let (number, body) = (random.next() as UInt64, GroupCall(group: 8, call.request))
+        let (number, body) = (random.next() as UInt64, DurableLogCall(group: 8, call.request))
         (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
         self.call = call
         let bytes = call.request.isChange ? JobEntry(.group(body), id: nil).bytes : JobProcess.bytes(of: .group(body))
@@ -107,6 +108,6 @@ struct DurableProcess: SimulatedProcess {
             case .append(var append) = call.request
         else { return bytes }
         append.epoch = max(append.epoch, latestEpoch)
-        return JobEntry(.group(GroupCall(group: call.group, .append(append))), id: nil).bytes
+        return JobEntry(.group(DurableLogCall(group: call.group, .append(append))), id: nil).bytes
     }
 }

@@ -6,7 +6,7 @@ import Reactor
 //     record  length 4 | has mark 1 | mark | entries up to the end
 
 /// Encodes records, and hands out their bytes in chunks.
-package struct GroupRecordWriter: Sendable {
+package struct DurableRecordWriter: Sendable {
     private var writer = WireWriter()
     /// Bytes at the front of `writer` that were already taken: `skipped <= untaken` between calls.
     private var skipped = 0
@@ -42,7 +42,7 @@ package struct GroupRecordWriter: Sendable {
 }
 
 /// Reassembles records from chunks.
-package struct GroupRecordReader: Sendable {
+package struct DurableRecordReader: Sendable {
     private var bytes: [UInt8] = []
     /// The offset of the next record in `bytes`: `place <= bytes.count`.
     private var place = 0
@@ -52,7 +52,7 @@ package struct GroupRecordReader: Sendable {
     package init() {}
 
     /// A record that an earlier epoch left unfinished was never acknowledged, and is discarded.
-    package mutating func add(_ chunk: GroupChunk) {
+    package mutating func add(_ chunk: DurableChunk) {
         bytes.removeFirst(chunk.epoch == epoch ? place : bytes.count)
         bytes += chunk.bytes
         (place, epoch) = (0, chunk.epoch)

@@ -9,13 +9,13 @@ import Synchronization
 /// The cache as a service of its node: what it holds on every loop, and its copy on disk.
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
-    package nonisolated let groups = GroupBoard()
+    package nonisolated let groups = DurableReports()
     let kept: SnapshotKeeper.Kept
     let begin: ServiceStart
     /// Nil: the node has no data directory.
     private var snapshots: SnapshotKeeper?
     /// Nil: the node has no peer port.
-    private(set) var groupSwitch: GroupSwitchKeeper?
+    private(set) var groupSwitch: DurableSwitchKeeper?
     /// The registry's note of the last restore into this cluster. Nil: there was none.
     private(set) var lastRestore: RegistryVersion?
 
@@ -56,7 +56,7 @@ package actor CacheService: NodeService {
         replication.start()
         cluster.watch(replication)
         if begin.settings.ownNode != nil {
-            groupSwitch = GroupSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
+            groupSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)

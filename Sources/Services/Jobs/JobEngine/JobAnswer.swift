@@ -20,7 +20,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// `next`: as in `jobs`.
     case found([FoundJob], next: JobPosition?)
     case runTimes([RunTimes])
-    indirect case group(GroupAnswer)
+    indirect case group(DurableLogAnswer)
     /// For each request of `JobCommand.many`: `enqueued` or `refused`.
     case many([JobAnswer])
     case steps([JobStep])

@@ -27,7 +27,7 @@ package enum JobCommand: Hashable, Sendable {
     /// Lets pushes and schedules go on after a restore.
     case resume
     /// A claim or an append.
-    indirect case group(GroupCall)
+    indirect case group(DurableLogCall)
     /// Enqueues that need no raise, each by itself and in order.
     case many([EnqueueRequest])
     indirect case step(StepRequest)
@@ -220,7 +220,7 @@ package enum JobQuery: Hashable, Sendable {
     indirect case search(JobSearch)
     case runTimes(queue: String)
     case steps(JobID)
-    indirect case group(GroupCall)
+    indirect case group(DurableLogCall)
 }
 
 package struct JobFilter: Hashable, Sendable {

@@ -68,7 +68,7 @@ extension JobService.Parts {
     private func databases(in partitions: [JobPartitionView]) -> [UInt8] {
         guard cluster.node.live.hasDurableGroups else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter { number in
-            partitions.contains { $0.id == GroupCall(group: number, .figures).partition(of: held.all.count) }
+            partitions.contains { $0.id == DurableLogCall(group: number, .figures).partition(of: held.all.count) }
         }
     }
 

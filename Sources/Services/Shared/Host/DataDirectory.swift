@@ -178,18 +178,18 @@ package final class DataDirectory: Sendable {
     private var groupsFile: String { "\(folder)/groups" }
 
     /// A file that cannot be read counts as `switched`: the node then serves no old group, and asks its peers.
-    package var groupMode: GroupMode {
+    package var groupMode: DurableMode {
         guard HostFile.status(of: groupsFile) != nil else { return .off }
         let bytes = try? HostFile.contents(of: groupsFile, bytesMax: Self.sectorBytes)
-        return GroupMode.allCases.first { Self.line(of: $0) == bytes } ?? .switched
+        return DurableMode.allCases.first { Self.line(of: $0) == bytes } ?? .switched
     }
 
     /// Blocking.
-    package func keep(_ mode: GroupMode) throws(HostFile.Fault) {
+    package func keep(_ mode: DurableMode) throws(HostFile.Fault) {
         try HostFile.replace(groupsFile, with: Self.line(of: mode))
     }
 
-    private static func line(of mode: GroupMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }
+    private static func line(of mode: DurableMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }
 
     // MARK: The record
 

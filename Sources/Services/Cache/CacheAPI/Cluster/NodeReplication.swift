@@ -46,7 +46,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     /// Once, when the whole cluster has switched to durable groups.
     func serveGroups() {
-        guard let log = node.services.all.lazy.compactMap({ $0 as? any GroupLog }).first else { return }
+        guard let log = node.services.all.lazy.compactMap({ $0 as? any DurableLog }).first else { return }
         let cache = CacheService.of(node)
         for host in hosts {
             host.loop.executeHereOrThere { [node] in

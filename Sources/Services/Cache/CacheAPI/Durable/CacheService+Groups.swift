@@ -37,7 +37,7 @@ extension CacheService {
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in DatabaseID.allDurable {
             let (report, number) = (groups[database], "\(database.shown.number)")
-            let size = report.isServedHere ? report.size : GroupSize()
+            let size = report.isServedHere ? report.size : DurableSize()
             keys.add(size.keys, ("database", number))
             bytes.add(size.bytes, ("database", number))
             loads.add(report.loads, ("database", number))
@@ -62,12 +62,12 @@ extension CacheService {
     }
 
     /// Only the troubles that do not pass by themselves get a line. On any loop.
-    nonisolated func log(_ trouble: GroupReport.Trouble, of database: DatabaseID) {
+    nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
         begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
     }
 
-    private typealias Troubled = [(number: UInt8, report: GroupReport)]
+    private typealias Troubled = [(number: UInt8, report: DurableReport)]
 
     private var troubled: Troubled {
         guard groupSwitch?.isComplete == true else { return [] }
@@ -82,7 +82,7 @@ extension CacheService {
     private var isSwitching: Bool { groupSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableGroups }
 
     private func texts(about troubled: Troubled) -> [String] {
-        GroupReport.Trouble.allCases.compactMap { trouble in
+        DurableReport.Trouble.allCases.compactMap { trouble in
             let numbers = troubled.filter { $0.report.trouble == trouble }.map { "\($0.number)" }
             guard !numbers.isEmpty else { return nil }
             let text = Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
@@ -90,7 +90,7 @@ extension CacheService {
         }
     }
 
-    private static func text(of trouble: GroupReport.Trouble, _ databases: String) -> String {
+    private static func text(of trouble: DurableReport.Trouble, _ databases: String) -> String {
         switch trouble {
         case .noLog: "cannot serve \(databases): the job partition with its log does not answer"
         case .loading: "is still loading \(databases)"

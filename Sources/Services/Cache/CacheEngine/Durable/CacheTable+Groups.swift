@@ -6,8 +6,8 @@ extension CacheTable {
         return partitions.place(of: partition)
     }
 
-    func size(of group: DatabaseID) -> GroupSize {
-        GroupSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
+    func size(of group: DatabaseID) -> DurableSize {
+        DurableSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
     }
 
     mutating func reserve(keys: Int, at place: Int) {

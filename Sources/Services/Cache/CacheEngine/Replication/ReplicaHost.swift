@@ -48,7 +48,7 @@ package final class ReplicaHost: @unchecked Sendable {
     /// The standings of the partitions loaded at startup, held until the replicas exist.
     var standings: [PartitionID: ReplicaStanding]
     /// The durable groups whose homes are on this loop, once the cluster has switched them on.
-    var groups: [PartitionID: GroupHost] = [:]
+    var groups: [PartitionID: DurableHost] = [:]
     let loopCount: Int
     private var timer: LoopTimer?
     private var timerAt = UInt64.max

@@ -20,7 +20,7 @@ final class JobMachine {
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
     /// Nil until a group is claimed.
-    private(set) var groups: GroupTables?
+    private(set) var groups: DurableTables?
     /// Nil until the first step.
     private(set) var steps: StepTable?
 
@@ -53,7 +53,7 @@ final class JobMachine {
             lists = try JobLists(database)
             queues = try QueueTable(database)
             automation = try AutomationTables(database)
-            groups = try GroupTables(database)
+            groups = try DurableTables(database)
             steps = try StepTable(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
@@ -114,7 +114,7 @@ extension JobMachine {
         tables.forgetDeadlines()
         queues = try QueueTable(database)
         automation = try AutomationTables(database)
-        groups = try GroupTables(database)
+        groups = try DurableTables(database)
         steps = try StepTable(database)
         last = try Self.readLast(database)
     }
@@ -130,7 +130,7 @@ extension JobMachine {
     func stepsForWriting() throws(DatabaseFault) -> StepTable {
         if let steps { return steps }
         try JobSchema.addSteps(database)
-        (groups, steps) = (groups == nil ? try GroupTables(database) : groups, try StepTable(database))
+        (groups, steps) = (groups == nil ? try DurableTables(database) : groups, try StepTable(database))
         guard let steps else { preconditionFailure("the table of steps was not created") }
         return steps
     }
@@ -212,12 +212,12 @@ extension JobMachine {
     }
 
     /// Only records take an entry number: a partition whose groups never had a key still counts as unused.
-    func perform(_ call: GroupCall) throws(DatabaseFault) -> JobAnswer {
+    func perform(_ call: DurableLogCall) throws(DatabaseFault) -> JobAnswer {
         if groups == nil, call.request == .claim {
             try JobSchema.addGroups(database)
-            groups = try GroupTables(database)
+            groups = try DurableTables(database)
         }
-        if groups == nil, call.request == .figures { return .group(GroupAnswer(GroupState())) }
+        if groups == nil, call.request == .figures { return .group(DurableLogAnswer(DurableLogState())) }
         guard let answer = try groups?.perform(call, at: last.time) else { return .refused(.conflict) }
         if call.request.isChange { noteChange() }
         if call.request.byteCount > 0 { beginChange() }

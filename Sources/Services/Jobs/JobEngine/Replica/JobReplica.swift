@@ -15,7 +15,7 @@ package struct JobReplica: Sendable {
     package var hasRoom = true
     /// See `RedoCore.isArmed`.
     package var hasRing = false { didSet { if oldValue, !hasRing { resetShortcut() } } }
-    package var shortcut = GroupShortcut()
+    package var shortcut = DurableFastPath()
     package var clock = ClusterClock.machine {
         // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
         didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
@@ -160,12 +160,12 @@ extension JobReplica {
     }
 
     /// Alone and without a ring, a full disk can still refuse an entry that Raft calls committed.
-    private mutating func takesShortcut(_ ticket: UInt64, _ call: GroupCall, at position: LogPosition) -> Bool {
+    private mutating func takesShortcut(_ ticket: UInt64, _ call: DurableLogCall, at position: LogPosition) -> Bool {
         guard hasRing || raft.members.all.count > 1, let state = shortcut.predict(call, status) else {
             shortcut.barrier = position.index
             return false
         }
-        shortcut.add(GroupShortcut.Append(ticket: ticket, position: position, group: call.group, state: state))
+        shortcut.add(DurableFastPath.Append(ticket: ticket, position: position, group: call.group, state: state))
         return true
     }
 
@@ -307,7 +307,7 @@ extension JobReplica {
     private mutating func releaseAnswers(at moment: Moment) {
         while let append = shortcut.takeCommitted(through: raft.committed) {
             let proposal = Proposal(ticket: append.ticket, position: append.position, queues: [])
-            held.append((proposal, .group(GroupAnswer(append.state)), moment.monotonic + Self.learnerWaitMax))
+            held.append((proposal, .group(DurableLogAnswer(append.state)), moment.monotonic + Self.learnerWaitMax))
         }
         guard !held.isEmpty else { return }
         let mayGetCopy = raft.hasLiveFollower
@@ -372,7 +372,7 @@ extension JobReplica {
         guard case .query(.group(let call)) = read else { return nil }
         let state = status.applied >= index ? status.groups[call.group]?.state : shortcut.state(of: call.group, status)
         guard let state, call.request == .check(epoch: state.epoch, last: state.last) else { return nil }
-        return .group(GroupAnswer(state))
+        return .group(DurableLogAnswer(state))
     }
 
     /// Nobody waits for a follower to apply entries, and a transaction that applies any rewrites the ends of all

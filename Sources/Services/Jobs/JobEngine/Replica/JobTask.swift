@@ -63,7 +63,7 @@ package struct JobDatabaseStatus: Sendable {
     /// See `JobMachine.waitCounts`.
     package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable groups that have been queried.
-    var groups: [UInt8: GroupTables.Row] = [:]
+    var groups: [UInt8: DurableTables.Row] = [:]
     /// The tables have version 5 or later.
     package var hasSteps = false
     /// The tables have version 6.

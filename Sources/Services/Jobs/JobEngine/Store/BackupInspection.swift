@@ -56,7 +56,7 @@ package final class BackupInspection {
         try JobSchema.migrate(database, partition)
         let found = try JobDamage(in: database)
         damage[partition] = found.isEmpty ? nil : "checksums fail for \(found)"
-        keys.merge(try GroupTables(database)?.keyCounts() ?? [:]) { $1 }
+        keys.merge(try DurableTables(database)?.keyCounts() ?? [:]) { $1 }
     }
 
     /// A statement fails with `other` if the names of tables or columns are damaged.

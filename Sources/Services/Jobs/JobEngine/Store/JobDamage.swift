@@ -21,7 +21,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         if let table = try StepTable(database), table.isRaised {
             steps = Set(try table.damagedJobs()).subtracting(payloads).sorted()
         }
-        databases = try GroupTables(database)?.damagedGroups() ?? []
+        databases = try DurableTables(database)?.damagedGroups() ?? []
     }
 
     package var isEmpty: Bool { payloads.isEmpty && steps.isEmpty && databases.isEmpty }
@@ -45,6 +45,6 @@ package struct JobDamage: Sendable, CustomStringConvertible {
     func remove(from database: Database) throws(DatabaseFault) {
         let tables = try JobTables(database)
         for id in payloads + steps { try tables.markPayloadLost(of: id) }
-        try GroupTables(database)?.empty(databases)
+        try DurableTables(database)?.empty(databases)
     }
 }

@@ -60,7 +60,7 @@ package struct JobSalvage: Sendable {
         if try JobSchema.hasGroups(old) {
             try JobSchema.addGroups(new)
             for table in ["groups", "chunks"] { try Rows(table, key: "id", from: old, to: new).copy() }
-            let groups = try GroupTables(new)
+            let groups = try DurableTables(new)
             lostGroups = try groups?.damagedGroups() ?? []
             try groups?.empty(lostGroups)
         }

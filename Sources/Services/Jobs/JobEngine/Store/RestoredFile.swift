@@ -48,7 +48,7 @@ package final class RestoredFile: @unchecked Sendable {
             try losses.remove(from: database)
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
-            groupKeys = try GroupTables(database)?.restore(at: now)
+            groupKeys = try DurableTables(database)?.restore(at: now)
             needsGate = try JobSchema.areStepsRaised(database)
             try database.execute("COMMIT;")
             try JobDatabase(database, partition).found(log, as: own)

@@ -176,7 +176,7 @@ extension JobAnswer {
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, FoundJob.init(reading:))
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
-        case .group: self = .group(try GroupAnswer(reading: &reader))
+        case .group: self = .group(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:
             var steps = try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:))

@@ -184,7 +184,7 @@ extension JobCommand {
             self = .removeDead(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
-        case .group: self = .group(try GroupCall(reading: &reader, isChange: true))
+        case .group: self = .group(try DurableLogCall(reading: &reader, isChange: true))
         case .step, .waitForAny: self = .step(try StepRequest(reading: &reader, hasEvents: kind == .waitForAny))
         case .many:
             self = .many(

@@ -83,7 +83,7 @@ extension JobQuery {
         case .key: self = .key(try reader.text(), queue: try reader.text())
         case .search: self = .search(try JobSearch(reading: &reader))
         case .runTimes: self = .runTimes(queue: try reader.text())
-        case .group: self = .group(try GroupCall(reading: &reader, isChange: false))
+        case .group: self = .group(try DurableLogCall(reading: &reader, isChange: false))
         case .steps: self = .steps(try reader.jobID())
         }
         try reader.finish()

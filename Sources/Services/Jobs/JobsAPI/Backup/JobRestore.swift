@@ -87,7 +87,8 @@ package final class JobRestore: RestoreSink {
         guard missing.isEmpty else {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
-        let groups = hasDurableGroups ? DatabaseID.allDurable.map { GroupCall(group: $0.shown.number, .figures) } : []
+        let groups =
+            hasDurableGroups ? DatabaseID.allDurable.map { DurableLogCall(group: $0.shown.number, .figures) } : []
         let queries =
             held.all.map { ($0.id, JobQuery.queues) } + groups.map { ($0.partition(of: held.all.count), .group($0)) }
         var (problem, count, keys): (Problem?, Int, Int) = (nil, 0, 0)

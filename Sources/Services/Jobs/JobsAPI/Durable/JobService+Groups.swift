@@ -4,18 +4,18 @@ import JobEngine
 package import Reactor
 import Settings
 
-extension JobService: GroupLog {
+extension JobService: DurableLog {
     package nonisolated func call(
-        _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
-        completion: @escaping @Sendable (GroupAnswer?) -> Void
+        _ group: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
+        completion: @escaping @Sendable (DurableLogAnswer?) -> Void
     ) {
-        let call = GroupCall(group: group.shown.number, request)
+        let call = DurableLogCall(group: group.shown.number, request)
         let partition = call.partition(of: begin.settings.jobPartitions)
         // Epochs and numbers make a repeat harmless, so there is no request id.
         let work: JobForwarder.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
         let finish: @Sendable (JobReply) -> Void = { reply in
             if case .answer(.group(let answer)) = reply { completion(answer) } else { completion(nil) }
         }
-        begin({ _ in work }, partition, loop, GroupRequest.time, finish)
+        begin({ _ in work }, partition, loop, DurableLogRequest.time, finish)
     }
 }

@@ -360,7 +360,8 @@ extension JobQuery {
         case .search: .found([], next: nil)
         case .queues: .queues([])
         case .filePart: .filePart(JobFilePart())
-        case .group(let call): call.request == .figures ? .group(GroupAnswer(GroupState())) : .refused(.conflict)
+        case .group(let call):
+            call.request == .figures ? .group(DurableLogAnswer(DurableLogState())) : .refused(.conflict)
         }
     }
 }

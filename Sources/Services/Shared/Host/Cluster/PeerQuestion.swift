@@ -26,7 +26,7 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case hotKeys = 12
     /// "How many clients have subscribed to these channels?" See `SubscriberQuestion`.
     case subscribers = 13
-    /// "How far have you switched to durable groups?" Both ways it has a `GroupMode`.
+    /// "How far have you switched to durable groups?" Both ways it has a `DurableMode`.
     case groups = 14
 
     package var payload: [UInt8] { [rawValue] }

@@ -5,17 +5,17 @@ import Testing
 
 @testable import JobEngine
 
-struct GroupShortcutTests {
+struct DurableFastPathTests {
     @Test(arguments: 1...5 as ClosedRange<UInt64>) func everyPredictionIsTheAnswerOfTheTables(seed: UInt64) throws {
         var (random, predictions) = (SeededRandom(seed: seed), 0)
         let jobs = try RaisedMachine()
-        let claim = JobCommand.group(GroupCall(group: 8, .claim))
+        let claim = JobCommand.group(DurableLogCall(group: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {
             let status = JobDatabaseStatus(isUsed: true, groups: jobs.machine.groups!.rows)
             let state = status.groups[8]!.state
-            var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
-            (append.tail, append.size) = ([1], GroupSize(keys: round, bytes: 2 * round))
+            var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
+            (append.tail, append.size) = ([1], DurableSize(keys: round, bytes: 2 * round))
             switch Int.random(in: 0..<16, using: &random) {
             case 0: append.epoch -= 1
             case 1: append.number -= 1
@@ -25,11 +25,11 @@ struct GroupShortcutTests {
             case 5: append.tail = []
             default: break
             }
-            let call = GroupCall(group: 8, .append(append))
+            let call = DurableLogCall(group: 8, .append(append))
             let answer = try jobs.apply(.group(call))
             if round % 50 == 0 { try jobs.apply(claim) }
-            guard let predicted = GroupShortcut().predict(call, status) else { continue }
-            #expect(answer == .group(GroupAnswer(predicted)))
+            guard let predicted = DurableFastPath().predict(call, status) else { continue }
+            #expect(answer == .group(DurableLogAnswer(predicted)))
             predictions += 1
         }
         #expect(predictions > 200)

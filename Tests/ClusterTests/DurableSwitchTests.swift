@@ -1,12 +1,12 @@
 import Cluster
 import Testing
 
-struct GroupSwitchTests {
+struct DurableSwitchTests {
     private let second = NodeID("n2")!
     private let third = NodeID("n3")!
 
-    private func goal(_ core: inout GroupSwitch, _ one: GroupMode?, _ other: GroupMode?, at now: UInt64 = 0)
-        -> GroupMode
+    private func goal(_ core: inout DurableSwitch, _ one: DurableMode?, _ other: DurableMode?, at now: UInt64 = 0)
+        -> DurableMode
     {
         (core.peers[second], core.peers[third]) = (one, other)
         core.review(others: [second, third], hasAnySwitched: false, at: now)
@@ -14,7 +14,7 @@ struct GroupSwitchTests {
     }
 
     @Test func eachStepWaitsForEveryNodeForTheDiskAndForOldRequests() {
-        var core = GroupSwitch(isWanted: true, saved: .off, isFirstStart: false)
+        var core = DurableSwitch(isWanted: true, saved: .off, isFirstStart: false)
         #expect(goal(&core, .willing, nil) == .off && !core.meansDurable)
         #expect(core.awaited(of: [second, third]) == [third])
         #expect(goal(&core, .willing, .willing) == .switched && core.meansDurable)
@@ -25,17 +25,17 @@ struct GroupSwitchTests {
         #expect(goal(&core, .switched, .switched, at: 10) == .complete)
     }
 
-    @Test(arguments: [GroupMode.switched, .complete]) func aNodeWithoutTheSettingFollowsForGood(mode: GroupMode) {
-        var core = GroupSwitch(isWanted: false, saved: .off, isFirstStart: true)
+    @Test(arguments: [DurableMode.switched, .complete]) func aNodeWithoutTheSettingFollowsForGood(mode: DurableMode) {
+        var core = DurableSwitch(isWanted: false, saved: .off, isFirstStart: true)
         #expect(goal(&core, .willing, .willing) == .off)
         #expect(goal(&core, mode, nil) == mode)
         #expect(goal(&core, nil, nil) == mode)
-        #expect(GroupSwitch(isWanted: false, saved: mode, isFirstStart: false).meansDurable)
+        #expect(DurableSwitch(isWanted: false, saved: mode, isFirstStart: false).meansDurable)
     }
 
     @Test func aNewNodeServesNoOldGroupsUnlessTheSettingIsTakenBack() {
-        #expect(GroupSwitch(isWanted: true, saved: .off, isFirstStart: true).meansDurable)
-        var core = GroupSwitch(isWanted: true, saved: .willing, isFirstStart: false)
+        #expect(DurableSwitch(isWanted: true, saved: .off, isFirstStart: true).meansDurable)
+        var core = DurableSwitch(isWanted: true, saved: .willing, isFirstStart: false)
         #expect(goal(&core, .off, nil) == .willing && core.meansDurable)
         core.isWanted = false
         #expect(goal(&core, .off, nil) == .off)

@@ -4,13 +4,13 @@ package import Raft
 
 /// A leader's plain appends to durable groups (Job rule 59). Their answers follow from the groups' rows, so they are
 /// answered when Raft commits them, and applied later, many at a time.
-package struct GroupShortcut: Sendable {
+package struct DurableFastPath: Sendable {
     struct Append: Sendable {
         let ticket: UInt64
         let position: LogPosition
         let group: UInt8
         /// After the append.
-        let state: GroupState
+        let state: DurableLogState
     }
 
     /// The last entry that may change a group in another way. Until it is applied, only the copy knows the rows.
@@ -23,14 +23,14 @@ package struct GroupShortcut: Sendable {
     private var latest: [UInt8: Append] = [:]
 
     /// A group's state as of the last `takeCommitted`. Nil: only the copy knows it.
-    func state(of group: UInt8, _ status: borrowing JobDatabaseStatus) -> GroupState? {
+    func state(of group: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard status.isUsed, status.applied >= barrier else { return nil }
         if let latest = latest[group], latest.position.index > status.applied { return latest.state }
         return status.groups[group]?.state
     }
 
-    /// The state that `GroupTables` will answer with. Nil: it is not a plain append, or the answer is not certain.
-    func predict(_ call: GroupCall, _ status: borrowing JobDatabaseStatus) -> GroupState? {
+    /// The state that `DurableTables` will answer with. Nil: it is not a plain append, or the answer is not certain.
+    func predict(_ call: DurableLogCall, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard case .append(let append) = call.request, append.base.isEmpty, append.seals == nil,
             !uncommitted.contains(where: { $0.group == call.group }), var state = state(of: call.group, status),
             !state.hasGarbage, append.epoch == state.epoch, append.number == state.last + 1

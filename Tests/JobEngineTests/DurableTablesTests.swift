@@ -4,14 +4,14 @@ import Testing
 
 @testable import JobEngine
 
-struct GroupTablesTests {
+struct DurableTablesTests {
     private let jobs: RaisedMachine
 
     init() throws { jobs = try RaisedMachine() }
 
     @discardableResult
-    private func call(_ request: GroupRequest, group: UInt8 = 8) throws -> GroupAnswer? {
-        let call = GroupCall(group: group, request)
+    private func call(_ request: DurableLogRequest, group: UInt8 = 8) throws -> DurableLogAnswer? {
+        let call = DurableLogCall(group: group, request)
         let answer = try request.isChange ? jobs.apply(.group(call)) : jobs.machine.answer(.group(call))
         return if case .group(let found) = answer { found } else { nil }
     }
@@ -20,8 +20,8 @@ struct GroupTablesTests {
 
     private func append(
         _ epoch: UInt64, _ number: UInt64, base: [UInt8] = [], tail: [UInt8] = [], seals: UInt64? = nil
-    ) -> GroupRequest {
-        var append = GroupAppend(epoch: epoch, number: number)
+    ) -> DurableLogRequest {
+        var append = DurableAppend(epoch: epoch, number: number)
         (append.base, append.tail, append.seals) = (base, tail, seals)
         return .append(append)
     }
@@ -40,12 +40,13 @@ struct GroupTablesTests {
         #expect(try call(append(epoch, 2, tail: [2])) == nil)
         for _ in 1...2 { #expect(try call(append(epoch, 1, tail: [1]))?.state.last == 1) }
         let reopened = try JobMachine(jobs.machine.database, JobPartitionID(rawValue: 0))
-        let page = try reopened.groups?.perform(GroupCall(group: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
-        #expect(page?.chunks == [GroupChunk(number: 1, epoch: epoch, bytes: [1])])
+        let page = try reopened.groups?.perform(
+            DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
+        #expect(page?.chunks == [DurableChunk(number: 1, epoch: epoch, bytes: [1])])
     }
 
     @Test func onlyAClaimChangesTheVersionAndOnlyRecordsUseThePartition() throws {
-        #expect(try call(.figures) == GroupAnswer(GroupState()))
+        #expect(try call(.figures) == DurableLogAnswer(DurableLogState()))
         #expect(try jobs.machine.database.number(of: "user_version") == 3)
         let epoch = try claim()
         try call(append(epoch, 1, seals: 1))

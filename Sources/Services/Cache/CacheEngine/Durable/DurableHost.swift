@@ -2,36 +2,36 @@ package import Cluster
 import Reactor
 import Replication
 
-/// The shell around the `GroupCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it the
+/// The shell around the `DurableCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it the
 /// group's requests.
-final class GroupHost {
+final class DurableHost {
     enum Waiter {
         case request(WriteToken)
         /// A side effect, such as a keyspace event. It is dropped if its cause is not stored.
         case effect(() -> Void)
     }
 
-    private var core: GroupCore<Waiter>
+    private var core: DurableCore<Waiter>
     private let partition: PartitionID
     private unowned let replicas: ReplicaHost
     private let keyspace: ShardKeyspace
-    private let log: any GroupLog
-    private let board: GroupBoard
-    private let reportChanged: GroupReportHandler
+    private let log: any DurableLog
+    private let board: DurableReports
+    private let reportChanged: DurableReportHandler
     private var willAdvance = false
     private var wasServing = false
     /// A request was told to wait.
     private var hasParked = false
-    private var report = GroupReport()
+    private var report = DurableReport()
 
     /// Bytes of bookkeeping for one held reply.
     private static let overhead = 128
 
     init(
         _ database: DatabaseID, in partition: PartitionID, _ replicas: ReplicaHost, _ keyspace: ShardKeyspace,
-        _ log: any GroupLog, _ board: GroupBoard, reportChanged: @escaping GroupReportHandler
+        _ log: any DurableLog, _ board: DurableReports, reportChanged: @escaping DurableReportHandler
     ) {
-        (core, self.partition, self.replicas) = (GroupCore(database), partition, replicas)
+        (core, self.partition, self.replicas) = (DurableCore(database), partition, replicas)
         (self.keyspace, self.log, self.board, self.reportChanged) = (keyspace, log, board, reportChanged)
         // A node that joins without the setting may forward a write before it has heard of the switch.
         keyspace.box.contents.table.databases[database.shown.index].refusesGrowth = true
@@ -97,12 +97,12 @@ final class GroupHost {
         advanceAtEndOfTurn()
     }
 
-    private func send(_ call: (ticket: UInt64, request: GroupRequest)) {
+    private func send(_ call: (ticket: UInt64, request: DurableLogRequest)) {
         let host = LoopBound(self, on: loop)
         log.call(core.database, call.request, on: loop) { [ticket = call.ticket] in host.value.answered(ticket, $0) }
     }
 
-    private func answered(_ ticket: UInt64, _ answer: GroupAnswer?) {
+    private func answered(_ ticket: UInt64, _ answer: DurableLogAnswer?) {
         guard !replicas.isClosed else { return }
         lookAround()
         let moment = Moment(monotonic: loop.monotonicNow, wall: loop.now)
@@ -166,11 +166,12 @@ final class GroupHost {
 extension ReplicaHost {
     /// Until this is called, requests for durable groups wait.
     package func serveGroups(
-        in keyspace: ShardKeyspace, log: any GroupLog, board: GroupBoard, reportChanged: @escaping GroupReportHandler
+        in keyspace: ShardKeyspace, log: any DurableLog, board: DurableReports,
+        reportChanged: @escaping DurableReportHandler
     ) {
         for database in DatabaseID.allDurable {
             guard let partition = database.partition, database.shown.index % loopCount == loop.index else { continue }
-            let group = GroupHost(database, in: partition, self, keyspace, log, board, reportChanged: reportChanged)
+            let group = DurableHost(database, in: partition, self, keyspace, log, board, reportChanged: reportChanged)
             groups[partition] = group
             group.advanceAtEndOfTurn()
         }

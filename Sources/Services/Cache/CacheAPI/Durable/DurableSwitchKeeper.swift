@@ -4,9 +4,9 @@ import Logging
 import Reactor
 import Settings
 
-/// The shell around a `GroupSwitch`: asks peers, saves the mode, and puts it in force. Used on the first loop.
-final class GroupSwitchKeeper {
-    private var core: GroupSwitch
+/// The shell around a `DurableSwitch`: asks peers, saves the mode, and puts it in force. Used on the first loop.
+final class DurableSwitchKeeper {
+    private var core: DurableSwitch
     private unowned let cluster: NodeCluster
     private let directory: DataDirectory?
     private let logger: Logger
@@ -14,7 +14,7 @@ final class GroupSwitchKeeper {
     private var whenComplete: (() -> Void)?
     private var timer: LoopTimer?
     /// The mode that each peer was told in this interval.
-    private var told: [NodeID: GroupMode] = [:]
+    private var told: [NodeID: DurableMode] = [:]
     private var isSaving = false
     private var saveFailure: String?
 
@@ -25,7 +25,7 @@ final class GroupSwitchKeeper {
         (self.cluster, directory, logger, self.whenComplete) = (
             cluster, start.dataDirectory, start.logger, whenComplete
         )
-        core = GroupSwitch(
+        core = DurableSwitch(
             isWanted: start.settings.wantsDurableGroups && directory != nil, saved: directory?.groupMode ?? .off,
             isFirstStart: directory?.formerBoot == nil)
         timer = LoopTimer(loop: cluster.loop) { [unowned self] in
@@ -104,11 +104,11 @@ final class GroupSwitchKeeper {
 
     /// A node of 0.1.0 answers with no bytes.
     private func heard(_ bytes: [UInt8], from peer: NodeID) {
-        core.peers[peer] = bytes.first.flatMap(GroupMode.init)
+        core.peers[peer] = bytes.first.flatMap(DurableMode.init)
         review()
     }
 
-    private func save(_ mode: GroupMode) {
+    private func save(_ mode: DurableMode) {
         guard !isSaving else { return }
         isSaving = true
         cluster.loop.offload { [directory] in

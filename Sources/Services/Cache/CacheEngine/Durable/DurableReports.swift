@@ -2,7 +2,7 @@ package import Cluster
 import Reactor
 
 /// One node's knowledge of a durable group.
-package struct GroupReport: Equatable, Sendable {
+package struct DurableReport: Equatable, Sendable {
     package enum Trouble: CaseIterable, Sendable {
         /// Its log has not answered yet, or has answered no claim for some seconds.
         case noLog
@@ -18,7 +18,7 @@ package struct GroupReport: Equatable, Sendable {
         package var isUnloadable: Bool { self == .tooLarge || self == .unreadable }
     }
 
-    package internal(set) var size = GroupSize()
+    package internal(set) var size = DurableSize()
     package internal(set) var isServedHere = false
     /// This node follows the log, and has read it to its end.
     package internal(set) var isStandby = false
@@ -38,15 +38,15 @@ package struct GroupReport: Equatable, Sendable {
     package var isDown: Bool { trouble.map { $0.isUnloadable || !isServedHere && !isKnownEmpty } ?? false }
 }
 
-package typealias GroupReportHandler = (DatabaseID, _ old: GroupReport, _ new: GroupReport) -> Void
+package typealias DurableReportHandler = (DatabaseID, _ old: DurableReport, _ new: DurableReport) -> Void
 
 /// The reports of all groups, for status and metrics. Any thread.
-package final class GroupBoard: Sendable {
-    private let reports = Locked([GroupReport](repeating: GroupReport(), count: DatabaseID.storedCount))
+package final class DurableReports: Sendable {
+    private let reports = Locked([DurableReport](repeating: DurableReport(), count: DatabaseID.storedCount))
 
     package init() {}
 
-    package internal(set) subscript(database: DatabaseID) -> GroupReport {
+    package internal(set) subscript(database: DatabaseID) -> DurableReport {
         get { reports.withLock { $0[database.index] } }
         set { reports.withLock { $0[database.index] = newValue } }
     }

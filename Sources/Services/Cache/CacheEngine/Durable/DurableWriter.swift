@@ -2,10 +2,10 @@ import Cluster
 import Replication
 
 /// Cuts one epoch's records into appends, and compacts the log beside them (Group rule 6).
-struct GroupWriter {
-    var tail = GroupRecordWriter()
+struct DurableWriter {
+    var tail = DurableRecordWriter()
     private let database: DatabaseID
-    private let limits: GroupLimits
+    private let limits: DurableLimits
     /// Bytes that a load would read.
     private var stored: (base: Int, tail: Int)
     /// A compaction begins once the tail is taken up to here, where a record ends.
@@ -13,7 +13,7 @@ struct GroupWriter {
     private var compaction: Compaction?
 
     private struct Compaction {
-        var base: GroupBase
+        var base: DurableCompaction
         let start: UInt64
         let tailAtStart: Int
         /// The earliest time to seal. Until then, a retry must be able to find its outcome in the old tail.
@@ -22,7 +22,7 @@ struct GroupWriter {
         var tailShown = 0
     }
 
-    init(_ database: DatabaseID, stored: (base: Int, tail: Int), _ limits: GroupLimits) {
+    init(_ database: DatabaseID, stored: (base: Int, tail: Int), _ limits: DurableLimits) {
         (self.database, self.stored, self.limits) = (database, stored, limits)
     }
 
@@ -30,19 +30,20 @@ struct GroupWriter {
 
     /// Replaces the log with a base of the keys of `source`, sealed without delay. Never call it while the group is
     /// served.
-    mutating func startOver(from source: DatabaseID, after state: GroupState) {
-        compaction = Compaction(base: GroupBase(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
+    mutating func startOver(from source: DatabaseID, after state: DurableLogState) {
+        compaction = Compaction(base: DurableCompaction(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
     }
 
     /// Returns nil if there is nothing to store, seal or trim.
-    mutating func nextAppend(after state: GroupState, _ table: borrowing CacheTable, now: UInt64) -> GroupAppend? {
-        var append = GroupAppend(epoch: state.epoch, number: state.last + 1)
+    mutating func nextAppend(after state: DurableLogState, _ table: borrowing CacheTable, now: UInt64) -> DurableAppend?
+    {
+        var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
         if compaction == nil, cutAt == nil, isWasteful(append.size) { cutAt = tail.end }
         if cutAt == tail.taken {
             cutAt = nil
             compaction = Compaction(
-                base: GroupBase(of: database), start: append.number, tailAtStart: tail.taken,
+                base: DurableCompaction(of: database), start: append.number, tailAtStart: tail.taken,
                 sealAt: now + limits.outcomeTime)
         }
         append.tail = tail.take(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
@@ -61,14 +62,14 @@ struct GroupWriter {
     }
 
     /// The tail has outgrown the base, or most keys of the base are gone.
-    private func isWasteful(_ size: GroupSize) -> Bool {
+    private func isWasteful(_ size: DurableSize) -> Bool {
         stored.tail > max(limits.tailBytesMin, stored.base) || stored.base > limits.tailBytesMin + 4 * size.bytes
     }
 }
 
 /// Times are milliseconds.
-package struct GroupLimits {
-    package var chunkBytes = GroupChunk.bytesMax
+package struct DurableLimits {
+    package var chunkBytes = DurableChunk.bytesMax
     /// A shorter tail is not compacted.
     package var tailBytesMin = 4 << 20
     /// With this many bytes of unsent records and held replies, further requests wait.

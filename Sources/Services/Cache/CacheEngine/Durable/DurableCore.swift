@@ -7,7 +7,7 @@ package import Replication
 ///
 /// Requests run before their records are stored, so the table is ahead of the log. After any failure the core
 /// therefore drops all keys and loads again. The other owners of the home follow the log as standbys (Group rule 9).
-package struct GroupCore<Waiter> {
+package struct DurableCore<Waiter> {
     /// Where the cache plane has the group's home partition.
     package enum Home: Equatable {
         /// `isWhole`: this node is sure to have the newest keys of the old database.
@@ -30,7 +30,7 @@ package struct GroupCore<Waiter> {
     }
 
     let database: DatabaseID
-    private let limits: GroupLimits
+    private let limits: DurableLimits
     package private(set) var phase = Phase.idle
     package var home = Home.unsure
     /// The home is here, but another node may be serving the group with a majority (Cache rule 41).
@@ -40,15 +40,15 @@ package struct GroupCore<Waiter> {
     /// A request waits for the group to be loaded.
     package var isWanted = false
     /// The log's last answer, without chunks.
-    package private(set) var known: GroupAnswer?
+    package private(set) var known: DurableLogAnswer?
     /// `known` is from after the home last came to this node, and from after the last restore.
     private var isCurrent = false
     /// Why the last load failed.
-    package private(set) var fault: GroupLoad.Fault?
+    package private(set) var fault: DurableLoad.Fault?
     package private(set) var recent = RecentWrites()
 
-    private var load: GroupLoad?
-    private var writer: GroupWriter?
+    private var load: DurableLoad?
+    private var writer: DurableWriter?
     /// The held replies, in the order in which their requests ran. `end` is the end of the tail at that time.
     private var waiting: Deque<(waiter: Waiter, end: Int, bytes: Int)> = []
     private var heldBytes = 0
@@ -71,7 +71,7 @@ package struct GroupCore<Waiter> {
     private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
 
-    package init(_ database: DatabaseID, _ limits: GroupLimits = GroupLimits()) {
+    package init(_ database: DatabaseID, _ limits: DurableLimits = DurableLimits()) {
         (self.database, self.limits) = (database, limits)
     }
 
@@ -104,7 +104,9 @@ package struct GroupCore<Waiter> {
     mutating func forgetLog() { (isCurrent, fault, restsUntil, isLogReplaced) = (false, nil, 0, true) }
 
     /// Call it at the end of each turn in which something has happened, and several times a second.
-    package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (ticket: UInt64, request: GroupRequest)? {
+    package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (
+        ticket: UInt64, request: DurableLogRequest
+    )? {
         recent.forget(before: now - min(now, limits.outcomeTime))
         leaveIfDue(&table, now: now)
         if home == .away { isCurrent = false }
@@ -116,7 +118,7 @@ package struct GroupCore<Waiter> {
             (phase, call) = (.claiming, nil)
         } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
             (phase, call, needsEpoch) = (.following, nil, false)
-            load = GroupLoad(state, at: table.place(of: database))
+            load = DurableLoad(state, at: table.place(of: database))
         }
         coldSince = lacksStandby ? coldSince ?? now : nil
         guard call == nil, let request = nextRequest(table, now: now) else { return nil }
@@ -127,7 +129,7 @@ package struct GroupCore<Waiter> {
 
     /// The answer to a call that was given up is ignored.
     package mutating func answered(
-        _ ticket: UInt64, _ answer: GroupAnswer?, _ table: inout CacheTable, at moment: Moment
+        _ ticket: UInt64, _ answer: DurableLogAnswer?, _ table: inout CacheTable, at moment: Moment
     ) {
         guard let (awaited, count) = call, awaited == ticket else { return }
         (call, hasAsked) = (nil, true)
@@ -144,11 +146,11 @@ package struct GroupCore<Waiter> {
             needsEpoch = false
         case .claiming where answer.state.sealed == 0:
             guard home == .here(isWhole: true), load == nil else { return giveUp(&table, now: moment.monotonic) }
-            (phase, writer) = (.movingIn, GroupWriter(database, stored: (0, 0), limits))
+            (phase, writer) = (.movingIn, DurableWriter(database, stored: (0, 0), limits))
             writer?.startOver(from: database.shown, after: answer.state)
         case .claiming, .movingIn:
             guard answer.state.sealed > 0 else { return }
-            (phase, load) = (.loading, load ?? GroupLoad(answer.state, at: table.place(of: database)))
+            (phase, load) = (.loading, load ?? DurableLoad(answer.state, at: table.place(of: database)))
             load?.resume(in: answer.state.epoch)
         case .loading, .following: take(answer, &table, at: moment)
         case .rewriting: if writer?.isCompacting == false { beginServing(&table) }
@@ -156,10 +158,10 @@ package struct GroupCore<Waiter> {
         }
     }
 
-    func report(_ table: borrowing CacheTable, now: UInt64) -> GroupReport {
-        var report = GroupReport(isServedHere: phase == .serving, loads: counts.loads, appends: counts.appends)
+    func report(_ table: borrowing CacheTable, now: UInt64) -> DurableReport {
+        var report = DurableReport(isServedHere: phase == .serving, loads: counts.loads, appends: counts.appends)
         let loaded = table.size(of: database)
-        report.size = phase == .serving ? loaded : known?.state.size ?? GroupSize()
+        report.size = phase == .serving ? loaded : known?.state.size ?? DurableSize()
         report.bytesElsewhere = max(0, report.size.bytes - loaded.bytes)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
         report.isStandby = phase == .following && load?.isDone == true
@@ -195,7 +197,7 @@ package struct GroupCore<Waiter> {
         table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
     }
 
-    private func trouble(_ table: borrowing CacheTable, now: UInt64) -> GroupReport.Trouble? {
+    private func trouble(_ table: borrowing CacheTable, now: UInt64) -> DurableReport.Trouble? {
         if let fault { return fault == .tooLarge ? .tooLarge : .unreadable }
         guard phase != .serving else { return known?.isDiskShort == true ? .diskShort : nil }
         guard isCurrent else { return .noLog }
@@ -210,7 +212,7 @@ package struct GroupCore<Waiter> {
         return isIdle ? limits.idleLookInterval : limits.lookInterval
     }
 
-    private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> GroupRequest? {
+    private mutating func nextRequest(_ table: borrowing CacheTable, now: UInt64) -> DurableLogRequest? {
         let interval = lookInterval(table)
         let isLookDue = calledAt.map { now >= $0 + interval } ?? true
         switch phase {
@@ -228,7 +230,7 @@ package struct GroupCore<Waiter> {
         }
     }
 
-    private mutating func take(_ page: GroupAnswer, _ table: inout CacheTable, at moment: Moment) {
+    private mutating func take(_ page: DurableLogAnswer, _ table: inout CacheTable, at moment: Moment) {
         guard var load = load.take() else { preconditionFailure("no load has begun") }
         do {
             try load.take(page, into: &table, now: moment.wall) { mark in
@@ -243,7 +245,7 @@ package struct GroupCore<Waiter> {
             self.load = load
             return
         }
-        writer = GroupWriter(database, stored: load.bytes, limits)
+        writer = DurableWriter(database, stored: load.bytes, limits)
         guard load.hasForeignHashes, let state = known?.state else { return beginServing(&table) }
         phase = .rewriting
         writer?.startOver(from: database, after: state)

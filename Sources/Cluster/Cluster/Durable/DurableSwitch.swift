@@ -1,5 +1,5 @@
 /// How far a node has come in switching to durable groups. From `switched` on there is no way back.
-package enum GroupMode: UInt8, CaseIterable, Comparable, Sendable {
+package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     case off = 0
     /// `groups.durable` is set.
     case willing = 1
@@ -8,23 +8,23 @@ package enum GroupMode: UInt8, CaseIterable, Comparable, Sendable {
     /// No node's clients do, so the old keys may move in.
     case complete = 3
 
-    package static func < (left: GroupMode, right: GroupMode) -> Bool { left.rawValue < right.rawValue }
+    package static func < (left: DurableMode, right: DurableMode) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Decides one node's `GroupMode` from those of its peers (Group rule 8). A pure core. Times are milliseconds.
-package struct GroupSwitch: Sendable {
+/// Decides one node's `DurableMode` from those of its peers (Group rule 8). A pure core. Times are milliseconds.
+package struct DurableSwitch: Sendable {
     /// The setting.
     package var isWanted: Bool
     /// Each peer's last reported mode. A missing node counts as off.
-    package var peers: [NodeID: GroupMode] = [:]
+    package var peers: [NodeID: DurableMode] = [:]
     /// The mode on disk. Here `willing` means that the node has been willing since its first start.
-    package var saved: GroupMode
+    package var saved: DurableMode
     /// Until this time, a request for an old group may still be in flight.
     package var quietAt: UInt64 = 0
     /// The mode that ought to be on the disk.
-    package private(set) var goal: GroupMode
+    package private(set) var goal: DurableMode
 
-    package init(isWanted: Bool, saved: GroupMode, isFirstStart: Bool) {
+    package init(isWanted: Bool, saved: DurableMode, isFirstStart: Bool) {
         (self.isWanted, self.saved) = (isWanted, saved)
         goal = saved >= .switched ? saved : isWanted && (isFirstStart || saved == .willing) ? .willing : .off
     }
@@ -33,7 +33,7 @@ package struct GroupSwitch: Sendable {
     package var meansDurable: Bool { goal != .off }
 
     /// The mode to report to peers. They rely on it, so it never runs ahead of the disk.
-    package func reported(at now: UInt64) -> GroupMode {
+    package func reported(at now: UInt64) -> DurableMode {
         if saved == .complete || saved == .switched && now >= quietAt { return saved }
         return isWanted || goal >= .switched ? .willing : .off
     }

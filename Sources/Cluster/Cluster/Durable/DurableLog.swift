@@ -2,24 +2,24 @@ package import Reactor
 
 /// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries. The job plane
 /// provides it, and sees only bytes.
-package protocol GroupLog: Sendable {
+package protocol DurableLog: Sendable {
     /// Calls `completion` once, asynchronously, on `loop`. The answer is nil if the request was refused or took longer
-    /// than `GroupRequest.time`.
+    /// than `DurableLogRequest.time`.
     func call(
-        _ group: DatabaseID, _ request: GroupRequest, on loop: EventLoop,
-        completion: @escaping @Sendable (GroupAnswer?) -> Void)
+        _ group: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
+        completion: @escaping @Sendable (DurableLogAnswer?) -> Void)
 }
 
 /// A request that names an epoch is refused once another primary has claimed the group.
-package enum GroupRequest: Hashable, Sendable {
+package enum DurableLogRequest: Hashable, Sendable {
     /// Begins a new epoch.
     case claim
     /// Its number must follow that of the last append. A repeat of the last append is reported as successful.
-    case append(GroupAppend)
+    case append(DurableAppend)
     /// Succeeds if the log is still as the primary knows it. `last` differs after a restore.
     case check(epoch: UInt64, last: UInt64)
     /// Reads chunks from this number on. An empty answer means the end of the lane.
-    case page(epoch: UInt64, lane: GroupLane, from: UInt64)
+    case page(epoch: UInt64, lane: DurableLane, from: UInt64)
     /// Reads the state, for any node.
     case figures
 
@@ -40,27 +40,27 @@ package enum GroupRequest: Hashable, Sendable {
 }
 
 /// A stream of records. A chunk may end in the middle of a record.
-package enum GroupLane: UInt8, CaseIterable, Sendable {
+package enum DurableLane: UInt8, CaseIterable, Sendable {
     /// A copy of all keys.
     case base = 0
     /// A record for each request.
     case tail = 1
 }
 
-package struct GroupAppend: Hashable, Sendable {
+package struct DurableAppend: Hashable, Sendable {
     package var epoch: UInt64
     package var number: UInt64
     package var base: [UInt8] = []
     package var tail: [UInt8] = []
     /// The base that began at this number is complete, so earlier chunks can be deleted.
     package var seals: UInt64?
-    package var size = GroupSize()
+    package var size = DurableSize()
 
     package init(epoch: UInt64, number: UInt64) { (self.epoch, self.number) = (epoch, number) }
 }
 
 /// A group's keys, and the memory that they take at its primary.
-package struct GroupSize: Hashable, Sendable {
+package struct DurableSize: Hashable, Sendable {
     package var keys: Int
     package var bytes: Int
 
@@ -68,21 +68,21 @@ package struct GroupSize: Hashable, Sendable {
 }
 
 /// The contents of a group are the base chunks `start...sealed`, followed by the tail from `start` on.
-package struct GroupState: Hashable, Sendable {
+package struct DurableLogState: Hashable, Sendable {
     package var epoch: UInt64 = 0
     /// The number of the last append.
     package var last: UInt64 = 0
     package var start: UInt64 = 0
     /// Zero if the group has not been moved into the log yet.
     package var sealed: UInt64 = 0
-    package var size = GroupSize()
+    package var size = DurableSize()
     /// Chunks before `start` are left. Each append deletes some.
     package var hasGarbage = false
 
     package init() {}
 }
 
-package struct GroupChunk: Hashable, Sendable {
+package struct DurableChunk: Hashable, Sendable {
     package let number: UInt64
     package let epoch: UInt64
     package let bytes: [UInt8]
@@ -94,9 +94,9 @@ package struct GroupChunk: Hashable, Sendable {
     }
 }
 
-package struct GroupAnswer: Hashable, Sendable {
-    package var state: GroupState
-    package var chunks: [GroupChunk]
+package struct DurableLogAnswer: Hashable, Sendable {
+    package var state: DurableLogState
+    package var chunks: [DurableChunk]
     /// The leader's disk has too little free space for the groups to grow.
     package var isDiskShort = false
     /// The number of disks that hold an append.
@@ -104,5 +104,5 @@ package struct GroupAnswer: Hashable, Sendable {
 
     package static let chunksMax = 4_096
 
-    package init(_ state: GroupState, chunks: [GroupChunk] = []) { (self.state, self.chunks) = (state, chunks) }
+    package init(_ state: DurableLogState, chunks: [DurableChunk] = []) { (self.state, self.chunks) = (state, chunks) }
 }

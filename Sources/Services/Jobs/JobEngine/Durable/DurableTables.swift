@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 
 /// The logs of durable groups: the tables of version 4, which a file gets with its first claim.
-final class GroupTables {
+final class DurableTables {
     private let database: Database
     private let selectGroup: Statement
     private let saveGroup: Statement
@@ -11,14 +11,14 @@ final class GroupTables {
     private let selectLengths: Statement
     private let deleteChunks: Statement
 
-    /// The rows that were read or written. A rollback needs new `GroupTables`.
+    /// The rows that were read or written. A rollback needs new `DurableTables`.
     private(set) var rows: [UInt8: Row] = [:]
 
     /// The groups whose rows in the table are out of date.
     private var unsaved: Set<UInt8> = []
 
     struct Row {
-        var state = GroupState()
+        var state = DurableLogState()
         /// How many there are, so that a salvage can tell whether any is missing.
         var chunks = 0
     }
@@ -44,7 +44,7 @@ final class GroupTables {
     }
 
     /// Nil: refused.
-    func perform(_ call: GroupCall, at time: UInt64) throws(DatabaseFault) -> GroupAnswer? {
+    func perform(_ call: DurableLogCall, at time: UInt64) throws(DatabaseFault) -> DurableLogAnswer? {
         var row = try row(of: call.group) ?? Row()
         switch call.request {
         case .claim:
@@ -61,14 +61,14 @@ final class GroupTables {
         case .page(let epoch, let lane, let from):
             guard epoch == row.state.epoch else { return nil }
             let last = lane == .base ? row.state.sealed : row.state.last
-            return GroupAnswer(row.state, chunks: try page(of: call.group, lane, from: from, through: last))
+            return DurableLogAnswer(row.state, chunks: try page(of: call.group, lane, from: from, through: last))
         case .figures: break
         }
-        return GroupAnswer(row.state)
+        return DurableLogAnswer(row.state)
     }
 
-    private func store(_ append: GroupAppend, in group: UInt8, _ row: inout Row) throws(DatabaseFault) {
-        for (lane, bytes) in [(GroupLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
+    private func store(_ append: DurableAppend, in group: UInt8, _ row: inout Row) throws(DatabaseFault) {
+        for (lane, bytes) in [(DurableLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
             let id = Self.id(group, lane, append.number)
             try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
             row.chunks += 1
@@ -91,7 +91,7 @@ final class GroupTables {
     }
 
     /// Returns how many chunks it has deleted.
-    private func trim(_ group: UInt8, _ lane: GroupLane, before start: UInt64) throws(DatabaseFault) -> Int {
+    private func trim(_ group: UInt8, _ lane: DurableLane, before start: UInt64) throws(DatabaseFault) -> Int {
         let first = Self.id(group, lane, 0)
         var bytes = 0
         let ids = try selectLengths.bind(first).bind(first + start - 1).bind(Self.trimMax.chunks).prefix { row in
@@ -103,13 +103,13 @@ final class GroupTables {
     }
 
     private func page(
-        of group: UInt8, _ lane: GroupLane, from first: UInt64, through last: UInt64
-    ) throws(DatabaseFault) -> [GroupChunk] {
+        of group: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
+    ) throws(DatabaseFault) -> [DurableChunk] {
         var (bytes, isSound) = (0, true)
         let select = selectChunks.bind(Self.id(group, lane, first)).bind(Self.id(group, lane, last))
-        let chunks = try select.bind(GroupAnswer.chunksMax).prefix { row -> GroupChunk? in
+        let chunks = try select.bind(DurableLogAnswer.chunksMax).prefix { row -> DurableChunk? in
             guard bytes < Self.pageBytes else { return nil }
-            let chunk = GroupChunk(number: row.uint(0) & Self.numberMax, epoch: row.uint(1), bytes: row.blob(3))
+            let chunk = DurableChunk(number: row.uint(0) & Self.numberMax, epoch: row.uint(1), bytes: row.blob(3))
             bytes += chunk.bytes.count
             isSound = isSound && row.uint(2) == Self.checksum(row.uint(0), chunk.epoch, chunk.bytes)
             return chunk
@@ -121,9 +121,9 @@ final class GroupTables {
     private func row(of group: UInt8) throws(DatabaseFault) -> Row? {
         if let row = rows[group] { return row }
         rows[group] = try selectGroup.bind(Int(group)).first {
-            var state = GroupState()
+            var state = DurableLogState()
             (state.epoch, state.last, state.start, state.sealed) = ($0.uint(0), $0.uint(1), $0.uint(2), $0.uint(3))
-            (state.size, state.hasGarbage) = (GroupSize(keys: $0.int(4), bytes: $0.int(5)), $0.int(6) != 0)
+            (state.size, state.hasGarbage) = (DurableSize(keys: $0.int(4), bytes: $0.int(5)), $0.int(6) != 0)
             return Row(state: state, chunks: $0.int(7))
         }
         return rows[group]
@@ -136,7 +136,7 @@ final class GroupTables {
         rows[group] = row
     }
 
-    private static func id(_ group: UInt8, _ lane: GroupLane, _ number: UInt64) -> UInt64 {
+    private static func id(_ group: UInt8, _ lane: DurableLane, _ number: UInt64) -> UInt64 {
         UInt64(group) << 53 | UInt64(lane.rawValue) << 52 | min(number, numberMax)
     }
 
@@ -147,7 +147,7 @@ final class GroupTables {
 
 // MARK: - Restore and salvage
 
-extension GroupTables {
+extension DurableTables {
     /// Shuts out the primaries that the backup knew, and returns the number of keys. Nil: no group was ever claimed.
     func restore(at time: UInt64) throws(DatabaseFault) -> Int? {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()

@@ -10,7 +10,7 @@ private typealias Primary = GroupNode
 
 private let (group, names) = (testGroup, groupNames)
 
-struct GroupCoreTests {
+struct DurableCoreTests {
     /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction. Every
     /// fourth has another cluster name.
     @Test(.optimisedOnly, arguments: [1, 3], UInt64(1)...3) func aSuccessorLoadsWholeRequestsAndAllThatWereAnswered(
@@ -37,7 +37,7 @@ struct GroupCoreTests {
             _ = log.perform(.claim)
             while primary.core.phase != .idle { primary.step(log) }
             let size = primary.harness.table.size(of: group)
-            #expect(size == GroupSize())
+            #expect(size == DurableSize())
         }
         #expect(log.seals > 5)
     }
@@ -176,7 +176,7 @@ struct GroupCoreTests {
 
     @Test func anUnreadableLogIsReportedUntilARestoreReplacesIt() throws {
         let (log, primary) = (try filledLog(), try Primary())
-        var append = GroupAppend(epoch: log.state.epoch, number: log.state.last + 1)
+        var append = DurableAppend(epoch: log.state.epoch, number: log.state.last + 1)
         (append.tail, append.size) = ([1, 0, 0, 0, 9], log.state.size)
         _ = log.perform(.append(append))
         for _ in 0..<200 { primary.step(log) }

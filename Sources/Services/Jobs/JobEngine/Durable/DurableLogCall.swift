@@ -3,10 +3,10 @@ package import Cluster
 /// A request to the log of a durable group, as a `JobCommand` or a `JobQuery` carries it:
 ///
 ///     call  group 1 | kind 1 | fields
-package struct GroupCall: Hashable, Sendable {
+package struct DurableLogCall: Hashable, Sendable {
     /// The database number that clients use.
     package let group: UInt8
-    package let request: GroupRequest
+    package let request: DurableLogRequest
 
     private enum Kind: UInt8 {
         case claim = 1
@@ -16,7 +16,7 @@ package struct GroupCall: Hashable, Sendable {
         case figures = 5
     }
 
-    package init(group: UInt8, _ request: GroupRequest) { (self.group, self.request) = (group, request) }
+    package init(group: UInt8, _ request: DurableLogRequest) { (self.group, self.request) = (group, request) }
 
     package func partition(of count: Int) -> JobPartitionID { JobPartitionID(logOf: group, count: count) }
 
@@ -49,10 +49,10 @@ package struct GroupCall: Hashable, Sendable {
         switch try reader.word(Kind.self) {
         case .claim: request = .claim
         case .append:
-            var append = GroupAppend(epoch: try reader.number(), number: try reader.number())
+            var append = DurableAppend(epoch: try reader.number(), number: try reader.number())
             (append.base, append.tail) = (try reader.data(), try reader.data())
             append.seals = try reader.optionalNumber()
-            append.size = GroupSize(keys: try reader.count(), bytes: try reader.count())
+            append.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
             request = .append(append)
         case .check: request = .check(epoch: try reader.number(), last: try reader.number())
         case .page: request = .page(epoch: try reader.number(), lane: try reader.word(), from: try reader.number())
@@ -67,7 +67,7 @@ extension JobPartitionID {
     package init(logOf group: UInt8, count: Int) { self.init(rawValue: UInt16(Int(group) % count)) }
 }
 
-extension GroupAnswer {
+extension DurableLogAnswer {
     func write(to writer: inout WireWriter) {
         for number in [state.epoch, state.last, state.start, state.sealed] { writer.append(number) }
         for count in [state.size.keys, state.size.bytes] { writer.append(count: count) }
@@ -80,13 +80,13 @@ extension GroupAnswer {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        self.init(GroupState())
+        self.init(DurableLogState())
         (state.epoch, state.last) = (try reader.number(), try reader.number())
         (state.start, state.sealed) = (try reader.number(), try reader.number())
-        state.size = GroupSize(keys: try reader.count(), bytes: try reader.count())
+        state.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
         (state.hasGarbage, isDiskShort) = (try reader.flag(), try reader.flag())
         chunks = try reader.list(max: Self.chunksMax) { reader throws(WireFault) in
-            GroupChunk(number: try reader.number(), epoch: try reader.number(), bytes: try reader.data())
+            DurableChunk(number: try reader.number(), epoch: try reader.number(), bytes: try reader.data())
         }
     }
 }

@@ -2,7 +2,7 @@ import Cluster
 import Replication
 
 /// Copies all keys of a group into the base lane, in steps between which they may change (Group rule 6).
-struct GroupBase {
+struct DurableCompaction {
     /// The durable database, or the one that moves into it.
     private let source: DatabaseID
     /// Nil once the whole index has been walked.
@@ -11,7 +11,7 @@ struct GroupBase {
     private var keyHashes: [UInt64] = []
     /// A long structure, frozen until its last part is written.
     private var tree: (entry: TreeEntry, version: Version, position: Int)?
-    private var lane = GroupRecordWriter()
+    private var lane = DurableRecordWriter()
 
     /// The most keys per step, and per read of the index.
     private static let stepKeysMax = 8_192

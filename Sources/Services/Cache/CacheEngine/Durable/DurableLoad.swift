@@ -4,7 +4,7 @@ import Replication
 import Structures
 
 /// Rebuilds a durable group in a table from the pages of its log, and keeps a standby up to date (Group rules 5, 9).
-package struct GroupLoad {
+package struct DurableLoad {
     package enum Fault: Error {
         /// The table has run out of address space.
         case tooLarge
@@ -14,16 +14,16 @@ package struct GroupLoad {
     }
 
     /// The log's state as of the last page.
-    private var state: GroupState
+    private var state: DurableLogState
     private let place: Int
-    private var lane = GroupLane.base
+    private var lane = DurableLane.base
     /// The number of the next chunk that is needed.
     private var from: UInt64
     /// The last chunk read from this lane.
     private var anchor: Anchor?
     /// The next page has to show that the log is still the one that was read.
     private var isUnchecked = false
-    private var reader = GroupRecordReader()
+    private var reader = DurableRecordReader()
     /// The structure of the base whose parts are arriving.
     private var tree = TreeEntry()
     /// Key hashes are seeded with the cluster's name. This maps hashes from another name to the current ones.
@@ -40,15 +40,15 @@ package struct GroupLoad {
         let epoch: UInt64
         let hash: UInt64
 
-        init(_ chunk: GroupChunk) {
+        init(_ chunk: DurableChunk) {
             let bytes = chunk.bytes
             (number, epoch, hash) = (chunk.number, chunk.epoch, XXH3.hash(bytes.span, seed: 0))
         }
     }
 
-    init(_ state: GroupState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
+    init(_ state: DurableLogState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
 
-    var request: GroupRequest { .page(epoch: state.epoch, lane: lane, from: from) }
+    var request: DurableLogRequest { .page(epoch: state.epoch, lane: lane, from: from) }
 
     /// The log was written under another cluster name. A drop names its key only by the hash, so no record may be added
     /// before a new base has replaced the log.
@@ -64,7 +64,7 @@ package struct GroupLoad {
 
     /// Takes the answer to `request`. After a fault the keys must be dropped.
     mutating func take(
-        _ page: GroupAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
+        _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
     ) throws(Fault) {
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
@@ -83,10 +83,10 @@ package struct GroupLoad {
         if page.chunks.isEmpty { from = max(from, end + 1) }
         isDone = lane == .tail && from > end
         hasCaughtUp = hasCaughtUp || isDone
-        if lane == .base, from > end { (lane, from, anchor, reader) = (.tail, state.start, nil, GroupRecordReader()) }
+        if lane == .base, from > end { (lane, from, anchor, reader) = (.tail, state.start, nil, DurableRecordReader()) }
     }
 
-    private mutating func newChunks(of page: GroupAnswer) throws(Fault) -> ArraySlice<GroupChunk> {
+    private mutating func newChunks(of page: DurableLogAnswer) throws(Fault) -> ArraySlice<DurableChunk> {
         var (chunks, needed) = (page.chunks[...], from)
         let hasSameBase = page.state.start == state.start && page.state.sealed == state.sealed
         if isUnchecked, let anchor {
