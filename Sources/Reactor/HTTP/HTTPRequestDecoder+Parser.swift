@@ -55,20 +55,20 @@ extension HTTPRequestDecoder {
 
         /// Parses the bytes in `head`, which the gate has passed, and fills in its fields. Returns false if the parser
         /// and the gate disagree.
-        mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Bool {
+        mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Bool {
             guard let report = read(head, passedBy: gate) else { return false }
             return isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
                 && report.isComplete == (gate.body == .none)
         }
 
         /// The same for a gate that has read only the request line.
-        mutating func readRequestLine(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Bool {
+        mutating func readRequestLine(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Bool {
             read(head, passedBy: gate) != nil
         }
 
         /// Reads as far as the gate has. Nil if the two disagree about the request line.
         @inline(__always)
-        private mutating func read(_ head: HTTPRequestHead, passedBy gate: HTTPGate) -> Report? {
+        private mutating func read(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Report? {
             unsafe http_parser_init(&raw, HTTP_REQUEST)
             var report = Report()
             unsafe report.fields = head.fields

@@ -33,7 +33,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     }
 
     private var memo: HTTPFieldMemo?
-    private var gate: HTTPGate
+    private var gate: HTTPHeadValidator
     private var parser = Parser()
     private var phase = Phase.idle
     /// How many heads in a row could have matched a memo, and did not.
@@ -42,7 +42,7 @@ package struct HTTPRequestDecoder: ~Copyable {
 
     /// `isSecure`: the connection speaks TLS.
     package init(limits: HTTPLimits, isSecure: Bool = false) {
-        gate = HTTPGate(limits: limits, isSecure: isSecure)
+        gate = HTTPHeadValidator(limits: limits, isSecure: isSecure)
     }
 
     /// Whether a request has been partly received, so that a read deadline applies.
@@ -140,7 +140,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     }
 
     /// A connection's first request is not remembered, because many connections have no second.
-    private mutating func remember(_ head: HTTPRequestHead, passedBy gate: HTTPGate) {
+    private mutating func remember(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) {
         if memo != nil { memoMisses += 1 }
         let isWanted = hasReadHead && memoMisses < HTTPFieldMemo.missesMax
         hasReadHead = true
@@ -172,14 +172,14 @@ extension HTTPRequestDecoder {
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         var consumed = 0
         if case .chunkEnd = phase {
-            guard try HTTPGate.chunkEnd(input) else { return (.incomplete, 0) }
+            guard try HTTPHeadValidator.chunkEnd(input) else { return (.incomplete, 0) }
             consumed = 2
             try accept(input.extracting(first: consumed))
             phase = .chunkSize
         }
         if case .chunkSize = phase {
             let line = input.extracting(droppingFirst: consumed)
-            guard let (size, length) = try HTTPGate.chunkSize(line) else { return (.incomplete, consumed) }
+            guard let (size, length) = try HTTPHeadValidator.chunkSize(line) else { return (.incomplete, consumed) }
             guard parser.readChunkSize(line.extracting(first: length), expected: size) else { throw .readingsDiffer }
             consumed += length
             if size > 0 {

@@ -218,7 +218,7 @@ extension HTTPRequestHead {
     }
 
     /// Copies the gate's results for the request line and the framing, and splits the target.
-    func place(_ gate: HTTPGate) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
+    func place(_ gate: HTTPHeadValidator) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
 
     /// The fields of this head, whose field lines begin at `start`.
     func memo(from start: Int) -> HTTPFieldMemo {
@@ -229,7 +229,7 @@ extension HTTPRequestHead {
     }
 
     /// Replaces all steps after `load`, for a head whose field lines match `memo`. `gate` has read its request line.
-    func recall(_ memo: HTTPFieldMemo, behind gate: HTTPGate) {
+    func recall(_ memo: HTTPFieldMemo, behind gate: HTTPHeadValidator) {
         let (known, fields, start) = (memo.fields, unsafe fields, UInt16(gate.length))
         precondition(known.count == fieldCount, "\(known.count) fields in room for \(fieldCount)")
         for position in known.indices { unsafe fields[position] = known[position].moved(by: start) }
@@ -237,7 +237,7 @@ extension HTTPRequestHead {
         place(gate, keepAlive: memo.keepAlive)
     }
 
-    private func place(_ gate: HTTPGate, keepAlive: Bool) {
+    private func place(_ gate: HTTPHeadValidator, keepAlive: Bool) {
         var line = Line()
         line.method = gate.method
         line.versionMinor = gate.versionMinor

@@ -24,7 +24,7 @@ package final class EventLoop: SerialExecutor, TaskExecutor, @unchecked Sendable
     let inbox = LoopInbox()
     /// The `pthread_self` of the thread that runs the loop.
     private var thread: pthread_t = 0
-    /// The thread that acts for the loop during a `LoopMeeting`; zero otherwise.
+    /// The thread that acts for the loop during a `LoopBarrier`; zero otherwise.
     let deputy = Atomic<pthread_t>(0)
     private var threadHandle = uv_thread_t()
 

@@ -1,13 +1,13 @@
 /// The event loops of a node.
 package final class LoopGroup: Sendable {
     package let loops: [EventLoop]
-    package let meeting: LoopMeeting
+    package let meeting: LoopBarrier
 
     /// Starts `count` loops. Throws when the process lacks the resources for them.
     package init(count: Int) throws {
         precondition(count > 0, "a group needs a loop")
         loops = try (0..<count).map { try EventLoop(index: $0) }
-        meeting = LoopMeeting(loops)
+        meeting = LoopBarrier(loops)
         for loop in loops {
             loop.execute { loop.watchLag() }
         }

@@ -181,9 +181,9 @@ package struct ClusterCore: Sendable {
 
     /// Sets the cargo for heartbeats sent in this step.
     private mutating func load(_ moment: Moment) {
-        membership.cargo = HeartbeatCargo(
+        membership.cargo = HeartbeatPayload(
             clock: clock.reading(now: moment.wall), roster: keeper.current.mark, epoch: placement.epoch,
-            wall: moment.wall, ahead: Array(clocksAhead.prefix(HeartbeatCargo.aheadMax)))
+            wall: moment.wall, ahead: Array(clocksAhead.prefix(HeartbeatPayload.aheadMax)))
     }
 
     private mutating func runWhatIsDue(at moment: Moment, using random: inout some RandomNumberGenerator) {

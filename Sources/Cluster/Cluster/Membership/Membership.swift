@@ -20,7 +20,7 @@ package struct Membership: Sendable {
     package internal(set) var roster: Roster
     package var settings: MembershipSettings
     /// Data that the next heartbeats carry for other cores.
-    package var cargo: HeartbeatCargo
+    package var cargo: HeartbeatPayload
 
     /// This node's incarnation. It only increases.
     package internal(set) var incarnation: Incarnation
@@ -61,7 +61,7 @@ package struct Membership: Sendable {
         self.own = own
         self.roster = roster
         self.settings = settings
-        cargo = HeartbeatCargo(clock: 0, roster: roster.mark, epoch: 0)
+        cargo = HeartbeatPayload(clock: 0, roster: roster.mark, epoch: 0)
         incarnation = Incarnation(startingAt: own.boot)
         now = moment.monotonic
         lastRoundAt = now

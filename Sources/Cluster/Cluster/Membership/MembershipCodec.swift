@@ -157,11 +157,11 @@ package enum MembershipCodec {
         let state = try reader.word(MemberState.self)
         guard incarnation > .none, state == .alive || state == .left else { throw .invalid }
         let lag = UInt64(try reader.number(UInt32.self))
-        var cargo = HeartbeatCargo(
+        var cargo = HeartbeatPayload(
             clock: try reader.number(), roster: try mark(&reader), epoch: try reader.number(),
             wall: try reader.number())
         let count = try reader.number(UInt8.self)
-        guard count <= HeartbeatCargo.aheadMax else { throw .invalid }
+        guard count <= HeartbeatPayload.aheadMax else { throw .invalid }
         for _ in 0..<count { cargo.ahead.append(try reader.nodeID()) }
         let held = try held(&reader)
         let wantsAnswer = try reader.flag()

@@ -17,7 +17,7 @@ package enum MembershipMessage: Hashable, Sendable {
         package var state: MemberState
         /// The sender's loop lag, in milliseconds.
         package var lag: UInt64
-        package var cargo: HeartbeatCargo
+        package var cargo: HeartbeatPayload
         /// The sender's or a third node's view of the receiver, which the receiver may have to refute.
         package var held: HeldView
         /// The receiver sends a heartbeat back at once.
@@ -26,7 +26,7 @@ package enum MembershipMessage: Hashable, Sendable {
 
         package init(
             sequence: UInt64, incarnation: Incarnation, state: MemberState = .alive, lag: UInt64 = 0,
-            cargo: HeartbeatCargo, held: HeldView, wantsAnswer: Bool = false, claims: [MemberClaim] = []
+            cargo: HeartbeatPayload, held: HeldView, wantsAnswer: Bool = false, claims: [MemberClaim] = []
         ) {
             self.sequence = sequence
             self.incarnation = incarnation
@@ -125,7 +125,7 @@ package enum MembershipMessage: Hashable, Sendable {
 }
 
 /// Data that heartbeats carry for other cores.
-package struct HeartbeatCargo: Hashable, Sendable {
+package struct HeartbeatPayload: Hashable, Sendable {
     /// The sender's hybrid clock: milliseconds in the upper 48 bits, as `Version.time`.
     package var clock: UInt64
     package var roster: RosterVersion

@@ -1,7 +1,7 @@
 import Cluster
 package import Reactor
 
-/// The entries of all loops, in place. Used within a `LoopMeeting` only.
+/// The entries of all loops, in place. Used within a `LoopBarrier` only.
 package final class NodeKeyspace: ForwardingKeyspace {
     private let cache: CacheDirectory
     /// By loop.

@@ -7,7 +7,7 @@ extension CacheTable {
     /// the end. Invalidated and flushed entries are skipped. Expired ones are written, because other nodes may have an
     /// older value: see `restore`. Long structures are added to `trees` instead.
     mutating func write<Tags: TagLookup & ~Copyable>(
-        _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotThings,
+        _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotItems,
         trees: inout [(version: Version, entry: TreeEntry)], bytesMax: Int, visits: inout Int, now: UInt64,
         tags: borrowing Tags
     ) -> ScanCursor? {
@@ -40,7 +40,7 @@ extension CacheTable {
     ///
     /// A clear of the partition is written as a tombstone under `clearedHash`, so any other tombstone with that hash is
     /// left out.
-    func writeMarks(at place: Int, from start: UInt64, to things: inout SnapshotThings) -> UInt64? {
+    func writeMarks(at place: Int, from start: UInt64, to things: inout SnapshotItems) -> UInt64? {
         let cleared = copies[place].clearedThrough
         if start == 0, cleared != .zero { things.append(cleared, mark: Self.clearedHash) }
         guard copies[place].marks.count > 0 else { return nil }

@@ -22,7 +22,7 @@ package struct SnapshotWalk: Sendable {
     private var place = 0
     private var stage: Stage
     /// The contents of the next block.
-    private var things = SnapshotThings()
+    private var things = SnapshotItems()
     /// This partition's long structures, frozen until their parts are written. The last one is written first.
     private var trees: [(version: Version, entry: TreeEntry)] = []
     private var treePosition = 0
@@ -118,7 +118,7 @@ package struct SnapshotWalk: Sendable {
 }
 
 /// Collects entries or tombstones for a block.
-struct SnapshotThings: Sendable {
+struct SnapshotItems: Sendable {
     private var writer = WireWriter()
     private(set) var count = 0
 
@@ -143,7 +143,7 @@ struct SnapshotThings: Sendable {
     }
 
     mutating func takeBlock(_ kind: SnapshotBlock.Kind, _ id: PartitionID) -> SnapshotBlock {
-        defer { self = SnapshotThings() }
+        defer { self = SnapshotItems() }
         return SnapshotBlock(kind, id, count: count, contents: writer.bytes)
     }
 }

@@ -14,7 +14,7 @@ import Settings
 /// releases. Whoever sees one of the changes finds the partitions of the others reserved until those are done too.
 ///
 /// Copies do not suit scripts, which may make up keys as they go. Those run in place while all loops stand still
-/// (`LoopMeeting`), at a moment when no other transaction works on copies.
+/// (`LoopBarrier`), at a moment when no other transaction works on copies.
 ///
 /// Used by one loop at a time: where it stands on its way.
 final class Transaction: @unchecked Sendable {

@@ -1,5 +1,5 @@
 /// The request line: `method SP target SP HTTP/1.x CR LF`, with no extra bytes anywhere.
-extension HTTPGate {
+extension HTTPHeadValidator {
     /// No registered method is longer than 17 bytes, so one beyond this limit is certainly unsupported.
     static let methodMax = 24
 

@@ -7,9 +7,9 @@
 ///
 /// The gate is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by byte or
 /// all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends on how
-/// the input was split. Each state runs its own inner loop. `HTTPGate+RequestLine` and `HTTPGate+Field` hold the states
+/// the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and `HTTPHeadValidator+Field` hold the states
 /// of a line and the rules that apply at its end.
-struct HTTPGate {
+struct HTTPHeadValidator {
     enum State: UInt8 {
         case method, target, version, requestLineFeed
         case line, name, value, valueLineFeed
@@ -65,10 +65,12 @@ struct HTTPGate {
     }
 
     /// For the next head on the same connection.
-    var forNextHead: HTTPGate { HTTPGate(limits: limits, isSecure: isSecure) }
+    var forNextHead: HTTPHeadValidator { HTTPHeadValidator(limits: limits, isSecure: isSecure) }
 
     /// For the trailers of this request.
-    var forTrailers: HTTPGate { HTTPGate(limits: limits, isSecure: isSecure, isTrailers: true, state: .line) }
+    var forTrailers: HTTPHeadValidator {
+        HTTPHeadValidator(limits: limits, isSecure: isSecure, isTrailers: true, state: .line)
+    }
 
     /// The length of the section in bytes, once it has passed.
     var length: Int { Int(position) }

@@ -12,7 +12,7 @@ import Synchronization
 /// Every loop is called. The last one to arrive runs the jobs while the others block, and counts as each of them for
 /// `isInLoop`. So every mutable thing still has one owner at a time.
 @safe
-package final class LoopMeeting: @unchecked Sendable {
+package final class LoopBarrier: @unchecked Sendable {
     // All variables are touched under the mutex only. It is libuv's, as in `LoopInbox`.
 
     private let loops: [EventLoop]

@@ -1,5 +1,5 @@
 /// Field lines, of heads and of trailers: `name ":" OWS value OWS CR LF`.
-extension HTTPGate {
+extension HTTPHeadValidator {
     mutating func readLineStart(_ bytes: Span<UInt8>, _ index: Int) throws(HTTPFault) -> Int {
         switch bytes[index] {
         case .carriageReturn:

@@ -1,6 +1,6 @@
 /// The lines between the chunks of a body. They have at most 20 bytes, so an incomplete line is simply read again and
 /// no state is kept between calls.
-extension HTTPGate {
+extension HTTPHeadValidator {
     /// The most hexadecimal digits in a chunk size, including leading zeros.
     static let chunkDigitsMax = 16
 
