@@ -35,9 +35,9 @@ final class JobDiskWorkerTests {
 
     private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
 
-    private func mark() {
+    private func checkpoint() {
         #expect(throws: Never.self) { try file.makeRingDraft() }
-        work(.order(.mark(RedoCheckpoint(generation: 9, write: lastWrite))))
+        work(.order(.checkpoint(RedoCheckpoint(generation: 9, write: lastWrite))))
     }
 
     private func apply(_ content: RaftContent) {
@@ -70,9 +70,9 @@ final class JobDiskWorkerTests {
 
     // MARK: Checkpoints
 
-    @Test func aMarkIsInTheDatabaseBeforeItsRingIsUsed() throws {
-        mark()
-        #expect(try copyWithoutLog().storedMark?.generation == 9)
+    @Test func aCheckpointIsInTheDatabaseBeforeItsRingIsUsed() throws {
+        checkpoint()
+        #expect(try copyWithoutLog().storedCheckpoint?.generation == 9)
     }
 
     @Test func theLogThatACrashLeftMovesIntoTheDatabase() throws {
@@ -114,7 +114,7 @@ final class JobDiskWorkerTests {
     private var vanished: [String] { reports.compactMap { if case .vanished(let path) = $0 { path } else { nil } } }
 
     @Test(arguments: ["-wal", "-redo"]) func aLogThatVanishesLosesNothing(ending: String) throws {
-        mark()
+        checkpoint()
         enqueue()
         tidy()
         HostFile.remove(file.path + ending)

@@ -29,8 +29,8 @@ struct RedoCoreTests {
         core.takeOrders().map {
             switch $0 {
             case .tasks(_, let commits): commits ? "commit" : "stage"
-            case .mark(let mark): "mark \(mark.generation)"
-            case .unmark: "unmark"
+            case .checkpoint(let checkpoint): "checkpoint \(checkpoint.generation)"
+            case .removeCheckpoint: "remove checkpoint"
             }
         }
     }
@@ -47,9 +47,9 @@ struct RedoCoreTests {
     private mutating func arm(as generation: UInt64 = 1) {
         #expect(beBusy() == .make)
         core.drafted(isMade: true)
-        #expect(orders().last == "mark \(generation)")
+        #expect(orders().last == "checkpoint \(generation)")
         core.noteCommit(through: lastWrite, allowsRing: true)
-        core.marked(generation, isStored: true)
+        core.checkpointed(generation, isStored: true)
     }
 
     private mutating func tick(_ count: Int) { for _ in 0..<count { core.take([.tidy(time: nil)], isAwaited: false) } }
@@ -62,12 +62,14 @@ struct RedoCoreTests {
         #expect(draftTask() == nil)
     }
 
-    @Test mutating func theMarkNamesTheLastWriteAtTheEndOfTheDraft() {
+    @Test mutating func theCheckpointNamesTheLastWriteAtTheEndOfTheDraft() {
         #expect([beBusy(), beBusy()] == [.make, nil])
         #expect(Set(orders()) == ["commit"])
         core.drafted(isMade: true)
-        let marks = core.takeOrders().map { if case .mark(let mark) = $0 { mark.write } else { 0 as UInt64 } }
-        #expect(marks == [4])
+        let checkpoints = core.takeOrders().map {
+            if case .checkpoint(let checkpoint) = $0 { checkpoint.write } else { 0 as UInt64 }
+        }
+        #expect(checkpoints == [4])
     }
 
     @Test mutating func aDraftWaitsWhileTheFileIsFrozenAndGoesWhenItIsIdle() {
@@ -95,14 +97,14 @@ struct RedoCoreTests {
         core.drafted(isMade: true)
         core.dropRing(resting: 0)
         #expect(beBusy() == nil)
-        core.marked(1, isStored: true)
+        core.checkpointed(1, isStored: true)
         arm(as: 2)
     }
 
     @Test mutating func anIdleRingIsDroppedAndTheNextHasANewGeneration() {
         arm()
         tick(5)
-        #expect(orders().suffix(2) == ["commit", "unmark"])
+        #expect(orders().suffix(2) == ["commit", "remove checkpoint"])
         tick(1)
         arm(as: 2)
     }
@@ -112,7 +114,7 @@ struct RedoCoreTests {
         write()
         #expect(offset() == 4_096)
         tick(3)
-        #expect(orders().last == "unmark")
+        #expect(orders().last == "remove checkpoint")
         let isTold = core.takeHang()
         tick(100)
         let isToldAgain = core.takeHang()

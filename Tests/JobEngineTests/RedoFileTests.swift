@@ -22,7 +22,7 @@ final class RedoFileTests {
         copy = try TestJobStore.opening(file.path, .found).open(JobStoreSettings())
         try file.makeRingDraft()
         ring = try file.makeRing(of: 9)
-        try copy?.stage(mark: RedoCheckpoint(generation: 9, write: 0))
+        try copy?.stage(checkpoint: RedoCheckpoint(generation: 9, write: 0))
         for number in 1...6 {
             try write(JobEntry(Self.enqueue, time: 1).bytes)
             if number == 3 { try copy?.commit() }
@@ -140,15 +140,15 @@ final class RedoFileTests {
         #expect(try logs(JobFile(path: file.path + ".damaged")) == before)
     }
 
-    @Test func aMarkWithNothingBehindItGoesWithTheFirstCommit() throws {
+    @Test func aCheckpointWithNothingBehindItGoesWithTheFirstCommit() throws {
         try copy?.commit()
         #expect(try jobsAfterCrash() == 6 && version == 102)
         try write(JobEntry(Self.enqueue, time: 1).bytes)
         try copy?.commit()
-        #expect(version == 2 && copy?.storedMark == nil)
+        #expect(version == 2 && copy?.storedCheckpoint == nil)
     }
 
-    @Test(arguments: 3...5, [true, false]) func newTablesKeepTheMark(tables: Int, areCommitted: Bool) throws {
+    @Test(arguments: 3...5, [true, false]) func newTablesKeepTheCheckpoint(tables: Int, areCommitted: Bool) throws {
         let step = StepRequest(id: copy!.machine.last.job, name: "a", .notify(result: nil))
         let commands: [JobCommand] = [.group(DurableLogCall(group: 8, .claim)), .step(step)]
         for bytes in ([JobEntry.raise] + commands.map { JobEntry($0).bytes }).prefix(tables - 2) { try write(bytes) }

@@ -7,7 +7,7 @@ struct LyingReplicaTests {
     @Test(.optimisedOnly, arguments: 0..<5 as Range<UInt64>) func noMessageOfReplicationEndsANode(_ seed: UInt64) {
         let network = ReplicaNetwork(nodes: 3, copies: 2, seed: seed) {
             $0.compareInterval = 500
-            $0.markTime = 2_000
+            $0.settlingTime = 2_000
         }
         var damage = Damage(random: SeededRandom(seed: seed))
         network.lie = { message in

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 struct RecentWritesTests {
-    private func mark(_ id: UInt64, at time: UInt64 = 10_000) -> WriteReceipt {
+    private func receipt(_ id: UInt64, at time: UInt64 = 10_000) -> WriteReceipt {
         WriteReceipt(id: WriteID(high: 0, low: id), executedAt: time, outcome: [UInt8(id)])
     }
 
@@ -13,7 +13,7 @@ struct RecentWritesTests {
     /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
     @Test func aRetryIsAnsweredAfterOtherWrites() {
         var recent = RecentWrites()
-        for number in 1...100 as ClosedRange<UInt64> { recent.insert(mark(number), now: number) }
+        for number in 1...100 as ClosedRange<UInt64> { recent.insert(receipt(number), now: number) }
         #expect(recent.answer(to: id(1), issuedAt: 9_000) == .done(outcome: [1]))
         #expect(recent.answer(to: id(101), issuedAt: 9_000) == .unknown)
     }
@@ -24,7 +24,7 @@ struct RecentWritesTests {
         let long = [UInt8](repeating: 2, count: WriteReceipt.longOutcomeBytesMax)
         for number in 1...10 as ClosedRange<UInt64> {
             recent.insert(WriteReceipt(id: id(number), executedAt: 1, outcome: long), now: number)
-            recent.insert(mark(100 + number), now: number)
+            recent.insert(receipt(100 + number), now: number)
         }
         #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: []))
         #expect(recent.answer(to: id(3), issuedAt: 0) == .done(outcome: long))
@@ -36,7 +36,7 @@ struct RecentWritesTests {
 
     @Test func theFirstOutcomeStands() {
         var recent = RecentWrites()
-        recent.insert(mark(1), now: 1)
+        recent.insert(receipt(1), now: 1)
         recent.insert(WriteReceipt(id: id(1), executedAt: 10_005, outcome: [9]), now: 2)
         #expect(recent.answer(to: id(1), issuedAt: 0) == .done(outcome: [1]))
         #expect(recent.count == 1)
@@ -44,8 +44,8 @@ struct RecentWritesTests {
 
     @Test func outcomesAreForgottenAfterTheirTime() {
         var recent = RecentWrites()
-        recent.insert(mark(1), now: 1)
-        recent.insert(mark(2), now: 5)
+        recent.insert(receipt(1), now: 1)
+        recent.insert(receipt(2), now: 5)
         recent.forget(before: 5)
         #expect(recent.answer(to: id(1), issuedAt: 0) == .unknown)
         #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: [2]))
@@ -69,26 +69,28 @@ struct RecentWritesTests {
         var random = SeededRandom(seed: seed)
         let countMax = Int.random(in: 1...300, using: &random)
         var recent = RecentWrites(countMax: countMax)
-        var twin: [(mark: WriteReceipt, at: UInt64)] = []
+        var twin: [(receipt: WriteReceipt, at: UInt64)] = []
         var now: UInt64 = 0
         for _ in 0..<3_000 {
             now += UInt64.random(in: 0...3, using: &random)
             let id = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
             let length = Int.random(in: 0...20, using: &random)
-            let mark = WriteReceipt(
+            let receipt = WriteReceipt(
                 id: id, executedAt: now, outcome: (0..<length).map { _ in .random(in: 0...9, using: &random) })
-            if !twin.contains(where: { $0.mark.id == id }) {
+            if !twin.contains(where: { $0.receipt.id == id }) {
                 if twin.count == countMax { twin.removeFirst() }
-                twin.append((mark, now))
+                twin.append((receipt, now))
             }
-            recent.insert(mark, now: now)
+            recent.insert(receipt, now: now)
             if Int.random(in: 0..<50, using: &random) == 0 {
                 let time = now - min(now, UInt64.random(in: 0...400, using: &random))
                 recent.forget(before: time)
                 twin.removeAll { $0.at < time }
             }
             let asked = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
-            let known = twin.first { $0.mark.id == asked }.map { RecentWrites.Answer.done(outcome: $0.mark.outcome) }
+            let known = twin.first { $0.receipt.id == asked }.map {
+                RecentWrites.Answer.done(outcome: $0.receipt.outcome)
+            }
             #expect(recent.answer(to: asked, issuedAt: .max / 2) == known ?? .unknown, "seed \(seed)")
             #expect(recent.count == twin.count)
         }
@@ -101,13 +103,13 @@ struct RecentWritesTests {
             recent.insert(WriteReceipt(id: id(time), executedAt: time, outcome: []), now: time)
         }
         #expect(recent.count == 1_500)
-        recent.insert(mark(1), now: 20_000)
+        recent.insert(receipt(1), now: 20_000)
         #expect(recent.count == 10)
     }
 
     @Test func aFullTableRefusesWhatItMayHaveForgotten() {
         var recent = RecentWrites(countMax: 2)
-        for number in 1...3 as ClosedRange<UInt64> { recent.insert(mark(number, at: 10_000 + number), now: number) }
+        for number in 1...3 as ClosedRange<UInt64> { recent.insert(receipt(number, at: 10_000 + number), now: number) }
         #expect(recent.count == 2)
         #expect(recent.answer(to: id(1), issuedAt: 9_990) == .forgotten)
         #expect(recent.answer(to: id(4), issuedAt: 10_501) == .forgotten)

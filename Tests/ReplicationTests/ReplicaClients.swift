@@ -204,7 +204,7 @@ final class ReplicaClients {
             _ = node.store.apply(entry)
             record = ReplicaRecord(
                 entries: [entry],
-                mark: WriteReceipt(
+                receipt: WriteReceipt(
                     id: id, executedAt: network.moment(at: node).wall, outcome: outcome,
                     touched: touched ?? TouchedKey([entry])))
         }

@@ -79,9 +79,9 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19.
-    @Test func marksAreForgottenOnceEveryNodeOfTheRosterKnows() throws {
+    @Test func tombstonesAreForgottenOnceEveryNodeOfTheRosterKnows() throws {
         let network = try ReplicaNetwork.settled {
-            $0.markTime = 5_000
+            $0.settlingTime = 5_000
             $0.compareInterval = 1_000
         }
         _ = try network.write(.put(1))
@@ -97,7 +97,7 @@ struct ReplicaHealingTests {
     /// Cache rule 19 ◆: with owners only, a value written at an isolated non-owner came back.
     @Test func whatAnIsolatedNodeWroteDoesNotOutliveItsDeletion() throws {
         let network = try ReplicaNetwork.settled {
-            $0.markTime = 2_000
+            $0.settlingTime = 2_000
             $0.compareInterval = 1_000
         }
         network.cut(0, 2)
@@ -132,9 +132,9 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: past the share of the budget, absent nodes are void.
-    @Test func aNodeThatReturnsAfterMarksWereForgottenWithoutItIsEmptyHanded() throws {
+    @Test func aNodeThatReturnsAfterTombstonesWereForgottenWithoutItIsEmptyHanded() throws {
         let network = try ReplicaNetwork.settled {
-            $0.markTime = 5_000
+            $0.settlingTime = 5_000
             $0.compareInterval = 1_000
         }
         _ = try network.write(.put(1))
@@ -158,7 +158,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: those who are there are asked at once.
-    @Test func marksThatTakeTooMuchGoWithinSeconds() throws {
+    @Test func tombstonesThatTakeTooMuchGoWithinSeconds() throws {
         let network = try ReplicaNetwork.settled()
         network.kill(2)
         for key in 1...9 as ClosedRange<UInt64> { _ = try network.write(.delete, key: key) }
@@ -278,10 +278,10 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: a mark that comes late is older than those that all know of already.
-    @Test(.optimisedOnly) func aMarkThatCameLateIsKeptForThoseWhoAreAway() throws {
+    @Test(.optimisedOnly) func aTombstoneThatCameLateIsKeptForThoseWhoAreAway() throws {
         let network = try ReplicaNetwork.settled(nodes: 4) {
             $0.compareInterval = 1_000
-            $0.markTime = 3_000
+            $0.settlingTime = 3_000
         }
         _ = try network.write(.put(1))
         for other in 0..<3 { network.cut(other, 3) }
@@ -298,9 +298,9 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: an answer to a comparison names marks that are forgotten while it is on its way.
-    @Test(.optimisedOnly) func marksThatAreForgottenDuringAComparisonDoNotComeBack() throws {
+    @Test(.optimisedOnly) func tombstonesThatAreForgottenDuringAComparisonDoNotComeBack() throws {
         let network = try ReplicaNetwork.settled {
-            $0.markTime = 1_000
+            $0.settlingTime = 1_000
             $0.compareInterval = 10
             $0.retryTime = 1
         }
@@ -312,7 +312,7 @@ struct ReplicaHealingTests {
         #expect(network.run(atMost: 2_000) { network[0].store.tombstoneCount == 19 })
         network.run(for: 500)
         // A node that is to keep nothing has them too: it has stood in, say.
-        for mark in network[0].store.held.values { _ = network[2].store.apply(mark) }
+        for tombstone in network[0].store.held.values { _ = network[2].store.apply(tombstone) }
         var (least, next) = (19, 100 as UInt64)
         network.run(for: 3_000) {
             // There is something to take from it all the time.

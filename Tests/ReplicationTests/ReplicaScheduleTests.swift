@@ -23,7 +23,7 @@ struct ReplicaSchedule {
         let network = ReplicaNetwork(nodes: count, copies: Int.random(in: 2...3, using: &random), seed: seed) {
             $0.fillAfter = 2_000
             $0.compareInterval = 1_000
-            $0.markTime = 8_000
+            $0.settlingTime = 8_000
         }
         prepare(network)
         let name = "seed \(seed), \(count) nodes, \(network.copies) copies"

@@ -198,7 +198,7 @@ struct ReplicaWriteTests {
         var toldBack = 0
         var hasLost = false
         network.loses = { message, receiver in
-            if case .marks = message.body, receiver == network[0].id { toldBack += 1 }
+            if case .receipts = message.body, receiver == network[0].id { toldBack += 1 }
             guard case .replicate = message.body, receiver == network[1].id, !hasLost else { return false }
             hasLost = true
             return true

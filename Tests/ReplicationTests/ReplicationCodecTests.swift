@@ -11,7 +11,7 @@ struct ReplicationCodecTests {
         reign: Reign(rawValue: 7), edit: 3, primary: copy,
         complete: [copy, CopyID(node: NodeID("b")!, boot: BootID(rawValue: 2))], missed: [NodeID("z")!, NodeID("c")!],
         base: Edition(reign: Reign(rawValue: 5), primary: copy, edit: 2))
-    static let mark = WriteReceipt(
+    static let receipt = WriteReceipt(
         id: WriteID(high: 1, low: .max), executedAt: 77, outcome: [1, 2, 3], touched: .init(rawValue: 4))
     static let put = ReplicaEntry(
         keyHash: 1 << 63, version: Version(time: 99, node: 4), content: .put(Array("value".utf8)))
@@ -29,7 +29,7 @@ struct ReplicationCodecTests {
         .replicate(
             .init(
                 stream: 3, first: 9, isStart: true,
-                records: [.init(entries: [put, drop, clear], mark: mark), .init(entries: [])],
+                records: [.init(entries: [put, drop, clear], receipt: receipt), .init(entries: [])],
                 upkeep: .forget(through: 8))),
         .replicate(
             .init(stream: 3, first: 9, isStart: false, records: [], upkeep: .expire(through: 9, leavesTombstones: true))
@@ -46,12 +46,12 @@ struct ReplicationCodecTests {
                 ],
                 root: 6, isVacant: false)),
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
-        .marks([mark, mark]), .holding, .dismiss(root: 8),
+        .receipts([receipt, receipt]), .holding, .dismiss(root: 8),
         .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)),
         .ready(session: 9), .surrender, .pull(number: 1, keyHash: 2, start: 3), .poll(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
         .polled(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
-        .marks([WriteReceipt(id: mark.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
+        .receipts([WriteReceipt(id: receipt.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
 
     static let messages = bodies.map {

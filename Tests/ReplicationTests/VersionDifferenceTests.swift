@@ -27,7 +27,7 @@ struct VersionDifferenceTests {
     }
 
     /// An entry and the mark of its end have one version. Whoever asked for the entry would be sent it for ever.
-    @Test func aMarkIsNewerThanTheEntryThatItEnded() {
+    @Test func aTombstoneIsNewerThanTheEntryThatItEnded() {
         #expect(difference([held(1, 5)], [held(1, 5, isTombstone: true)]) == [[], [1]])
         #expect(difference([held(1, 5, isTombstone: true)], [held(1, 5)]) == [[1], []])
         #expect(difference([held(1, 5, isTombstone: true)], [held(1, 6)]) == [[], [1]])

@@ -5,7 +5,7 @@ extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)
     {
         switch message.body {
-        case .acknowledge, .marks, .pull, .part, .poll: break
+        case .acknowledge, .receipts, .pull, .part, .poll: break
         case .replicate(let batch): isReviewDue = isReviewDue || batch.isStart || source == nil
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
             .ready, .surrender, .polled:
@@ -21,7 +21,7 @@ extension PartitionReplica {
                 return grant(number, until: until, to: copy.node, in: message.reign)
             }
             if !holdBack(message, from: copy, &store) { obey(message, copy, &store) }
-        case .marks(let marks): if !holdBack(message, from: copy, &store) { heard(marks, of: copy) }
+        case .receipts(let receipts): if !holdBack(message, from: copy, &store) { heard(receipts, of: copy) }
         case .pull(let number, let keyHash, let start):
             lend(keyHash, from: start, pullNumber: number, to: copy.node, &store)
         case .part(let part): received(part, from: copy, &store)
@@ -48,7 +48,8 @@ extension PartitionReplica {
         case .exchange(let exchange): take(exchange, from: copy, in: message.reign, &store)
         case .offer(let offer): offered(offer, from: copy, in: message.reign, &store)
         case .dismiss(let root): dismissed(root, &store)
-        case .record, .marks, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender,
+        case .record, .receipts, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding,
+            .surrender,
             .pull, .part, .poll, .polled:
             preconditionFailure("not the primary's")
         }
@@ -74,7 +75,7 @@ extension PartitionReplica {
             reigning?.vacant[copy.node] = nil
         case .surrender: surrendered(copy)
         case .polled(let vote): polled(vote, by: copy)
-        case .record, .marks, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .poll:
+        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .poll:
             preconditionFailure("not a copy's")
         }
     }

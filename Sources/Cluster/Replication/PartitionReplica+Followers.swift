@@ -124,7 +124,7 @@ extension PartitionReplica {
         if hasDeclined(copy.node), reigning?.session(with: copy.node) != nil { return }
         if case .yielding(copy, _, _) = reigning?.phase { keep() }
         dismissFollower(copy)
-        reigning?.declined[copy.node] = now + settings.markTime
+        reigning?.declined[copy.node] = now + settings.settlingTime
         reigning?.volunteers.insert(copy.node)
     }
 }

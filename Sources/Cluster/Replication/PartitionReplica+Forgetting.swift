@@ -76,16 +76,17 @@ extension PartitionReplica {
     /// Adds tombstones for the `unheard` keys that are gone from the store. Expiry and eviction leave none while every
     /// copy is expected to hear of the removal. But a copy that missed the write may hold an older value of the key,
     /// and would bring it back (Cache rule 19).
-    mutating func markUnheard(_ store: inout some ReplicaStore & ~Copyable) {
+    mutating func deleteUnheard(_ store: inout some ReplicaStore & ~Copyable) {
         guard let unheard = reigning?.unheard, !unheard.isEmpty else { return }
         reigning?.unheard = [:]
-        var marks: [ReplicaEntry] = []
+        var tombstones: [ReplicaEntry] = []
         for (keyHash, version) in unheard.sorted(by: { $0.key < $1.key })
         where store.versions(in: keyHash...keyHash, countMax: 1).isEmpty {
-            let mark = ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true))
-            if store.apply(mark) { marks.append(mark) }
+            let tombstone = ReplicaEntry(
+                keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true))
+            if store.apply(tombstone) { tombstones.append(tombstone) }
         }
-        dropped(marks)
+        dropped(tombstones)
     }
 
     /// Removes expired entries before digests are compared, so that they cause no difference. Returns whether expiry
@@ -101,15 +102,15 @@ extension PartitionReplica {
         return leavesTombstones
     }
 
-    /// The primary forgets tombstones once every roster node has known of them for `markTime`.
-    mutating func forgetMarksIfDue(_ store: inout some ReplicaStore & ~Copyable) {
+    /// The primary forgets tombstones once every roster node has known of them for `settlingTime`.
+    mutating func forgetTombstonesIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         guard let reigning, case .serving = reigning.phase, store.tombstoneCount > 0 else { return }
         guard let forgetting = reigning.forgetting else {
             if wall << 16 > floor { self.reigning?.forgetting = Forgetting(time: wall << 16) }
             return
         }
         if let since = forgetting.knownSince {
-            if now >= since + settings.markTime { forgetEverywhere(through: forgetting.time, &store) }
+            if now >= since + settings.settlingTime { forgetEverywhere(through: forgetting.time, &store) }
         } else if areConfirmed(view.order, forgetting.time) {
             self.reigning?.forgetting?.knownSince = now
         }

@@ -15,7 +15,7 @@ extension PartitionReplica {
 
     /// A write that is too large for one record arrives in pieces, and only the last piece has a mark.
     mutating func noteTear(after record: ReplicaRecord) {
-        if record.mark != nil {
+        if record.receipt != nil {
             tornUntil = 0
         } else if record.entries.contains(where: \.isWritten) {
             tornUntil = now + settings.tornTime

@@ -35,7 +35,7 @@ extension PartitionReplica {
         if record?.primary != new.primary { (source, backlogs) = (nil, [:]) }
         record = new
         if reigning != nil { stepDown(for: new) }
-        countMarksOfPrimary()
+        countReceiptsOfPrimary()
         nextHoldingAt = min(nextHoldingAt, now)
         if new.primary == own { beginInherited(isReady: isReady, isNew: isNew) }
     }

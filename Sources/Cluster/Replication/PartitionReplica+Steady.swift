@@ -47,13 +47,13 @@ extension PartitionReplica {
         _ record: ReplicaRecord, at position: StreamPosition, from sender: CopyID,
         _ store: inout some ReplicaStore & ~Copyable, into frames: inout PeerOutbox, at moment: Moment
     ) -> UInt64? {
-        guard steadyReign(at: moment) == position.reign, !isPrimary, record.isOnePut, let mark = record.mark,
+        guard steadyReign(at: moment) == position.reign, !isPrimary, record.isOnePut, let receipt = record.receipt,
             let known = source, known.primary == sender, known.last + 1 == position.sequence
         else { return nil }
         source = Source(primary: sender, link: known.link, last: position.sequence)
         let entry = record.entries[0]
         _ = store.apply(entry)
-        recent.insert(mark, now: now)
+        recent.insert(receipt, now: now)
         ReplicationCodec.append(acknowledgementOf: position, pressure: store.pressure, to: sender.node, in: &frames)
         return entry.version.time
     }
@@ -84,7 +84,7 @@ extension PartitionReplica {
 extension ReplicaRecord {
     /// Whether it is a request's only change, and a put that shares a frame with others.
     fileprivate var isOnePut: Bool {
-        guard entries.count == 1, mark != nil, case .put(let bytes) = entries[0].content else { return false }
+        guard entries.count == 1, receipt != nil, case .put(let bytes) = entries[0].content else { return false }
         return bytes.count <= PeerOutbox.sharedMax / 2
     }
 }

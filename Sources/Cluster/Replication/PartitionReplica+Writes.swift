@@ -64,7 +64,7 @@ extension PartitionReplica {
     package var isFollowerPressed: Bool { writes.followers.contains(where: \.isPressed) }
 
     mutating func append(_ record: ReplicaRecord) {
-        if let mark = record.mark { recent.insert(mark, now: now) }
+        if let receipt = record.receipt { recent.insert(receipt, now: now) }
         if isPrimary { writes.append(record) }
     }
 
@@ -117,7 +117,7 @@ extension PartitionReplica {
             } else {
                 for entry in record.entries { _ = store.apply(entry) }
             }
-            if let mark = record.mark { recent.insert(mark, now: now) }
+            if let receipt = record.receipt { recent.insert(receipt, now: now) }
             noteTear(after: record)
         }
         switch batch.upkeep {

@@ -316,10 +316,10 @@ package struct PartitionReplica: Sendable {
             endFetchingIfDue()
             reviewLease()
             settlePending()
-            markUnheard(&store)
+            deleteUnheard(&store)
             yieldIfDue(&store)
             planSessions(&store)
-            forgetMarksIfDue(&store)
+            forgetTombstonesIfDue(&store)
             tellHolding(&store)
         }
         dropsLeaveTombstones = isPerhapsHeldElsewhere

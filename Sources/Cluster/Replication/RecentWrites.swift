@@ -27,7 +27,7 @@ package struct RecentWrites: Sendable {
         let touched: TouchedKey
     }
 
-    /// Beyond this many marks, those older than `ReplicationLimits.markTimeMin` are dropped early.
+    /// Beyond this many marks, those older than `ReplicationLimits.receiptTimeMin` are dropped early.
     private let countUsual: Int
     /// The hard limit: `heads.count <= countMax`.
     private let countMax: Int
@@ -53,7 +53,7 @@ package struct RecentWrites: Sendable {
     /// The latest `executedAt` of any mark that was dropped early, or zero if none was.
     private var forgottenThrough: UInt64 = 0
 
-    package init(countUsual: Int = ReplicationLimits.marksUsual, countMax: Int = ReplicationLimits.marksMax) {
+    package init(countUsual: Int = ReplicationLimits.receiptsUsual, countMax: Int = ReplicationLimits.receiptsMax) {
         precondition((1...1 << 20).contains(countMax))
         (self.countUsual, self.countMax) = (countUsual, countMax)
     }
@@ -77,34 +77,36 @@ package struct RecentWrites: Sendable {
     }
 
     /// Remembers a mark, unless its id is already known. `now` is in monotonic milliseconds.
-    package mutating func insert(_ mark: WriteReceipt, now: UInt64) {
-        if let slot = slot(of: mark.id), slots[slot] != 0 { return }
+    package mutating func insert(_ receipt: WriteReceipt, now: UInt64) {
+        if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
         while heads.count == countMax
-            || heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.markTimeMin <= now
+            || heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.receiptTimeMin <= now
         {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()
         }
-        guard mark.outcome.count <= WriteReceipt.outcomeBytesMax else {
-            insert(WriteReceipt(id: mark.id, executedAt: mark.executedAt, outcome: [], touched: mark.touched), now: now)
-            longIDs.append(mark.id)
-            longOutcomes[mark.id] = mark.outcome
-            longBytes += mark.outcome.count
+        guard receipt.outcome.count <= WriteReceipt.outcomeBytesMax else {
+            insert(
+                WriteReceipt(id: receipt.id, executedAt: receipt.executedAt, outcome: [], touched: receipt.touched),
+                now: now)
+            longIDs.append(receipt.id)
+            longOutcomes[receipt.id] = receipt.outcome
+            longBytes += receipt.outcome.count
             while longBytes > ReplicationLimits.longOutcomesBytesMax { removeFirstLong() }
             return
         }
         // Grows by an eighth, because the deque on its own would grow by half.
-        let bytes = outcomes.count + mark.outcome.count
+        let bytes = outcomes.count + receipt.outcome.count
         if bytes > outcomeRoom {
             outcomeRoom = bytes + bytes / 8 + 16
             outcomes.reserveCapacity(outcomeRoom)
         }
-        outcomes.append(contentsOf: mark.outcome)
+        outcomes.append(contentsOf: receipt.outcome)
         heads.append(
             Head(
-                id: mark.id, executedAt: mark.executedAt, arrivedAt: now, end: goneBytes + UInt64(outcomes.count),
-                touched: mark.touched))
-        guard heads.count * 4 <= slots.count * 3, let slot = slot(of: mark.id) else { return rebuild() }
+                id: receipt.id, executedAt: receipt.executedAt, arrivedAt: now, end: goneBytes + UInt64(outcomes.count),
+                touched: receipt.touched))
+        guard heads.count * 4 <= slots.count * 3, let slot = slot(of: receipt.id) else { return rebuild() }
         slots[slot] = number(heads.count - 1)
     }
 

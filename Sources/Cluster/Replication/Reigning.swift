@@ -34,7 +34,7 @@ struct Reigning: Sendable {
     var patience: [NodeID: UInt64] = [:]
     /// Peers that have no room for this partition, and until when they are passed over as followers.
     var declined: [NodeID: UInt64] = [:]
-    /// The versions of recent writes that struck or lost copies may have missed, by key hash; see `markUnheard`.
+    /// The versions of recent writes that struck or lost copies may have missed, by key hash; see `deleteUnheard`.
     var unheard: [UInt64: Version] = [:]
     /// The backoff after a cancelled handover: the earliest time for the next attempt.
     var nextYieldAt: UInt64 = 0

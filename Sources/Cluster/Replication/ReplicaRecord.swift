@@ -130,14 +130,14 @@ package enum DropReason: UInt8, CaseIterable, Sendable {
 package struct ReplicaRecord: Hashable, Sendable {
     package let entries: [ReplicaEntry]
     /// Nil if no request caused the changes, or if its outcome need not be remembered.
-    package let mark: WriteReceipt?
+    package let receipt: WriteReceipt?
 
     package static let entriesMax = 1 << 12
 
-    package init(entries: [ReplicaEntry], mark: WriteReceipt? = nil) {
+    package init(entries: [ReplicaEntry], receipt: WriteReceipt? = nil) {
         precondition(entries.count <= Self.entriesMax, "a record of \(entries.count) entries")
         self.entries = entries
-        self.mark = mark
+        self.receipt = receipt
     }
 
     /// Bytes of entries in one record, well below the limit for a message. A single entry may be longer.
@@ -149,7 +149,7 @@ package struct ReplicaRecord: Hashable, Sendable {
     }
 
     /// The encoded size.
-    var byteCount: Int { entries.reduce(3 + (mark?.byteCount ?? 0)) { $0 + $1.byteCount } }
+    var byteCount: Int { entries.reduce(3 + (receipt?.byteCount ?? 0)) { $0 + $1.byteCount } }
 }
 
 /// The version that a copy holds of a key. `isTombstone` says that it is a tombstone.

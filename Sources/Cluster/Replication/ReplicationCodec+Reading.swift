@@ -34,11 +34,11 @@ extension ReplicationCodec {
         case .exchanged:
             let session = try reader.number(UInt64.self)
             body = .exchanged(session: session, try entries(&reader))
-        case .marks:
+        case .receipts:
             let count = try count(&reader, UInt16.self, max: ReplicationLimits.receiptsPerMessage)
-            var marks: [WriteReceipt] = []
-            for _ in 0..<count { marks.append(try mark(&reader)) }
-            body = .marks(marks)
+            var receipts: [WriteReceipt] = []
+            for _ in 0..<count { receipts.append(try receipt(&reader)) }
+            body = .receipts(receipts)
         case .holding: body = .holding
         case .dismiss: body = .dismiss(root: try reader.number())
         case .offer:
@@ -162,7 +162,7 @@ extension ReplicationCodec {
         // A literal is cheaper than an array that grows.
         var entries = count > 0 ? [try entry(&reader)] : []
         while entries.count < count { entries.append(try entry(&reader)) }
-        return ReplicaRecord(entries: entries, mark: try reader.flag() ? try mark(&reader) : nil)
+        return ReplicaRecord(entries: entries, receipt: try reader.flag() ? try receipt(&reader) : nil)
     }
 
     private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {
@@ -207,7 +207,7 @@ extension ReplicationCodec {
         return Version(time: time, node: try reader.number())
     }
 
-    static func mark(_ reader: inout WireReader) throws(WireFault) -> WriteReceipt {
+    static func receipt(_ reader: inout WireReader) throws(WireFault) -> WriteReceipt {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
         let executedAt = try reader.number(UInt64.self)

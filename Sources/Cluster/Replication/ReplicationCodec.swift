@@ -41,7 +41,7 @@ package enum ReplicationCodec {
         case versions = 7
         case exchange = 8
         case exchanged = 9
-        case marks = 10
+        case receipts = 10
         case holding = 11
         case dismiss = 12
         case offer = 13
@@ -131,9 +131,9 @@ package enum ReplicationCodec {
         case .exchanged(let session, let entries):
             writer.append(session)
             write(entries, to: &writer)
-        case .marks(let marks):
-            writer.append(UInt16(marks.count))
-            for mark in marks { write(mark, to: &writer) }
+        case .receipts(let receipts):
+            writer.append(UInt16(receipts.count))
+            for receipt in receipts { write(receipt, to: &writer) }
         }
     }
 
@@ -165,7 +165,7 @@ package enum ReplicationCodec {
         case .versions: .versions
         case .exchange: .exchange
         case .exchanged: .exchanged
-        case .marks: .marks
+        case .receipts: .receipts
         case .holding: .holding
         case .dismiss: .dismiss
         case .offer: .offer
@@ -237,8 +237,8 @@ package enum ReplicationCodec {
     static func write(_ record: ReplicaRecord, to writer: inout WireWriter) {
         writer.append(UInt16(record.entries.count))
         for entry in record.entries { write(entry, to: &writer) }
-        writer.append(record.mark != nil)
-        if let mark = record.mark { write(mark, to: &writer) }
+        writer.append(record.receipt != nil)
+        if let receipt = record.receipt { write(receipt, to: &writer) }
     }
 
     private static func write(_ entries: [ReplicaEntry], to writer: inout WireWriter) {
@@ -275,16 +275,16 @@ package enum ReplicationCodec {
         writer.append(raw: bytes)
     }
 
-    static func write(_ mark: WriteReceipt, to writer: inout WireWriter) {
+    static func write(_ receipt: WriteReceipt, to writer: inout WireWriter) {
         writer.appendNumbers {
-            $0.append(mark.id.high)
-            $0.append(mark.id.low)
-            $0.append(mark.executedAt)
-            $0.append(mark.touched.rawValue)
-            $0.append(mark.outcome.count > WriteReceipt.outcomeBytesMax ? .max : UInt16(mark.outcome.count))
+            $0.append(receipt.id.high)
+            $0.append(receipt.id.low)
+            $0.append(receipt.executedAt)
+            $0.append(receipt.touched.rawValue)
+            $0.append(receipt.outcome.count > WriteReceipt.outcomeBytesMax ? .max : UInt16(receipt.outcome.count))
         }
-        if mark.outcome.count > WriteReceipt.outcomeBytesMax { writer.append(UInt32(mark.outcome.count)) }
-        writer.append(raw: mark.outcome)
+        if receipt.outcome.count > WriteReceipt.outcomeBytesMax { writer.append(UInt32(receipt.outcome.count)) }
+        writer.append(raw: receipt.outcome)
     }
 
     private static func write(_ comparison: ReplicationMessage.Comparison, to writer: inout WireWriter) {

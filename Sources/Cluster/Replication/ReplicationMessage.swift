@@ -19,7 +19,8 @@ package struct ReplicationMessage: Hashable, Sendable {
     package var isAskedForAgain: Bool {
         switch body {
         case .exchange, .exchanged: true
-        case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .marks, .holding, .dismiss,
+        case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .receipts, .holding,
+            .dismiss,
             .offer, .ready, .surrender, .pull, .part, .poll, .polled:
             false
         }
@@ -42,7 +43,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
         /// Marks of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
-        case marks([WriteReceipt])
+        case receipts([WriteReceipt])
         /// The sender holds entries of a partition that it does not own (Cache rule 18).
         case holding
         /// Enough other nodes have the holder's entries. It may drop them if its digest is still `root`.

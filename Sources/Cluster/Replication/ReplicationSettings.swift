@@ -22,7 +22,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var retryTime: UInt64 = 100
     /// Tombstones are kept for this long after all nodes know of them (Cache rule 19). A node that surrenders its copy
     /// is also passed over for this long.
-    package var markTime: UInt64 = 60_000
+    package var settlingTime: UInt64 = 60_000
     /// How long a primary may be suspect before complete copies answer reads (Cache rule 12).
     package var suspectReadTime: UInt64 = 50
     /// A read lease ends this long after it was asked for (Cache rule 40).
@@ -56,11 +56,11 @@ package enum ReplicationLimits {
     package static let fetchPeersMax = 16
     /// Outcomes that a partition usually remembers. Beyond this the oldest are dropped, and a retry of a write from
     /// that time is refused.
-    package static let marksUsual = 1 << 16
-    /// The minimum time that an outcome is kept, in milliseconds, unless `marksMax` is reached. A peer's first try
+    package static let receiptsUsual = 1 << 16
+    /// The minimum time that an outcome is kept, in milliseconds, unless `receiptsMax` is reached. A peer's first try
     /// looks like a retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
-    package static let markTimeMin: UInt64 = 1_500
-    package static let marksMax = 1 << 20
+    package static let receiptTimeMin: UInt64 = 1_500
+    package static let receiptsMax = 1 << 20
     package static let receiptsPerMessage = 1 << 10
     /// Bytes in one message on the control link, so that it fits one frame. A single record may be longer.
     package static let controlBytes = 60 << 10

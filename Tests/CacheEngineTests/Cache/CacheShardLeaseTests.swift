@@ -185,9 +185,9 @@ import Testing
         func deleteElsewhere() {
             cache.on("key") { shard in
                 let version = Version(time: shard.keyspace.clockReading + 1, node: 9)
-                let mark = ReplicaEntry(
+                let tombstone = ReplicaEntry(
                     keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true))
-                _ = shard.keyspace.store(of: shard.partition(of: "key".utf8.span)).apply(mark)
+                _ = shard.keyspace.store(of: shard.partition(of: "key".utf8.span)).apply(tombstone)
                 shard.keyspace.merge(time: version.time)
             }
         }

@@ -160,7 +160,7 @@ extension CacheTable {
             expected.digests += partitions[place].digest.bytes
             indexed += partitions[place].index.count
             expected.indexes += copies[place].byKeyHash.bytes
-            expected.marks += copies[place].marks.bytes
+            expected.tombstones += copies[place].tombstones.bytes
             foreign += copies[place].isPrimary ? 0 : partitions[place].index.count
             auditPartition(place)
         }
@@ -228,13 +228,14 @@ extension CacheTable {
         #expect(Set(refs) == Set(collected) && refs.count == collected.count)
         #expect(Set(refs.map { keyHash(arena.record($0)) }).count == refs.count)
         let cleared = copies[place].clearedThrough
-        #expect(copies[place].marks.count + (cleared == .zero ? 0 : 1) == partitions[place].marks)
+        #expect(copies[place].tombstones.count + (cleared == .zero ? 0 : 1) == partitions[place].tombstones)
         #expect(refs.allSatisfy { arena.record($0).version > cleared })
-        if cleared != .zero { buckets[0] ^= PartitionDigest.markWord(Self.clearedHash, cleared) }
+        if cleared != .zero { buckets[0] ^= PartitionDigest.tombstoneWord(Self.clearedHash, cleared) }
         var words: [(bucket: Int, word: UInt64)] = []
-        copies[place].marks.forEach(in: 0..<1 << 32) { mark in
-            words.append((Int(mark.keyHash >> 56), PartitionDigest.markWord(mark.keyHash, mark.version)))
-            #expect(ref(of: mark.keyHash, at: place) == 0)
+        copies[place].tombstones.forEach(in: 0..<1 << 32) { tombstone in
+            words.append(
+                (Int(tombstone.keyHash >> 56), PartitionDigest.tombstoneWord(tombstone.keyHash, tombstone.version)))
+            #expect(ref(of: tombstone.keyHash, at: place) == 0)
         }
         for word in words { buckets[word.bucket] ^= word.word }
     }

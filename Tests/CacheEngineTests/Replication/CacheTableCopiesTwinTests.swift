@@ -199,6 +199,6 @@ private struct Replicas: ~Copyable {
         replicas.first.table.dropAll(at: 0)
         replicas.first.table.audit()
         #expect(replicas.first.table.digestRoot(of: Replicas.partition) == 0)
-        #expect(replicas.first.table.use.marks == 0 && replicas.first.table.use.digests == 0)
+        #expect(replicas.first.table.use.tombstones == 0 && replicas.first.table.use.digests == 0)
     }
 }

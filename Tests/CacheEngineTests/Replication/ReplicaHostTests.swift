@@ -119,7 +119,7 @@ struct ReplicaHostTests {
     }
 
     /// Cache rule 19: a node that is away is waited for only while the marks have room.
-    @Test(.optimisedOnly) func marksGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
+    @Test(.optimisedOnly) func tombstonesGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
         let owners = cluster.owners(of: partition)
@@ -130,11 +130,11 @@ struct ReplicaHostTests {
             shard.delete(7, partition, wall: host.loop.now)
             host.commitDrops()
         }
-        func marks(_ id: NodeID) -> Int { cluster.ask(id, partition) { $1.store(of: partition).tombstoneCount } }
-        #expect(Deadline.waitUntil { marks(owners[1]) == 1 })
-        #expect(marks(owners[0]) == 1)
+        func tombstones(_ id: NodeID) -> Int { cluster.ask(id, partition) { $1.store(of: partition).tombstoneCount } }
+        #expect(Deadline.waitUntil { tombstones(owners[1]) == 1 })
+        #expect(tombstones(owners[0]) == 1)
         cluster.ask(owners[0], partition) { $1.hasTooManyTombstones = true }
-        #expect(Deadline.waitUntil { marks(owners[0]) + marks(owners[1]) == 0 })
+        #expect(Deadline.waitUntil { tombstones(owners[0]) + tombstones(owners[1]) == 0 })
         cluster.stop()
     }
 

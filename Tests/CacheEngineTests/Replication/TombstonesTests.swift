@@ -8,7 +8,7 @@ import Testing
     @Test(arguments: [1, 2, 3] as [UInt64])
     func marksAgreeWithADictionary(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        var marks = Tombstones()
+        var tombstones = Tombstones()
         var twin: [UInt64: Version] = [:]
         for turn in 1...4_000 {
             // Many share an upper half.
@@ -16,28 +16,28 @@ import Testing
             let version = Version(time: UInt64(turn), node: 1)
             switch Int.random(in: 0..<100, using: &random) {
             case 0..<60:
-                let old = marks.set(hash, version)
+                let old = tombstones.set(hash, version)
                 #expect(old == twin.updateValue(version, forKey: hash))
             case 60..<99:
-                let old = marks.remove(hash)
+                let old = tombstones.remove(hash)
                 #expect(old == twin.removeValue(forKey: hash))
             default:
                 let time = UInt64(turn) - min(UInt64(turn), 300)
-                let gone = marks.forget { $0.time <= time }
+                let gone = tombstones.forget { $0.time <= time }
                 #expect(Set(gone.map(\.keyHash)) == Set(twin.filter { $0.value.time <= time }.keys), "seed \(seed)")
                 twin = twin.filter { $0.value.time > time }
             }
-            let (count, known) = (marks.count, marks.version(of: hash))
+            let (count, known) = (tombstones.count, tombstones.version(of: hash))
             #expect(count == twin.count && known == twin[hash])
         }
         for start in [UInt64(0), 1 << 30, 1 << 31] {
             let range = start..<(start + 1 << 31)
             var seen: Set<UInt64> = []
-            marks.forEach(in: range) { seen.insert($0.keyHash) }
+            tombstones.forEach(in: range) { seen.insert($0.keyHash) }
             #expect(seen == Set(twin.keys.filter { range.contains($0 >> 32) }))
         }
-        _ = marks.forget { _ in true }
-        let (count, size) = (marks.count, marks.bytes)
+        _ = tombstones.forget { _ in true }
+        let (count, size) = (tombstones.count, tombstones.bytes)
         #expect(count == 0 && size == 0)
     }
 }

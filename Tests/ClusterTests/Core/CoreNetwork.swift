@@ -127,7 +127,7 @@ final class CoreNetwork {
                 directed[id, default: []].append(directive)
                 guard let time = node.diskTime else { continue }
                 at(now + time) { [self] in kept[id] = roster }
-                later(id, after: time, .rosterKept(roster.mark))
+                later(id, after: time, .rosterKept(roster.version))
             default: directed[id, default: []].append(directive)
             }
         }

@@ -48,7 +48,7 @@ struct LinkTableTests {
         for (id, number, versions) in [(b, 2, 5...7), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
-                roster: roster.mark)
+                roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
@@ -64,7 +64,7 @@ struct LinkTableTests {
         func greet(_ id: NodeID, _ number: UInt64, _ versions: ClosedRange<UInt16>) {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control,
-                round: UInt32(number), roster: roster.mark)
+                round: UInt32(number), roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }

@@ -15,14 +15,14 @@ struct MembershipCodecTests {
             ]),
         MemberClaim(identity: peer, incarnation: .highest, state: .left),
     ]
-    private static let mark = RosterVersion(generation: Roster.generationMax, hash: .max)
+    private static let version = RosterVersion(generation: Roster.generationMax, hash: .max)
     private static let held = MembershipMessage.HeldView(state: .unreachable, incarnation: .none)
 
     static let messages: [MembershipMessage] = [
         .heartbeat(
             .init(
                 sequence: 3, incarnation: Incarnation(rawValue: 8), lag: 17,
-                cargo: HeartbeatPayload(clock: 1 << 60, roster: mark, epoch: 1 << 52), held: held, wantsAnswer: true,
+                cargo: HeartbeatPayload(clock: 1 << 60, roster: version, epoch: 1 << 52), held: held, wantsAnswer: true,
                 claims: claims)),
         .heartbeat(
             .init(
@@ -38,8 +38,8 @@ struct MembershipCodecTests {
         .exchange(viewHash: 0xfedc_ba98_7654_3210),
         .state(.init(claims: claims, wantsReturn: true)),
         .state(.init(claims: [], wantsReturn: false)),
-        .roster(.want(mark, part: 31)),
-        .roster(.part(mark, part: 0, of: 2, text: Array("{\"cluster\"".utf8))),
+        .roster(.want(version, part: 31)),
+        .roster(.part(version, part: 0, of: 2, text: Array("{\"cluster\"".utf8))),
         .departing(
             .init(
                 node: RosterNode(
@@ -117,7 +117,7 @@ struct MembershipCodecTests {
         func heartbeat(_ own: Incarnation, held: Incarnation) -> MembershipMessage {
             .heartbeat(
                 .init(
-                    sequence: 1, incarnation: own, cargo: HeartbeatPayload(clock: 0, roster: Self.mark, epoch: 0),
+                    sequence: 1, incarnation: own, cargo: HeartbeatPayload(clock: 0, roster: Self.version, epoch: 0),
                     held: .init(state: .suspect, incarnation: held)))
         }
         let claim = MemberClaim(identity: Self.peer, incarnation: beyond, state: .suspect)

@@ -45,20 +45,20 @@ struct RosterKeeperTests {
         #expect(keeper.start() == [.persist(Self.roster(3))])
         #expect(keeper.pending == Self.roster(3))
         // Nor is it given to anybody.
-        #expect(keeper.received(.want(Self.roster(3).mark, part: 0), from: Self.n2, at: 0) == [])
-        #expect(keeper.kept(Self.roster(3).mark).contains(.adopted(Self.roster(3))))
+        #expect(keeper.received(.want(Self.roster(3).version, part: 0), from: Self.n2, at: 0) == [])
+        #expect(keeper.kept(Self.roster(3).version).contains(.adopted(Self.roster(3))))
         #expect(keeper.pending == nil)
     }
 
     @Test func fileIsAcceptedWhileTheSameRosterIsFetchedFromAPeer() {
         let (new, rival) = Self.rivals(3)
         var (keeper, source) = (Self.keeper(Self.roster(2)), Self.keeper(new))
-        let asked = keeper.heard(new.mark, from: Self.n2, at: 0)
+        let asked = keeper.heard(new.version, from: Self.n2, at: 0)
         #expect(keeper.rule(rival) == .refused(write: 4))
         let (ruling, directives) = keeper.read(new)
         #expect(ruling == .accepted && directives == [.persist(new), .condition(.rosterStaleChange, text: nil)])
         #expect(Self.fetch(asked, into: &keeper, from: &source).last == [])
-        #expect(keeper.kept(new.mark).contains(.adopted(new)))
+        #expect(keeper.kept(new.version).contains(.adopted(new)))
     }
 
     @Test func behindTheLastGenerationNothingIsTakenOver() {
@@ -116,7 +116,7 @@ struct RosterKeeperTests {
         #expect(ruling == .accepted)
         #expect(directives.first == .persist(Self.roster(5, replicas: 1)))
         #expect(keeper.current == Self.roster(3))
-        #expect(keeper.kept(Self.roster(5, replicas: 1).mark).last == .adopted(Self.roster(5, replicas: 1)))
+        #expect(keeper.kept(Self.roster(5, replicas: 1).version).last == .adopted(Self.roster(5, replicas: 1)))
         #expect(keeper.current == Self.roster(5, replicas: 1))
     }
 
@@ -125,8 +125,8 @@ struct RosterKeeperTests {
         _ = keeper.read(Self.roster(5))
         let text = "generation 5 is not in force: no space left"
         #expect(
-            keeper.notKept(Self.roster(5).mark, reason: "no space left") == [.condition(.rosterNotKept, text: text)])
-        #expect(keeper.kept(Self.roster(5).mark) == [])
+            keeper.notKept(Self.roster(5).version, reason: "no space left") == [.condition(.rosterNotKept, text: text)])
+        #expect(keeper.kept(Self.roster(5).version) == [])
         #expect(keeper.current == Self.roster(3))
         // The operator reads the same file again.
         #expect(keeper.read(Self.roster(5)).ruling == .accepted)
@@ -138,33 +138,33 @@ struct RosterKeeperTests {
         _ = keeper.read(Self.roster(5))
         #expect(!keeper.read(Self.roster(6)).directives.contains(.persist(Self.roster(6))))
         let next =
-            hasFailed ? keeper.notKept(Self.roster(5).mark, reason: "no space") : keeper.kept(Self.roster(5).mark)
+            hasFailed ? keeper.notKept(Self.roster(5).version, reason: "no space") : keeper.kept(Self.roster(5).version)
         #expect(next == [.persist(Self.roster(6))])
-        #expect(keeper.kept(Self.roster(6).mark).last == .adopted(Self.roster(6)))
+        #expect(keeper.kept(Self.roster(6).version).last == .adopted(Self.roster(6)))
     }
 
     // MARK: Gossip
 
     @Test func betterRosterIsAskedOfWhoeverNamesIt() {
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(Self.roster(8)))
-        let asked = keeper.heard(source.current.mark, from: Self.n2, at: 0)
-        #expect(asked == [.send(.want(Self.roster(8).mark, part: 0), to: Self.n2)])
+        let asked = keeper.heard(source.current.version, from: Self.n2, at: 0)
+        #expect(asked == [.send(.want(Self.roster(8).version, part: 0), to: Self.n2)])
         #expect(Self.fetch(asked, into: &keeper, from: &source).last == [.persist(Self.roster(8))])
         #expect(keeper.current == Self.roster(3))
-        #expect(keeper.kept(Self.roster(8).mark).last == .adopted(Self.roster(8)))
+        #expect(keeper.kept(Self.roster(8).version).last == .adopted(Self.roster(8)))
     }
 
     @Test func lowerGenerationIsNotAskedFor() {
         var keeper = Self.keeper(Self.roster(3))
-        #expect(keeper.heard(Self.roster(2).mark, from: Self.n2, at: 0) == [])
-        #expect(keeper.heard(Self.roster(3).mark, from: Self.n2, at: 0) == [])
+        #expect(keeper.heard(Self.roster(2).version, from: Self.n2, at: 0) == [])
+        #expect(keeper.heard(Self.roster(3).version, from: Self.n2, at: 0) == [])
     }
 
     private static let large = RosterTests.roster(8, (0..<Roster.nodesMax).map { "node-\(10_000 + $0)" })
 
     @Test func largeRosterComesInPartsThatFitAFrame() {
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(Self.large))
-        let asked = keeper.heard(Self.large.mark, from: Self.n2, at: 0)
+        let asked = keeper.heard(Self.large.version, from: Self.n2, at: 0)
         let (parts, last) = Self.fetch(asked, into: &keeper, from: &source)
         #expect(last == [.persist(Self.large)])
         #expect(parts.count == (Self.large.text.count + 32_767) / 32_768)
@@ -174,32 +174,32 @@ struct RosterKeeperTests {
 
     @Test func oneFetchAtATimeUntilAPartIsLate() {
         var keeper = Self.keeper(Self.roster(3))
-        let mark = Self.roster(8).mark
-        #expect(keeper.heard(mark, from: Self.n1, at: 100).count == 1)
-        #expect(keeper.heard(mark, from: Self.n2, at: 1_099) == [])
-        #expect(keeper.heard(mark, from: Self.n2, at: 1_100) == [.send(.want(mark, part: 0), to: Self.n2)])
+        let version = Self.roster(8).version
+        #expect(keeper.heard(version, from: Self.n1, at: 100).count == 1)
+        #expect(keeper.heard(version, from: Self.n2, at: 1_099) == [])
+        #expect(keeper.heard(version, from: Self.n2, at: 1_100) == [.send(.want(version, part: 0), to: Self.n2)])
         // A late part from the first peer is ignored.
-        let part = MembershipMessage.RosterMessage.part(mark, part: 0, of: 1, text: Self.roster(8).text)
+        let part = MembershipMessage.RosterMessage.part(version, part: 0, of: 1, text: Self.roster(8).text)
         #expect(keeper.received(part, from: Self.n1, at: 1_101) == [])
         #expect(keeper.received(part, from: Self.n2, at: 1_102) == [.persist(Self.roster(8))])
     }
 
     @Test func stillBetterRosterEndsTheFetchOfALesserOne() {
         var keeper = Self.keeper(Self.roster(3))
-        _ = keeper.heard(Self.roster(8).mark, from: Self.n1, at: 0)
-        let mark = Self.roster(9).mark
-        #expect(keeper.heard(mark, from: Self.n2, at: 1) == [.send(.want(mark, part: 0), to: Self.n2)])
+        _ = keeper.heard(Self.roster(8).version, from: Self.n1, at: 0)
+        let version = Self.roster(9).version
+        #expect(keeper.heard(version, from: Self.n2, at: 1) == [.send(.want(version, part: 0), to: Self.n2)])
     }
 
     enum Falsehood: CaseIterable {
         case cut, changed, ofAnotherGeneration, ofAnotherCluster
     }
 
-    @Test(arguments: Falsehood.allCases) func rosterThatIsNotWhatItsMarkSaysIsDropped(_ falsehood: Falsehood) {
+    @Test(arguments: Falsehood.allCases) func rosterThatDoesNotMatchItsVersionIsDropped(_ falsehood: Falsehood) {
         var keeper = Self.keeper(Self.roster(3))
         let foreign = Roster(cluster: "other", generation: 8, nodes: Self.roster(8).nodes, replicas: 2)
-        let mark = falsehood == .ofAnotherCluster ? foreign.mark : Self.roster(8).mark
-        _ = keeper.heard(mark, from: Self.n2, at: 0)
+        let version = falsehood == .ofAnotherCluster ? foreign.version : Self.roster(8).version
+        _ = keeper.heard(version, from: Self.n2, at: 0)
         let text: [UInt8] =
             switch falsehood {
             case .cut: Self.roster(8).text.dropLast()
@@ -207,17 +207,17 @@ struct RosterKeeperTests {
             case .ofAnotherGeneration: Self.roster(9).text
             case .ofAnotherCluster: foreign.text
             }
-        #expect(keeper.received(.part(mark, part: 0, of: 1, text: text), from: Self.n2, at: 1) == [])
+        #expect(keeper.received(.part(version, part: 0, of: 1, text: text), from: Self.n2, at: 1) == [])
         #expect(keeper.pending == nil)
         // And is asked for again, of another at once.
-        #expect(keeper.heard(mark, from: Self.n2, at: 2) == [])
-        #expect(keeper.heard(mark, from: Self.n1, at: 3).count == 1)
+        #expect(keeper.heard(version, from: Self.n2, at: 2) == [])
+        #expect(keeper.heard(version, from: Self.n1, at: 3).count == 1)
     }
 
     // MARK: Peers that announce a roster they lack
 
-    private static func want(_ mark: RosterVersion, _ peer: NodeID) -> [RosterKeeper.Directive] {
-        [.send(.want(mark, part: 0), to: peer)]
+    private static func want(_ version: RosterVersion, _ peer: NodeID) -> [RosterKeeper.Directive] {
+        [.send(.want(version, part: 0), to: peer)]
     }
 
     @Test func numberThatIsOnlyNamedIsUsedUpWithinBounds() {
@@ -236,7 +236,7 @@ struct RosterKeeperTests {
     @Test func rosterOfAnyHigherGenerationIsInForceOnceItIsDelivered() {
         let last = Self.roster(Roster.generationMax)
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(last))
-        let asked = keeper.heard(last.mark, from: Self.n2, at: 0)
+        let asked = keeper.heard(last.version, from: Self.n2, at: 0)
         #expect(Self.fetch(asked, into: &keeper, from: &source).last == [.persist(last)])
     }
 
@@ -250,14 +250,16 @@ struct RosterKeeperTests {
             while keeper.pending == nil {
                 let lie = RosterVersion(generation: 1_000 + Int(time), hash: 7)
                 _ = keeper.heard(lie, from: Self.n1, at: time)
-                if time % 250 == 0, keeper.heard(real.mark, from: Self.n2, at: time) == Self.want(real.mark, Self.n2) {
-                    let part = MembershipMessage.RosterMessage.part(real.mark, part: 0, of: 1, text: real.text)
+                if time % 250 == 0,
+                    keeper.heard(real.version, from: Self.n2, at: time) == Self.want(real.version, Self.n2)
+                {
+                    let part = MembershipMessage.RosterMessage.part(real.version, part: 0, of: 1, text: real.text)
                     #expect(keeper.received(part, from: Self.n2, at: time + 1) == [.persist(real)])
                 }
                 time += 10
             }
             delays.append(time - begin)
-            _ = keeper.kept(real.mark)
+            _ = keeper.kept(real.version)
         }
         #expect(delays.first.map { $0 <= RosterKeeper.partTimeout + 250 } == true)
         #expect(delays.dropFirst().allSatisfy { $0 == 10 }, "\(delays)")
@@ -270,38 +272,40 @@ struct RosterKeeperTests {
         #expect(keeper.heard(lie, from: Self.n1, at: 0) == Self.want(lie, Self.n1))
         for part in 0..<5 {
             let time = UInt64(part) * 990 + 990
-            #expect(keeper.heard(Self.roster(8).mark, from: Self.n2, at: time) == [])
+            #expect(keeper.heard(Self.roster(8).version, from: Self.n2, at: time) == [])
             _ = keeper.received(.part(lie, part: part, of: 32, text: [32]), from: Self.n1, at: time)
         }
         #expect(
-            keeper.heard(Self.roster(8).mark, from: Self.n2, at: 5_000) == Self.want(Self.roster(8).mark, Self.n2))
+            keeper.heard(Self.roster(8).version, from: Self.n2, at: 5_000) == Self.want(Self.roster(8).version, Self.n2)
+        )
         // The liar cannot abort a fetch from another peer, even by sending unrequested parts.
         #expect(keeper.received(.part(lie, part: 0, of: 32, text: [32]), from: Self.n1, at: 5_001) == [])
-        let part = MembershipMessage.RosterMessage.part(Self.roster(8).mark, part: 0, of: 1, text: Self.roster(8).text)
+        let part = MembershipMessage.RosterMessage.part(
+            Self.roster(8).version, part: 0, of: 1, text: Self.roster(8).text)
         #expect(keeper.received(part, from: Self.n2, at: 5_002) == [.persist(Self.roster(8))])
     }
 
     @Test func whoDidNotDeliverIsAskedAgainLaterAndInDoubtNoLongerOnceItDelivers() {
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(Self.roster(8)))
-        let (mark, lie) = (Self.roster(8).mark, RosterVersion(generation: 20, hash: 7))
-        #expect(keeper.heard(mark, from: Self.n2, at: 0) == Self.want(mark, Self.n2))
-        #expect(keeper.heard(mark, from: Self.n2, at: 1_000) == [])
-        #expect(keeper.heard(mark, from: Self.n2, at: 2_999) == [])
-        let asked = keeper.heard(mark, from: Self.n2, at: 3_000)
-        #expect(asked == Self.want(mark, Self.n2))
+        let (version, lie) = (Self.roster(8).version, RosterVersion(generation: 20, hash: 7))
+        #expect(keeper.heard(version, from: Self.n2, at: 0) == Self.want(version, Self.n2))
+        #expect(keeper.heard(version, from: Self.n2, at: 1_000) == [])
+        #expect(keeper.heard(version, from: Self.n2, at: 2_999) == [])
+        let asked = keeper.heard(version, from: Self.n2, at: 3_000)
+        #expect(asked == Self.want(version, Self.n2))
         #expect(Self.fetch(asked, into: &keeper, from: &source).last == [.persist(Self.roster(8))])
         // Its word counts as that of n1 again: neither gives way to a lesser roster of the other.
         #expect(keeper.heard(lie, from: Self.n2, at: 3_001) == Self.want(lie, Self.n2))
-        #expect(keeper.heard(Self.roster(9).mark, from: Self.n1, at: 3_002) == [])
+        #expect(keeper.heard(Self.roster(9).version, from: Self.n1, at: 3_002) == [])
     }
 
     /// It was asked, and stood still; the answer comes behind a heartbeat.
     @Test func whatComesLateFromOneInDoubtIsTaken() {
         var keeper = Self.keeper(Self.roster(3))
         let real = Self.roster(8)
-        _ = keeper.heard(real.mark, from: Self.n2, at: 0)
-        #expect(keeper.heard(real.mark, from: Self.n2, at: 1_500) == [])
-        let part = MembershipMessage.RosterMessage.part(real.mark, part: 0, of: 1, text: real.text)
+        _ = keeper.heard(real.version, from: Self.n2, at: 0)
+        #expect(keeper.heard(real.version, from: Self.n2, at: 1_500) == [])
+        let part = MembershipMessage.RosterMessage.part(real.version, part: 0, of: 1, text: real.text)
         #expect(keeper.received(part, from: Self.n2, at: 1_501) == [.persist(real)])
     }
 
@@ -333,14 +337,14 @@ struct RosterKeeperTests {
     @Test func ofTwoRostersOfOneGenerationTheLowerHashIsUsedEverywhere() {
         let (lower, higher) = Self.rivals(6)
         var (keeper, source) = (Self.keeper(higher), Self.keeper(lower))
-        var asked = keeper.heard(lower.mark, from: Self.n2, at: 0)
+        var asked = keeper.heard(lower.version, from: Self.n2, at: 0)
         #expect(Self.conflicts(asked) == ["n2"])
         asked.removeAll { if case .condition = $0 { true } else { false } }
         #expect(Self.fetch(asked, into: &keeper, from: &source).last == [.persist(lower)])
-        _ = keeper.kept(lower.mark)
+        _ = keeper.kept(lower.version)
         #expect(keeper.current == lower)
         // The one that keeps its own says so too, and asks for nothing.
-        let heard = source.heard(higher.mark, from: Self.n1, at: 0)
+        let heard = source.heard(higher.version, from: Self.n1, at: 0)
         #expect(Self.conflicts(heard) == ["n1"])
         #expect(heard.count == 1)
     }
@@ -348,8 +352,8 @@ struct RosterKeeperTests {
     @Test func higherGenerationEndsTheConflict() {
         let (lower, higher) = Self.rivals(6)
         var keeper = Self.keeper(lower)
-        _ = keeper.heard(higher.mark, from: Self.n2, at: 0)
+        _ = keeper.heard(higher.version, from: Self.n2, at: 0)
         _ = keeper.read(Self.roster(7))
-        #expect(keeper.kept(Self.roster(7).mark).contains(.condition(.rosterConflict, text: nil)))
+        #expect(keeper.kept(Self.roster(7).version).contains(.condition(.rosterConflict, text: nil)))
     }
 }

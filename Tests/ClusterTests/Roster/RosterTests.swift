@@ -119,14 +119,14 @@ struct RosterTests {
     // MARK: Marks
 
     @Test func higherGenerationSupersedesAndOfOneGenerationTheLowerHash() {
-        let mark = RosterVersion(generation: 5, hash: 500)
-        #expect(RosterVersion(generation: 6, hash: 900).supersedes(mark))
-        #expect(!RosterVersion(generation: 4, hash: 1).supersedes(mark))
-        #expect(RosterVersion(generation: 5, hash: 499).supersedes(mark))
-        #expect(!RosterVersion(generation: 5, hash: 501).supersedes(mark))
-        #expect(!mark.supersedes(mark))
-        #expect(!mark.conflicts(with: mark))
-        #expect(mark.conflicts(with: RosterVersion(generation: 5, hash: 1)))
-        #expect(!mark.conflicts(with: RosterVersion(generation: 6, hash: 1)))
+        let version = RosterVersion(generation: 5, hash: 500)
+        #expect(RosterVersion(generation: 6, hash: 900).supersedes(version))
+        #expect(!RosterVersion(generation: 4, hash: 1).supersedes(version))
+        #expect(RosterVersion(generation: 5, hash: 499).supersedes(version))
+        #expect(!RosterVersion(generation: 5, hash: 501).supersedes(version))
+        #expect(!version.supersedes(version))
+        #expect(!version.conflicts(with: version))
+        #expect(version.conflicts(with: RosterVersion(generation: 5, hash: 1)))
+        #expect(!version.conflicts(with: RosterVersion(generation: 6, hash: 1)))
     }
 }

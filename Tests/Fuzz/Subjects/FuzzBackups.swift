@@ -37,10 +37,10 @@ struct FuzzBackups: FuzzSubject {
         return [Array(framed.joined()), [40] + [UInt8](fields: bare)]
     }
 
-    private var start: [UInt8] { BackupWriter.mark + [UInt8](littleEndian: UInt64(BackupWriter.format), size: 4) }
+    private var start: [UInt8] { BackupWriter.magic + [UInt8](littleEndian: UInt64(BackupWriter.format), size: 4) }
 
     func run(_ input: [UInt8]) -> Bool {
-        let file = input.starts(with: BackupWriter.mark.prefix(2)) ? input : seal(Array(input.dropFirst()))
+        let file = input.starts(with: BackupWriter.magic.prefix(2)) ? input : seal(Array(input.dropFirst()))
         let cut = min(Int(input.number(at: 0)), file.count)
         let whole = read([file])
         check(whole == read([Array(file[..<cut]), Array(file[cut...])]), "cut at \(cut), it is no longer \(whole)")

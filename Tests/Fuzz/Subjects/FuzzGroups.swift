@@ -15,7 +15,8 @@ struct FuzzGroups: FuzzSubject {
         var writer = DurableRecordWriter()
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })
         writer.add(
-            [.clear(through: version)], mark: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4]))
+            [.clear(through: version)], receipt: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
+        )
         let log = writer.take(max: .max)
         return [[0] + log, [200] + log]
     }
@@ -38,7 +39,7 @@ struct FuzzGroups: FuzzSubject {
         var writer = DurableRecordWriter()
         for start in stride(from: 0, to: log.count, by: chunk) {
             reader.add(DurableChunk(number: UInt64(start), epoch: epoch, bytes: Array(log[start...].prefix(chunk))))
-            while let record = try reader.next() { writer.add(record.entries, mark: record.mark) }
+            while let record = try reader.next() { writer.add(record.entries, receipt: record.receipt) }
         }
         return writer.take(max: .max)
     }

@@ -7,7 +7,7 @@ import Raft
 struct FuzzRedo: FuzzSubject {
     static let name = "redo"
 
-    private let mark = RedoCheckpoint(generation: 7, write: 1)
+    private let checkpoint = RedoCheckpoint(generation: 7, write: 1)
 
     var seeds: [[UInt8]] {
         var writes = (1...3).map { RaftWrite(number: $0, committed: .zero) }
@@ -19,10 +19,10 @@ struct FuzzRedo: FuzzSubject {
     }
 
     func run(_ input: [UInt8]) -> Bool {
-        let batches = input.fields(countMax: 3).map { RedoCodec.batch($0, generation: mark.generation) }
+        let batches = input.fields(countMax: 3).map { RedoCodec.batch($0, generation: checkpoint.generation) }
         let writes = replay(batches).writes
-        check(zip(writes, (mark.write + 1)...).allSatisfy { $0.number == $1 }, "a gap in \(writes)")
-        var batch = RedoCodec.batch(body(of: writes), generation: mark.generation)
+        check(zip(writes, (checkpoint.write + 1)...).allSatisfy { $0.number == $1 }, "a gap in \(writes)")
+        var batch = RedoCodec.batch(body(of: writes), generation: checkpoint.generation)
         let again = replay([batch])
         check(again.writes == writes && again.damage == nil, "\(writes) are read back as \(again)")
         batch[input.count % batch.count] ^= 0x80
@@ -37,11 +37,11 @@ struct FuzzRedo: FuzzSubject {
     }
 
     private func replay(_ batches: [[UInt8]]) -> (writes: [RaftWrite], damage: String?) {
-        var ring = RedoBatch.header(of: mark.generation).bytes
+        var ring = RedoBatch.header(of: checkpoint.generation).bytes
         for batch in batches {
             ring += [UInt8](repeating: 0, count: RedoCodec.blockBytes - ring.count % RedoCodec.blockBytes)
             ring += batch
         }
-        return RedoCodec.writes(in: ring, of: ring.count, after: mark)
+        return RedoCodec.writes(in: ring, of: ring.count, after: checkpoint)
     }
 }

@@ -84,17 +84,18 @@ extension FuzzReplication {
 
     private var bodies: [ReplicationMessage.Body] {
         let version = Version(time: 99, node: 4)
-        let mark = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
-        let long = WriteReceipt(id: mark.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
+        let receipt = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
+        let long = WriteReceipt(id: receipt.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
         let contents: [ReplicaEntry.Content] = [
             .put([1]), .drop(.evicted, leavesTombstone: true), .clear, .stub,
             .edit(base: Journal.Base(keyHash: 0, version: version), [1]),
         ]
         let entries = contents.map { ReplicaEntry(keyHash: 0, version: version, content: $0) }
-        let records = [ReplicaRecord(entries: entries, mark: mark)]
+        let records = [ReplicaRecord(entries: entries, receipt: receipt)]
         let held = [HeldVersion(keyHash: 5, version: version, isTombstone: true)]
         return [
-            .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .marks([mark]), .marks([long]),
+            .record(Self.record), .acknowledge(stream: 1, sequence: 2, pressure: 3), .receipts([receipt]),
+            .receipts([long]),
             .replicate(.init(stream: 1, first: 2, isStart: true, records: records, upkeep: .forget(through: 3))),
             .replicate(.init(stream: 1, first: 2, isStart: false, records: records, upkeep: nil)),
             .compare(.init(session: 1, mode: .pull, time: 2, floor: 3, root: 4, buckets: Array(0..<256))),

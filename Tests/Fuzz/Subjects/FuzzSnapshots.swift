@@ -14,7 +14,7 @@ struct FuzzSnapshots: FuzzSubject {
     static let lengthMax = 256
 
     private static let blocksMax = 6
-    private let kinds: [SnapshotBlock.Kind] = [.begin, .standing, .entries, .marks, .tags]
+    private let kinds: [SnapshotBlock.Kind] = [.begin, .standing, .entries, .tombstones, .tags]
 
     var seeds: [[UInt8]] {
         let header = SnapshotHeader(seed: PlacementSeed(rawValue: 7), boot: BootID(rawValue: 1), time: 2, isLast: true)

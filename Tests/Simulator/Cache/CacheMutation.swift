@@ -14,7 +14,7 @@ struct CacheMutation {
 
     var forgetsStalls: Bool { mutant == .trustAfterStall }
     var mergesNoClock: Bool { mutant == .stampUnmerged }
-    var leavesNoMarks: Bool { mutant == .dropMarksEarly }
+    var leavesNoTombstones: Bool { mutant == .dropMarksEarly }
     var evictsCopies: Bool { mutant == .letCopiesEvict }
     var answersAtOnce: Bool { mutant == .answerUnheld }
     var letsChangesPass: Bool { mutant == .letChangesPass }
@@ -40,7 +40,7 @@ struct CacheMutation {
             let content = ReplicaEntry.Content.edit(base: Journal.Base(keyHash: base.keyHash, version: held), bytes)
             return ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: content)
         }
-        batch.records[0] = ReplicaRecord(entries: entries, mark: first.mark)
+        batch.records[0] = ReplicaRecord(entries: entries, receipt: first.receipt)
         return ReplicationMessage(partition: message.partition, reign: message.reign, body: .replicate(batch))
     }
 
@@ -94,7 +94,7 @@ struct CacheMutation {
         case .record(let record): body = .record(self.record(record, own: own))
         case .replicate(var batch):
             if mutant == .acknowledgeUnapplied {
-                batch.records = batch.records.map { ReplicaRecord(entries: [], mark: $0.mark) }
+                batch.records = batch.records.map { ReplicaRecord(entries: [], receipt: $0.receipt) }
             }
             if mutant == .forgetRequests { batch.records = batch.records.map { ReplicaRecord(entries: $0.entries) } }
             if mutant == .ignoreGaps {
@@ -103,7 +103,7 @@ struct CacheMutation {
                 batch.isStart = true
             }
             body = .replicate(batch)
-        case .marks: if mutant == .forgetRequests { return nil }
+        case .receipts: if mutant == .forgetRequests { return nil }
         case .compare: if mutant == .compareNothing { return nil }
         case .dismiss: if mutant == .keepForeign { return nil }
         case .acknowledge, .gap, .equal, .differs, .versions, .exchange, .exchanged, .holding, .offer, .ready,

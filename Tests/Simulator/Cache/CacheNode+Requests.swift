@@ -134,10 +134,10 @@ extension CacheNode: ReplicaService {
         let entries = changes
         changes = []
         waiting[token] = try? CacheOutcome(Array(outcome.dropFirst()))
-        let mark = WriteReceipt(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
+        let receipt = WriteReceipt(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
         let record =
             entries.isEmpty && replicas[place].knows(id)
-            ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, mark: mark)
+            ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, receipt: receipt)
         if case .second = demand, record != nil, copiesWanted > 1, core.view?.order.nodes.count ?? 0 >= 3 {
             seconds[token] = (place, now)
         }

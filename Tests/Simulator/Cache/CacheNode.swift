@@ -237,7 +237,7 @@ final class CacheNode {
         } while isDirty.contains(true)
         let messages = outbox.take() + core.news() + forwarder.takeOutput()
         notePressure()
-        if mutation.leavesNoMarks { for place in stores.indices { stores[place].forgetTombstones(through: .max) } }
+        if mutation.leavesNoTombstones { for place in stores.indices { stores[place].forgetTombstones(through: .max) } }
         return messages
     }
 }

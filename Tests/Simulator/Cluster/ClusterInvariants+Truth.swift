@@ -127,7 +127,7 @@ extension ClusterInvariants {
             hasLasted(watch.viewSince, wait, at: world.now), hasLasted(watch.rosterSince, wait, at: world.now)
         else { return }
         let present = process.core.members.filter(\.isPresent).map(\.id)
-        let key = TableKey(roster: process.core.roster.mark, present: present)
+        let key = TableKey(roster: process.core.roster.version, present: present)
         if let known = tables[key], known != epoch {
             fail(
                 .equalTables, world,

@@ -152,7 +152,7 @@ final class ClusterInvariants {
         _ roster: Roster, of machine: ClusterMachine, _ process: ClusterProcess, in world: ClusterWorld
     ) {
         let index = machine.index
-        if let before = watches[index].roster, before != roster, !roster.mark.supersedes(before.mark) {
+        if let before = watches[index].roster, before != roster, !roster.version.supersedes(before.version) {
             fail(
                 .generations, world,
                 """
@@ -163,7 +163,7 @@ final class ClusterInvariants {
         if watches[index].roster != roster { watches[index].rosterSince = world.now }
         watches[index].roster = roster
         // Ignore the roster of a machine that the others do not know because its operator's change was refused.
-        if best.map({ $0.contains(index) && roster.mark.supersedes($0.mark) }) ?? true { best = roster }
+        if best.map({ $0.contains(index) && roster.version.supersedes($0.version) }) ?? true { best = roster }
         if isCalm { fail(.calm, world, "\(name(index)) \(ClusterNews.roster(roster))") }
     }
 

@@ -44,9 +44,9 @@ extension ClusterProcess {
         calls.append(.persist(lastWrite, name: KeptFile.roster, roster.text))
         if mutation.confirmsAtOnce {
             hasRosterKept = true
-            inbox.append(.cluster(.rosterKept(roster.mark)))
+            inbox.append(.cluster(.rosterKept(roster.version)))
         } else {
-            marks[lastWrite] = roster.mark
+            rosterVersions[lastWrite] = roster.version
         }
     }
 

@@ -41,7 +41,7 @@ package struct ClusterProcess: SimulatedProcess {
     var inbox: [Input] = []
     var transport = ClusterTransport()
     /// Writes under way and what they keep.
-    var marks: [UInt64: RosterVersion] = [:]
+    var rosterVersions: [UInt64: RosterVersion] = [:]
     var lastWrite: UInt64 = 0
     /// When the core wants to be woken.
     var coreWake: UInt64?
@@ -84,7 +84,7 @@ package struct ClusterProcess: SimulatedProcess {
         own = PeerIdentity(id: id, uid: uid, boot: boot)
         let kept = mutation.kept(start.files[KeptFile.roster]).flatMap { try? RosterText.read($0) }
         hasRosterKept = kept != nil
-        fileRead = start.configuration.roster.mark
+        fileRead = start.configuration.roster.version
         core = ClusterCore(
             own: own, file: start.configuration.roster, kept: kept, settings: start.configuration.membership,
             at: start.moment, using: &random)
@@ -170,9 +170,9 @@ package struct ClusterProcess: SimulatedProcess {
             isStarted = true
             inbox.append(.cluster(.start))
             if let file { inbox.append(.cluster(.file(file))) }
-        } else if let mark = marks.removeValue(forKey: token) {
+        } else if let version = rosterVersions.removeValue(forKey: token) {
             hasRosterKept = true
-            inbox.append(.cluster(.rosterKept(mark)))
+            inbox.append(.cluster(.rosterKept(version)))
         }
     }
 
@@ -208,12 +208,12 @@ package struct ClusterProcess: SimulatedProcess {
     private mutating func step(_ input: ClusterInput, at moment: Moment, calls: inout [SystemCall]) {
         var (input, moment) = (input, moment)
         guard mutation.admit(&input, at: &moment, of: core) else { return }
-        if case .file(let roster) = input { fileRead = roster.mark }
+        if case .file(let roster) = input { fileRead = roster.version }
         for directive in core.step(input, at: moment, using: &random) {
             perform(directive, at: moment, calls: &calls)
         }
-        if hasRosterKept, core.roster.mark != shownRoster {
-            shownRoster = core.roster.mark
+        if hasRosterKept, core.roster.version != shownRoster {
+            shownRoster = core.roster.version
             news.append(.roster(core.roster))
         }
     }

@@ -273,7 +273,7 @@ final class ClusterOperators {
     private func write(
         _ roster: Roster, on machine: Int, in world: World<ClusterProcess>, isRefused: Bool = false
     ) {
-        invariants.refusalsDue[machine] = isRefused ? roster.mark : nil
+        invariants.refusalsDue[machine] = isRefused ? roster.version : nil
         var configuration = world.machines[machine].configuration
         configuration.roster = roster
         world.configure(machine, configuration)

@@ -83,9 +83,9 @@ struct Mutation {
         case .heartbeat(var heartbeat):
             if mutant == .trustAnyClock { moment.wall = max(moment.wall, heartbeat.cargo.clock >> 16) }
             if mutant == .breakTiesPerNode, machine % 2 == 1,
-                heartbeat.cargo.roster.conflicts(with: core.roster.mark)
+                heartbeat.cargo.roster.conflicts(with: core.roster.version)
             {
-                heartbeat.cargo.roster = core.roster.mark
+                heartbeat.cargo.roster = core.roster.version
             }
             if mutant == .answerNoProbes { heartbeat.wantsAnswer = false }
             heartbeat.claims = heartbeat.claims.map { altered(incoming: $0, of: core) }

@@ -61,7 +61,7 @@ final class DurableNode {
         tickAt = moment.monotonic + Self.tickInterval
         if mutant == .expireOnStandby, core.phase == .following { keys.removeExpiredUnlogged(now: moment.wall) }
         _ = keys.table.expireSome(now: moment.wall, visits: 16)
-        recordChanges(mark: nil, at: moment)
+        recordChanges(receipt: nil, at: moment)
     }
 
     private func run(_ request: DurableRequest, at moment: Moment) {
@@ -71,15 +71,15 @@ final class DurableNode {
         case .done(let outcome): hold(DurableReply(outcome))
         case .unknown:
             let reply = keys.run(request, now: moment.wall)
-            let mark = WriteReceipt(id: id, executedAt: moment.wall, outcome: reply.bytes)
-            recordChanges(mark: request.isWrite && mutant != .dropWriteMarks ? mark : nil, at: moment)
+            let receipt = WriteReceipt(id: id, executedAt: moment.wall, outcome: reply.bytes)
+            recordChanges(receipt: request.isWrite && mutant != .dropWriteMarks ? receipt : nil, at: moment)
             hold(reply)
         }
     }
 
-    private func recordChanges(mark: WriteReceipt?, at moment: Moment) {
+    private func recordChanges(receipt: WriteReceipt?, at moment: Moment) {
         for part in keys.table.takeDurableChanges().parts {
-            core.record(part.written + part.dropped, mark: mark, now: moment.monotonic)
+            core.record(part.written + part.dropped, receipt: receipt, now: moment.monotonic)
         }
     }
 

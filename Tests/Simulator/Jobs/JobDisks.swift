@@ -32,7 +32,7 @@ struct JobDisks {
         /// `results`: nil if they did not have to wait.
         case commit(write: UInt64?, results: JobResults?)
         case header(RedoCheckpoint)
-        case mark(RedoCheckpoint)
+        case checkpoint(RedoCheckpoint)
     }
 
     /// So small that each run arms, wraps, fills and drops its rings, and has writes that are too large for them.
@@ -83,10 +83,10 @@ struct JobDisks {
         }
         if write == .commit { try configuration.files.endSync(of: file) }
         switch wait.take()! {
-        case .header(let mark):
-            try copy.stage(mark: mark)
-            commit(.mark(mark), at: now)
-        case .mark(let mark): redo.marked(mark.generation, isStored: true)
+        case .header(let checkpoint):
+            try copy.stage(checkpoint: checkpoint)
+            commit(.checkpoint(checkpoint), at: now)
+        case .checkpoint(let checkpoint): redo.checkpointed(checkpoint.generation, isStored: true)
         case .commit(let write, let results):
             redo.noteCommit(through: write, allowsRing: !random.happens(permille: 10))
             if let results { redo.stage(results) }
@@ -96,27 +96,27 @@ struct JobDisks {
 
     private mutating func follow(_ order: RedoCore.Order, at now: UInt64, calls: inout [SystemCall]) throws {
         switch order {
-        case .tasks(let tasks, let commits) where copy.mark != nil:
+        case .tasks(let tasks, let commits) where copy.checkpoint != nil:
             redo.stage(try copy.stage(tasks))
-            if commits { commit(.commit(write: copy.mark?.write, results: nil), at: now) }
+            if commits { commit(.commit(write: copy.checkpoint?.write, results: nil), at: now) }
         case .tasks(let tasks, _):
             let isFull = configuration.mayFillDisk && copy.isAlone(with: tasks) && random.happens(permille: 20)
             let results = try copy.stage(tasks, admitting: isFull ? .nothing : .all)
             let waits = results.awaitsCommit
             if !waits { redo.stage(results) }
             if results.needsCommit { commit(.commit(write: results.write, results: waits ? results : nil), at: now) }
-        case .mark where copy.storedMark != nil: orders = [.unmark, order] + orders
-        case .mark(let mark):
-            wait = .header(mark)
-            write(RedoBatch.header(of: mark.generation).bytes[...], at: 0, as: .header, calls: &calls)
-        case .unmark:
-            commit(.commit(write: copy.mark?.write, results: nil), at: now)
-            try copy.stage(mark: nil)
+        case .checkpoint where copy.storedCheckpoint != nil: orders = [.removeCheckpoint, order] + orders
+        case .checkpoint(let checkpoint):
+            wait = .header(checkpoint)
+            write(RedoBatch.header(of: checkpoint.generation).bytes[...], at: 0, as: .header, calls: &calls)
+        case .removeCheckpoint:
+            commit(.commit(write: copy.checkpoint?.write, results: nil), at: now)
+            try copy.stage(checkpoint: nil)
         }
     }
 
     private mutating func commit(_ wait: Wait, at now: UInt64) {
-        let isSlow = copy.mark != nil && random.happens(permille: 300)
+        let isSlow = copy.checkpoint != nil && random.happens(permille: 300)
         (self.wait, commitAt) = (wait, now + (isSlow ? .random(in: 1...300, using: &random) : 0))
     }
 

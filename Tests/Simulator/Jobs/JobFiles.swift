@@ -46,7 +46,7 @@ final class JobFiles: @unchecked Sendable {
         guard !record.isEmpty else { return record }
         let file = try snapshot(of: copies[UInt64(littleEndian: record)]!, without: nil)
         let backup = try open(file)
-        try backup.stage(mark: nil)
+        try backup.stage(checkpoint: nil)
         try backup.commit()
         return file.littleEndianBytes + UInt64.zero.littleEndianBytes
     }
@@ -63,8 +63,8 @@ final class JobFiles: @unchecked Sendable {
         let tables = try copy.database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").all { $0.text(0) }
         for table in tables where table != omitted {
             let select = try copy.database.prepare("SELECT * FROM \(table)")
-            let marks = Array(repeating: "?", count: select.columnCount).joined(separator: ",")
-            let insert = try snapshot.database.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(marks))")
+            let placeholders = Array(repeating: "?", count: select.columnCount).joined(separator: ",")
+            let insert = try snapshot.database.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(placeholders))")
             let copied = try select.all { (try? insert.bind(row: $0).run()) != nil }
             precondition(!copied.contains(false), "a row of \(table) can't be copied")
         }

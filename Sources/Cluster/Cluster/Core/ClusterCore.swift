@@ -161,9 +161,9 @@ package struct ClusterCore: Sendable {
         case .link(let link): linkInput(link, at: moment, using: &random)
         case .file(let roster): read(roster, at: moment)
         case .settings(let settings): perform(membership.settingsChanged(settings, at: moment), at: moment)
-        case .rosterKept(let mark): kept(mark, at: moment)
-        case .rosterNotKept(let mark, let reason):
-            perform(keeper.notKept(mark, reason: reason), at: moment)
+        case .rosterKept(let version): kept(version, at: moment)
+        case .rosterNotKept(let version, let reason):
+            perform(keeper.notKept(version, reason: reason), at: moment)
             if phase == .starting { startAgainAt = moment.monotonic + Self.startAgainTime }
         case .lag(let milliseconds): perform(membership.lagged(milliseconds, at: moment), at: moment)
         case .ask(let token, let peer, let payload, let deadline):
@@ -182,7 +182,7 @@ package struct ClusterCore: Sendable {
     /// Sets the cargo for heartbeats sent in this step.
     private mutating func load(_ moment: Moment) {
         membership.cargo = HeartbeatPayload(
-            clock: clock.reading(now: moment.wall), roster: keeper.current.mark, epoch: placement.epoch,
+            clock: clock.reading(now: moment.wall), roster: keeper.current.version, epoch: placement.epoch,
             wall: moment.wall, ahead: Array(clocksAhead.prefix(HeartbeatPayload.aheadMax)))
     }
 
@@ -235,13 +235,13 @@ package struct ClusterCore: Sendable {
         perform(links.start(at: moment), at: moment)
     }
 
-    private mutating func kept(_ mark: RosterVersion, at moment: Moment) {
-        let directives = keeper.kept(mark)
-        if phase == .starting, keeper.current.mark == mark {
-            membership.cargo.roster = mark
+    private mutating func kept(_ version: RosterVersion, at moment: Moment) {
+        let directives = keeper.kept(version)
+        if phase == .starting, keeper.current.version == version {
+            membership.cargo.roster = version
             perform(directives.filter { if case .adopted = $0 { false } else { true } }, at: moment)
             // The operator's file may have been reloaded since the cores were created.
-            if membership.roster.mark != mark { takeOver(keeper.current, at: moment) }
+            if membership.roster.version != version { takeOver(keeper.current, at: moment) }
             run(at: moment)
         } else {
             perform(directives, at: moment)
@@ -275,7 +275,7 @@ package struct ClusterCore: Sendable {
     }
 
     private mutating func adopt(_ roster: Roster, at moment: Moment) {
-        membership.cargo.roster = roster.mark
+        membership.cargo.roster = roster.version
         outbox.append(.roster(roster))
         let removed = links.roster.nodes.map(\.id).filter { roster.index(of: $0) == nil }
         for id in removed { perform(keeper.offer(to: id), at: moment) }

@@ -25,7 +25,7 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     /// The ruling on the file that `read` is processing.
     private var ruling: RosterKeeper.Ruling?
     /// Callers waiting for a roster to take effect or fail to be saved.
-    private var waiters: [(mark: RosterVersion, completion: (String?) -> Void)] = []
+    private var waiters: [(version: RosterVersion, completion: (String?) -> Void)] = []
 
     /// Changes collected since the observer was last notified.
     private var events: [MemberEvent] = []
@@ -107,9 +107,9 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 
     /// Calls `completion` once: with nil when this roster or one that supersedes it is in force, or with the reason why
     /// it could not be saved.
-    package func whenInForce(_ mark: RosterVersion, completion: @escaping (_ failure: String?) -> Void) {
+    package func whenInForce(_ version: RosterVersion, completion: @escaping (_ failure: String?) -> Void) {
         guard !isClosed else { return completion("the node is stopping") }
-        waiters.append((mark, completion))
+        waiters.append((version, completion))
         tellWaiters()
     }
 
@@ -183,11 +183,11 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
     }
 
     private func keep(_ roster: Roster) {
-        let mark = roster.mark
+        let version = roster.version
         observer?.keep(roster, departing: core.departingNodes(under: roster)) { [weak self] failure in
             guard let self else { return }
-            take(failure.map { .rosterNotKept(mark, reason: $0) } ?? .rosterKept(mark))
-            tellWaiters(notKept: failure.map { (mark, $0) })
+            take(failure.map { .rosterNotKept(version, reason: $0) } ?? .rosterKept(version))
+            tellWaiters(notKept: failure.map { (version, $0) })
         }
     }
 
@@ -210,15 +210,15 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         tellWaiters()
     }
 
-    private func tellWaiters(notKept: (mark: RosterVersion, reason: String)? = nil) {
-        let current = core.roster.mark
+    private func tellWaiters(notKept: (version: RosterVersion, reason: String)? = nil) {
+        let current = core.roster.version
         let all = waiters
         waiters = []
         for waiter in all {
             // Another roster of the same generation may have won. It stays until the file has a higher generation.
-            if current.generation >= waiter.mark.generation {
+            if current.generation >= waiter.version.generation {
                 waiter.completion(nil)
-            } else if let notKept, notKept.mark == waiter.mark {
+            } else if let notKept, notKept.version == waiter.version {
                 waiter.completion(notKept.reason)
             } else {
                 waiters.append(waiter)

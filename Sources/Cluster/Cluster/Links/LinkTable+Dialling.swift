@@ -100,7 +100,7 @@ extension LinkTable {
     func hello(_ kind: LinkKind, round: UInt32) -> Frame {
         Hello(
             versions: versions, cluster: roster.cluster, identity: own, kind: kind, round: round,
-            roster: roster.mark
+            roster: roster.version
         ).frame
     }
 }

@@ -61,7 +61,7 @@ package struct Membership: Sendable {
         self.own = own
         self.roster = roster
         self.settings = settings
-        cargo = HeartbeatPayload(clock: 0, roster: roster.mark, epoch: 0)
+        cargo = HeartbeatPayload(clock: 0, roster: roster.version, epoch: 0)
         incarnation = Incarnation(startingAt: own.boot)
         now = moment.monotonic
         lastRoundAt = now

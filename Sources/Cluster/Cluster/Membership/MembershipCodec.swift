@@ -85,22 +85,22 @@ package enum MembershipCodec {
 
     private static func write(_ message: MembershipMessage.RosterMessage, to writer: inout WireWriter) {
         switch message {
-        case .want(let mark, let part):
+        case .want(let version, let part):
             writer.append(Kind.rosterWant.rawValue)
-            write(mark, to: &writer)
+            write(version, to: &writer)
             writer.append(UInt16(part))
-        case .part(let mark, let part, let count, let text):
+        case .part(let version, let part, let count, let text):
             writer.append(Kind.rosterPart.rawValue)
-            write(mark, to: &writer)
+            write(version, to: &writer)
             writer.append(UInt16(part))
             writer.append(UInt16(count))
             writer.append(raw: text)
         }
     }
 
-    private static func write(_ mark: RosterVersion, to writer: inout WireWriter) {
-        writer.append(UInt32(mark.generation))
-        writer.append(mark.hash)
+    private static func write(_ version: RosterVersion, to writer: inout WireWriter) {
+        writer.append(UInt32(version.generation))
+        writer.append(version.hash)
     }
 
     private static func write(_ held: MembershipMessage.HeldView, to writer: inout WireWriter) {
@@ -143,7 +143,7 @@ package enum MembershipCodec {
             let claims = try claims(&reader, countMax: MembershipMessage.MembershipState.claimsMax)
             message = .state(.init(claims: claims, wantsReturn: wantsReturn))
         case .rosterWant:
-            message = .roster(.want(try mark(&reader), part: Int(try reader.number(UInt16.self))))
+            message = .roster(.want(try version(&reader), part: Int(try reader.number(UInt16.self))))
         case .rosterPart: message = .roster(try rosterPart(&reader))
         case .departing: message = .departing(try departure(&reader))
         }
@@ -158,7 +158,7 @@ package enum MembershipCodec {
         guard incarnation > .none, state == .alive || state == .left else { throw .invalid }
         let lag = UInt64(try reader.number(UInt32.self))
         var cargo = HeartbeatPayload(
-            clock: try reader.number(), roster: try mark(&reader), epoch: try reader.number(),
+            clock: try reader.number(), roster: try version(&reader), epoch: try reader.number(),
             wall: try reader.number())
         let count = try reader.number(UInt8.self)
         guard count <= HeartbeatPayload.aheadMax else { throw .invalid }
@@ -186,11 +186,11 @@ package enum MembershipCodec {
     }
 
     private static func rosterPart(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.RosterMessage {
-        let mark = try mark(&reader)
+        let version = try version(&reader)
         let (part, count) = (Int(try reader.number(UInt16.self)), Int(try reader.number(UInt16.self)))
         guard part < count, count <= MembershipMessage.RosterMessage.partsMax else { throw .invalid }
         guard reader.remaining <= MembershipMessage.RosterMessage.partBytes else { throw .tooLong }
-        return .part(mark, part: part, of: count, text: try reader.raw(reader.remaining))
+        return .part(version, part: part, of: count, text: try reader.raw(reader.remaining))
     }
 
     private static func departure(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.Departure {
@@ -200,7 +200,7 @@ package enum MembershipCodec {
         return .init(node: node, timeLeft: timeLeft, claim: claim)
     }
 
-    private static func mark(_ reader: inout WireReader) throws(WireFault) -> RosterVersion {
+    private static func version(_ reader: inout WireReader) throws(WireFault) -> RosterVersion {
         RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
     }
 

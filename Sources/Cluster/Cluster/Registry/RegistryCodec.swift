@@ -53,12 +53,12 @@ extension WireReader {
 /// The registry as a file: `TRBR` | format 4 | count 4 | records | changes 4 | their records | checksum 8.
 package enum RegistryFile {
     package static let bytesMax = 64 << 20
-    private static let mark = Array("TRBR".utf8)
+    private static let magic = Array("TRBR".utf8)
     private static let format: UInt32 = 1
 
     package static func write(_ registry: Registry, _ changes: ChangeLog) -> [UInt8] {
         var writer = WireWriter(capacity: 64 << 10)
-        writer.append(raw: mark)
+        writer.append(raw: magic)
         writer.append(format)
         for records in [registry.all, changes.records] {
             writer.append(UInt32(records.count))
@@ -75,7 +75,7 @@ package enum RegistryFile {
         var checksum = WireReader(bytes.span.extracting(end...))
         guard try checksum.number() == XXH3.hash(bytes.span.extracting(..<end), seed: 0) else { throw .invalid }
         var reader = WireReader(bytes.span.extracting(..<end))
-        guard try reader.raw(4) == mark, try reader.number() == format else { throw .invalid }
+        guard try reader.raw(4) == magic, try reader.number() == format else { throw .invalid }
         var registry = Registry()
         _ = registry.merge(try records(&reader), now: now)
         var changes = ChangeLog()

@@ -36,11 +36,11 @@ package struct Roster: Hashable, Sendable {
         hash = XXH3.hash(RosterText.write(cluster, generation, sorted, replicas).span, seed: 0)
     }
 
-    package static func == (left: Roster, right: Roster) -> Bool { left.mark == right.mark }
+    package static func == (left: Roster, right: Roster) -> Bool { left.version == right.version }
 
-    package func hash(into hasher: inout Hasher) { hasher.combine(mark) }
+    package func hash(into hasher: inout Hasher) { hasher.combine(version) }
 
-    package var mark: RosterVersion { RosterVersion(generation: generation, hash: hash) }
+    package var version: RosterVersion { RosterVersion(generation: generation, hash: hash) }
 
     /// The canonical form in which this roster is sent and saved (`RosterText`).
     package var text: [UInt8] { RosterText.write(cluster, generation, nodes, replicas) }

@@ -43,7 +43,7 @@ package struct RosterKeeper: Sendable {
     package static let generationLeap = 1_000
 
     private struct Fetch: Sendable {
-        let mark: RosterVersion
+        let version: RosterVersion
         let from: NodeID
         var text: [UInt8] = []
         var part = 0
@@ -80,10 +80,10 @@ package struct RosterKeeper: Sendable {
         // Here, equal generations mean that the file was edited while the node was down, not that operators conflict.
         // The roster that the cluster agreed on wins.
         current = kept.flatMap { $0.generation >= file.generation ? $0 : nil } ?? file
-        self.file = file.mark
+        self.file = file.version
         generationSeen = current.generation
         text = current.text
-        isKept = current.mark == kept?.mark
+        isKept = current.version == kept?.version
         pending = isKept ? nil : current
     }
 
@@ -92,7 +92,7 @@ package struct RosterKeeper: Sendable {
     /// Called at startup. If a roster is `pending`, the node must send nothing until it is saved.
     package mutating func start() -> [Directive] {
         keepPending()
-        if file.conflicts(with: current.mark) { warnOfStaleFile() }
+        if file.conflicts(with: current.version) { warnOfStaleFile() }
         return take()
     }
 
@@ -101,12 +101,12 @@ package struct RosterKeeper: Sendable {
         let ruling = rule(roster)
         switch ruling {
         case .accepted:
-            file = roster.mark
+            file = roster.version
             adopt(roster)
             outbox.append(.condition(.rosterStaleChange, text: nil))
         case .unchanged:
-            file = roster.mark
-            if file.conflicts(with: newest.mark) {
+            file = roster.version
+            if file.conflicts(with: newest.version) {
                 warnOfStaleFile()
             } else {
                 outbox.append(.condition(.rosterStaleChange, text: nil))
@@ -118,17 +118,17 @@ package struct RosterKeeper: Sendable {
 
     /// The ruling that `read` would give for this roster now.
     package func rule(_ roster: Roster) -> Ruling {
-        if roster.mark == file || roster.mark == newest.mark { return .unchanged }
+        if roster.version == file || roster.version == newest.version { return .unchanged }
         // The same file was put on all nodes, and a peer has read its copy first.
-        if roster.mark == named, roster.mark.supersedes(newest.mark) { return .accepted }
+        if roster.version == named, roster.version.supersedes(newest.version) { return .accepted }
         return roster.generation < generationToWrite ? .refused(write: generationToWrite) : .accepted
     }
 
     /// `persist` is done.
-    package mutating func kept(_ mark: RosterVersion) -> [Directive] {
+    package mutating func kept(_ version: RosterVersion) -> [Directive] {
         isKeeping = false
-        if mark == current.mark { isKept = true }
-        guard let pending, pending.mark == mark else {
+        if version == current.version { isKept = true }
+        guard let pending, pending.version == version else {
             keepPending()
             return take()
         }
@@ -146,17 +146,17 @@ package struct RosterKeeper: Sendable {
 
     /// `persist` has failed. The pending roster is dropped, because peers announce it again with each heartbeat. The
     /// first roster is the exception: it stays pending for `retry`.
-    package mutating func notKept(_ mark: RosterVersion, reason: String) -> [Directive] {
+    package mutating func notKept(_ version: RosterVersion, reason: String) -> [Directive] {
         isKeeping = false
-        guard let pending, pending.mark == mark else {
+        guard let pending, pending.version == version else {
             keepPending()
             return take()
         }
         self.pending = isKept ? nil : current
         // Let the operator reload the same file.
-        if file == mark { file = current.mark }
+        if file == version { file = current.version }
         outbox.append(
-            .condition(.rosterNotKept, text: "generation \(mark.generation) is not in force: \(reason)"))
+            .condition(.rosterNotKept, text: "generation \(version.generation) is not in force: \(reason)"))
         return take()
     }
 
@@ -166,23 +166,23 @@ package struct RosterKeeper: Sendable {
     }
 
     /// Handles a peer's announcement of its roster.
-    package mutating func heard(_ mark: RosterVersion, from peer: NodeID, at now: UInt64) -> [Directive] {
-        if mark.generation <= newest.generation + Self.generationLeap {
-            generationSeen = max(generationSeen, mark.generation)
-            if named.map(mark.supersedes) ?? true { named = mark }
+    package mutating func heard(_ version: RosterVersion, from peer: NodeID, at now: UInt64) -> [Directive] {
+        if version.generation <= newest.generation + Self.generationLeap {
+            generationSeen = max(generationSeen, version.generation)
+            if named.map(version.supersedes) ?? true { named = version }
         }
-        if mark.conflicts(with: newest.mark) {
-            let used = mark.supersedes(newest.mark) ? mark.hash : newest.mark.hash
+        if version.conflicts(with: newest.version) {
+            let used = version.supersedes(newest.version) ? version.hash : newest.version.hash
             outbox.append(
                 .condition(
                     .rosterConflict,
                     text: """
-                        two rosters of generation \(mark.generation), \(peer) has the other; that with hash \
+                        two rosters of generation \(version.generation), \(peer) has the other; that with hash \
                         \(String(used, radix: 16)) is used; write generation \(generationToWrite)
                         """))
         }
-        if now >= doubted[peer] ?? 0, beginFetch(of: mark, from: peer, at: now) {
-            outbox.append(.send(.want(mark, part: 0), to: peer))
+        if now >= doubted[peer] ?? 0, beginFetch(of: version, from: peer, at: now) {
+            outbox.append(.send(.want(version, part: 0), to: peer))
         }
         return take()
     }
@@ -191,9 +191,9 @@ package struct RosterKeeper: Sendable {
         _ message: MembershipMessage.RosterMessage, from peer: NodeID, at now: UInt64
     ) -> [Directive] {
         switch message {
-        case .want(let mark, let part): send(mark, part: part, to: peer)
-        case .part(let mark, let part, let count, let bytes):
-            collect(bytes, of: mark, part: part, of: count, from: peer, at: now)
+        case .want(let version, let part): send(version, part: part, to: peer)
+        case .part(let version, let part, let count, let bytes):
+            collect(bytes, of: version, part: part, of: count, from: peer, at: now)
         }
         return take()
     }
@@ -202,7 +202,7 @@ package struct RosterKeeper: Sendable {
 
     /// Pushes all parts to a removed node before its link is closed. It would not learn of the new roster otherwise.
     package mutating func offer(to peer: NodeID) -> [Directive] {
-        for part in 0..<partCount { send(current.mark, part: part, to: peer) }
+        for part in 0..<partCount { send(current.version, part: part, to: peer) }
         return take()
     }
 
@@ -210,59 +210,61 @@ package struct RosterKeeper: Sendable {
         (text.count + MembershipMessage.RosterMessage.partBytes - 1) / MembershipMessage.RosterMessage.partBytes
     }
 
-    private mutating func send(_ mark: RosterVersion, part: Int, to peer: NodeID) {
+    private mutating func send(_ version: RosterVersion, part: Int, to peer: NodeID) {
         let (size, count) = (MembershipMessage.RosterMessage.partBytes, partCount)
-        guard mark == current.mark, pending?.mark != mark, part < count else { return }
+        guard version == current.version, pending?.version != version, part < count else { return }
         let bytes = Array(text[part * size..<min((part + 1) * size, text.count)])
-        outbox.append(.send(.part(mark, part: part, of: count, text: bytes), to: peer))
+        outbox.append(.send(.part(version, part: part, of: count, text: bytes), to: peer))
     }
 
     private mutating func collect(
-        _ bytes: [UInt8], of mark: RosterVersion, part: Int, of count: Int, from peer: NodeID, at now: UInt64
+        _ bytes: [UInt8], of version: RosterVersion, part: Int, of count: Int, from peer: NodeID, at now: UInt64
     ) {
         // A roster arrives unrequested when it removes this node, just before the sender closes the link.
-        if part == 0, fetch?.from != peer || fetch?.mark != mark { _ = beginFetch(of: mark, from: peer, at: now) }
-        guard var fetch, fetch.mark == mark, fetch.from == peer, fetch.part == part, part < count else { return }
+        if part == 0, fetch?.from != peer || fetch?.version != version {
+            _ = beginFetch(of: version, from: peer, at: now)
+        }
+        guard var fetch, fetch.version == version, fetch.from == peer, fetch.part == part, part < count else { return }
         fetch.text += bytes
         fetch.part += 1
         fetch.askedAt = now
         guard fetch.text.count <= RosterText.bytesMax else { return giveUp(fetch, at: now) }
         if fetch.part < count {
             self.fetch = fetch
-            outbox.append(.send(.want(mark, part: fetch.part), to: peer))
+            outbox.append(.send(.want(version, part: fetch.part), to: peer))
         } else {
             self.fetch = nil
-            guard let roster = try? RosterText.read(fetch.text), roster.mark == mark,
+            guard let roster = try? RosterText.read(fetch.text), roster.version == version,
                 roster.cluster == current.cluster
             else { return giveUp(fetch, at: now) }
             doubted[peer] = nil
-            if mark.supersedes(newest.mark) { adopt(roster) }
+            if version.supersedes(newest.version) { adopt(roster) }
         }
     }
 
     // MARK: Choosing a peer to fetch from
 
     /// Returns false if that roster is no better, or the current fetch takes priority.
-    private mutating func beginFetch(of mark: RosterVersion, from peer: NodeID, at now: UInt64) -> Bool {
+    private mutating func beginFetch(of version: RosterVersion, from peer: NodeID, at now: UInt64) -> Bool {
         if let fetch, fetch.isLate(at: now) {
             giveUp(fetch, at: now)
             if fetch.from == peer { return false }
         }
-        guard mark.supersedes(newest.mark), fetch.map({ isOvertaken($0, by: mark, of: peer) }) ?? true else {
+        guard version.supersedes(newest.version), fetch.map({ isOvertaken($0, by: version, of: peer) }) ?? true else {
             return false
         }
         // A peer cannot extend its timeouts by announcing one roster after another.
         let before = fetch.flatMap { $0.from == peer ? $0 : nil }
-        fetch = Fetch(mark: mark, from: peer, beganAt: before?.beganAt ?? now, askedAt: before?.askedAt ?? now)
+        fetch = Fetch(version: version, from: peer, beganAt: before?.beganAt ?? now, askedAt: before?.askedAt ?? now)
         return true
     }
 
     /// Whether to abandon the current fetch in favour of that roster.
-    private func isOvertaken(_ fetch: Fetch, by mark: RosterVersion, of peer: NodeID) -> Bool {
+    private func isOvertaken(_ fetch: Fetch, by version: RosterVersion, of peer: NodeID) -> Bool {
         switch (doubted[fetch.from] != nil, doubted[peer] != nil) {
         case (true, false): true
         case (false, true): false
-        case (true, true), (false, false): mark.supersedes(fetch.mark)
+        case (true, true), (false, false): version.supersedes(fetch.version)
         }
     }
 

@@ -19,10 +19,10 @@ package struct DurableRecordWriter: Sendable {
     /// The total number of bytes added.
     package var end: Int { taken + untaken }
 
-    package mutating func add(_ entries: [ReplicaEntry], mark: WriteReceipt? = nil) {
+    package mutating func add(_ entries: [ReplicaEntry], receipt: WriteReceipt? = nil) {
         writer.append(sized: { writer in
-            writer.append(mark != nil)
-            if let mark { ReplicationCodec.write(mark, to: &writer) }
+            writer.append(receipt != nil)
+            if let receipt { ReplicationCodec.write(receipt, to: &writer) }
             for entry in entries { ReplicationCodec.write(entry, to: &writer) }
         })
     }
@@ -59,15 +59,15 @@ package struct DurableRecordReader: Sendable {
     }
 
     /// Returns nil if the next record has not fully arrived.
-    package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], mark: WriteReceipt?)? {
+    package mutating func next() throws(WireFault) -> (entries: [ReplicaEntry], receipt: WriteReceipt?)? {
         let bytes = bytes
         var rest = WireReader(bytes.span.extracting(droppingFirst: place))
         guard let length = try? rest.number(UInt32.self), length <= rest.remaining else { return nil }
         var reader = WireReader(try rest.span(Int(length)))
-        let mark = try reader.flag() ? try ReplicationCodec.mark(&reader) : nil
+        let receipt = try reader.flag() ? try ReplicationCodec.receipt(&reader) : nil
         var entries: [ReplicaEntry] = []
         while reader.remaining > 0 { entries.append(try ReplicationCodec.entry(&reader)) }
         place += 4 + Int(length)
-        return (entries, mark)
+        return (entries, receipt)
     }
 }

@@ -27,7 +27,7 @@ extension CacheService {
         var uses = MetricFamily("tribe_cache_memory_bytes", .gauge, "Memory of the cache's tables, by use.")
         for (use, bytes) in [
             ("pages", sum { $0.use.pages }), ("indexes", sum { $0.use.indexes }), ("digests", sum { $0.use.digests }),
-            ("ghosts", sum { $0.use.ghosts }), ("marks", sum { $0.use.marks }), ("blobs", sum { $0.use.blobs }),
+            ("ghosts", sum { $0.use.ghosts }), ("marks", sum { $0.use.tombstones }), ("blobs", sum { $0.use.blobs }),
             ("trees", sum { $0.use.trees }),
             ("tags", sum { $0.tagBytes }), ("leases", sum { $0.leaseBytes }),
         ] {

@@ -11,7 +11,7 @@ struct CachePartition: ~Copyable {
     /// The highest version time of any removed entry.
     var latestGone: UInt64 = 0
     /// The number of tombstones, which the digest also covers. Only a replicated table has any.
-    var marks = 0
+    var tombstones = 0
     /// Entries that are never evicted.
     var kept = 0
     /// Entries by database, except that the first number is the sum of the others. Empty while only database 0 is used.
@@ -38,7 +38,7 @@ struct CachePartition: ~Copyable {
         if new != 0 { earliestExpiry = min(earliestExpiry, new) }
     }
 
-    var isVacant: Bool { index.count == 0 && marks == 0 && !index.isMoving }
+    var isVacant: Bool { index.count == 0 && tombstones == 0 && !index.isMoving }
 }
 
 /// The partitions of one table: those whose number modulo `loopCount` is `loop`. They are followed by places for all

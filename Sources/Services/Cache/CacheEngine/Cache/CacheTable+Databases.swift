@@ -80,7 +80,7 @@ extension CacheTable {
 
     /// The version of the latest flush of `database` that the partition remembers.
     func flushedThrough(_ database: DatabaseID, at place: Int) -> Version {
-        copies[place].marks.version(of: database.flushHash) ?? .zero
+        copies[place].tombstones.version(of: database.flushHash) ?? .zero
     }
 
     mutating func takeOutAll(of database: DatabaseID, through version: Version, at place: Int) {

@@ -219,7 +219,7 @@ package struct MemoryUse: Equatable, Sendable {
     package internal(set) var digests = 0
     package internal(set) var ghosts = 0
     /// Tombstones, in a replicated table.
-    package internal(set) var marks = 0
+    package internal(set) var tombstones = 0
     /// Values out of line.
     package internal(set) var blobs = 0
     /// Long structures.
@@ -227,5 +227,5 @@ package struct MemoryUse: Equatable, Sendable {
     /// The size of an empty table.
     package internal(set) var fixed = 0
 
-    package var total: Int { pages + indexes + digests + ghosts + marks + blobs + trees + fixed }
+    package var total: Int { pages + indexes + digests + ghosts + tombstones + blobs + trees + fixed }
 }

@@ -26,7 +26,7 @@ struct PartitionDigest: ~Copyable {
         if buckets.count == 0 {
             buckets = ZeroedWords(count: Self.bucketCount)
         }
-        let word = isTombstone ? Self.markWord(keyHash, version) : Self.word(keyHash, version)
+        let word = isTombstone ? Self.tombstoneWord(keyHash, version) : Self.word(keyHash, version)
         buckets[Self.bucket(of: keyHash)] ^= word
         root ^= word
     }
@@ -47,7 +47,7 @@ struct PartitionDigest: ~Copyable {
 
     /// A tombstone's word. It is mixed again, because a plain complement would cancel out for two tombstones in one
     /// bucket.
-    static func markWord(_ keyHash: UInt64, _ version: Version) -> UInt64 {
+    static func tombstoneWord(_ keyHash: UInt64, _ version: Version) -> UInt64 {
         mix(word(keyHash, version) ^ 0x9E37_79B9_7F4A_7C15)
     }
 

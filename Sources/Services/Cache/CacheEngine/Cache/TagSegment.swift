@@ -40,7 +40,7 @@ struct TagSlot: Sendable {
         set { bits = bits & 0xfff0_0000 | UInt32(newValue + 1) }
     }
 
-    func hasMark(of other: TagSlot) -> Bool { (bits ^ other.bits) >> 20 == 0 }
+    func hasFingerprint(of other: TagSlot) -> Bool { (bits ^ other.bits) >> 20 == 0 }
 }
 
 /// A 64th of the tags: a binary heap, lowest stamp first, and an index from tag to place in the heap.
@@ -161,7 +161,7 @@ extension TagSegment {
         let wanted = TagSlot(0, scatter(tag))
         var slot = home(tag)
         while !slots[slot].isFree {
-            if slots[slot].hasMark(of: wanted), heap[slots[slot].place].tag == tag { return slot }
+            if slots[slot].hasFingerprint(of: wanted), heap[slots[slot].place].tag == tag { return slot }
             slot = (slot + 1) & (slots.count - 1)
         }
         return nil

@@ -80,10 +80,10 @@ package struct DurableCore<Waiter> {
     }
 
     /// Logs changes that the table has just made.
-    package mutating func record(_ entries: [ReplicaEntry], mark: WriteReceipt? = nil, now: UInt64) {
+    package mutating func record(_ entries: [ReplicaEntry], receipt: WriteReceipt? = nil, now: UInt64) {
         guard phase == .serving else { return }
-        writer?.tail.add(entries, mark: mark)
-        if let mark { recent.insert(mark, now: now) }
+        writer?.tail.add(entries, receipt: receipt)
+        if let receipt { recent.insert(receipt, now: now) }
     }
 
     /// Holds a reply of size `bytes` until everything that its request read or wrote is stored.
@@ -233,8 +233,10 @@ package struct DurableCore<Waiter> {
     private mutating func take(_ page: DurableLogAnswer, _ table: inout CacheTable, at moment: Moment) {
         guard var load = load.take() else { preconditionFailure("no load has begun") }
         do {
-            try load.take(page, into: &table, now: moment.wall) { mark in
-                if mark.executedAt + limits.outcomeTime > moment.wall { recent.insert(mark, now: moment.monotonic) }
+            try load.take(page, into: &table, now: moment.wall) { receipt in
+                if receipt.executedAt + limits.outcomeTime > moment.wall {
+                    recent.insert(receipt, now: moment.monotonic)
+                }
             }
         } catch {
             if error != .outdated { fault = error }

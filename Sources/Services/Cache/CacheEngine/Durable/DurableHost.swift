@@ -59,8 +59,8 @@ final class DurableHost {
 
     /// A request that changed nothing is logged too, or a late copy of it could run at the next primary.
     func commit(_ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], token: WriteToken) {
-        let mark = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome)
-        core.record(changes.written + changes.dropped, mark: mark, now: loop.monotonicNow)
+        let receipt = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome)
+        core.record(changes.written + changes.dropped, receipt: receipt, now: loop.monotonicNow)
         hold(.request(token), bytes: outcome.count)
     }
 

@@ -69,11 +69,11 @@ package struct DurableLoad {
         let isFirst = bytes.base == 0
         for chunk in try newChunks(of: page) {
             reader.add(chunk)
-            while let (entries, mark) = try nextRecord() {
+            while let (entries, receipt) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
                     throw table.overfull.remove(place) == nil ? .unreadable : .tooLarge
                 }
-                if let mark { remember(mark) }
+                if let receipt { remember(receipt) }
             }
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
         }
@@ -101,7 +101,7 @@ package struct DurableLoad {
         return chunks
     }
 
-    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], mark: WriteReceipt?)? {
+    private mutating func nextRecord() throws(Fault) -> (entries: [ReplicaEntry], receipt: WriteReceipt?)? {
         do { return try reader.next() } catch { throw .unreadable }
     }
 

@@ -63,7 +63,9 @@ extension CacheTable {
     /// If two values have the same version, the one with the higher hash wins.
     private func isNewer(_ entry: ReplicaEntry, _ bytes: [UInt8], at place: Int) -> Bool {
         guard entry.version > copies[place].clearedThrough else { return false }
-        if let mark = copies[place].marks.version(of: entry.keyHash), mark >= entry.version { return false }
+        if let tombstone = copies[place].tombstones.version(of: entry.keyHash), tombstone >= entry.version {
+            return false
+        }
         let ref = ref(of: entry.keyHash, at: place)
         guard ref != 0 else { return true }
         let record = arena.record(ref)
@@ -146,9 +148,9 @@ extension CacheTable {
                 guard range.contains(keyHash) else { continue }
                 held.append(HeldVersion(keyHash: keyHash, version: record.version, isTombstone: false))
             }
-            copies[place].marks.forEach(in: start..<min(next, end)) { mark in
-                guard range.contains(mark.keyHash) else { return }
-                held.append(HeldVersion(keyHash: mark.keyHash, version: mark.version, isTombstone: true))
+            copies[place].tombstones.forEach(in: start..<min(next, end)) { tombstone in
+                guard range.contains(tombstone.keyHash) else { return }
+                held.append(HeldVersion(keyHash: tombstone.keyHash, version: tombstone.version, isTombstone: true))
             }
         }
         let cleared = copies[place].clearedThrough
@@ -175,10 +177,10 @@ extension CacheTable {
             if keyHash == Self.clearedHash, copies[place].clearedThrough != .zero {
                 entries.append(.clear(through: copies[place].clearedThrough))
             }
-            if let version = copies[place].marks.version(of: keyHash) {
+            if let version = copies[place].tombstones.version(of: keyHash) {
                 entries.append(
                     ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true)))
-                bytes += Self.markBytes
+                bytes += Self.tombstoneBytes
                 continue
             }
             let ref = ref(of: keyHash, at: place)
@@ -190,12 +192,12 @@ extension CacheTable {
                 continue
             }
             let content = EntryCodec.encode(record)
-            bytes += content.count + Self.markBytes
+            bytes += content.count + Self.tombstoneBytes
             entries.append(ReplicaEntry(keyHash: keyHash, version: arena.record(ref).version, content: .put(content)))
         }
         return entries
     }
 
     /// The bytes that an entry takes on the wire besides its content.
-    private static let markBytes = 23
+    private static let tombstoneBytes = 23
 }

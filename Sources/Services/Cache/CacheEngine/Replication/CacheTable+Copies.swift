@@ -18,7 +18,7 @@ extension CacheTable {
     /// Whether the key has a tombstone later than `version`. This detects deletes made by other nodes.
     func isDeleted(_ key: Span<UInt8>, since version: Version) -> Bool {
         let key = self.key(key)
-        return copies[partitions.place(of: key.partition)].marks.version(of: key.sharedHash).map { $0 > version }
+        return copies[partitions.place(of: key.partition)].tombstones.version(of: key.sharedHash).map { $0 > version }
             ?? false
     }
 
@@ -47,7 +47,7 @@ extension CacheTable {
     mutating func enlist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         _ = takeOut(keyHash, through: .latest, at: place)
         changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
-        removeMark(keyHash, at: place)
+        removeTombstone(keyHash, at: place)
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
     }
 
@@ -82,26 +82,28 @@ extension CacheTable {
     /// Records a tombstone for this key hash at `version`. Returns false if it, or anything newer, is already known.
     mutating func leaveTombstone(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
         guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
-        if let known = copies[place].marks.version(of: keyHash), known >= version { return false }
+        if let known = copies[place].tombstones.version(of: keyHash), known >= version { return false }
         if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
         // An entry that survives `takeOut` is newer than the tombstone.
         guard takeOut(keyHash, through: version, at: place) || ref(of: keyHash, at: place) == 0 else { return false }
-        let old = changeCopy(place) { $0.marks.set(keyHash, version) }
+        let old = changeCopy(place) { $0.tombstones.set(keyHash, version) }
         changePartition(place) { partition in
             if let old {
                 partition.digest.toggle(keyHash, old, isTombstone: true)
             } else {
-                partition.marks += 1
+                partition.tombstones += 1
             }
             partition.digest.toggle(keyHash, version, isTombstone: true)
         }
         return true
     }
 
-    private mutating func removeMark(_ keyHash: UInt64, at place: Int) {
-        guard partitions[place].marks > 0, let old = changeCopy(place, { $0.marks.remove(keyHash) }) else { return }
+    private mutating func removeTombstone(_ keyHash: UInt64, at place: Int) {
+        guard partitions[place].tombstones > 0, let old = changeCopy(place, { $0.tombstones.remove(keyHash) }) else {
+            return
+        }
         changePartition(place) { partition in
-            partition.marks -= 1
+            partition.tombstones -= 1
             partition.digest.toggle(keyHash, old, isTombstone: true)
         }
     }
@@ -115,23 +117,25 @@ extension CacheTable {
     }
 
     mutating func forgetTombstones(through time: UInt64, at place: Int) {
-        guard partitions[place].marks > 0 else { return }
+        guard partitions[place].tombstones > 0 else { return }
         forgetTombstones(at: place) { $0.time <= time }
         let cleared = copies[place].clearedThrough
         guard cleared != .zero, cleared.time <= time else { return }
         copies.change(place) { $0.clearedThrough = .zero }
         changePartition(place) { partition in
-            partition.marks -= 1
+            partition.tombstones -= 1
             partition.digest.toggle(Self.clearedHash, cleared, isTombstone: true)
         }
     }
 
     private mutating func forgetTombstones(at place: Int, where isOld: (Version) -> Bool) {
-        let forgotten = changeCopy(place) { $0.marks.forget(where: isOld) }
+        let forgotten = changeCopy(place) { $0.tombstones.forget(where: isOld) }
         guard !forgotten.isEmpty else { return }
         changePartition(place) { partition in
-            partition.marks -= forgotten.count
-            for mark in forgotten { partition.digest.toggle(mark.keyHash, mark.version, isTombstone: true) }
+            partition.tombstones -= forgotten.count
+            for tombstone in forgotten {
+                partition.digest.toggle(tombstone.keyHash, tombstone.version, isTombstone: true)
+            }
         }
     }
 
@@ -148,7 +152,7 @@ extension CacheTable {
         copies.change(place) { $0.clearedThrough = version }
         changePartition(place) { partition in
             if old == .zero {
-                partition.marks += 1
+                partition.tombstones += 1
             } else {
                 partition.digest.toggle(Self.clearedHash, old, isTombstone: true)
             }
@@ -167,26 +171,26 @@ extension CacheTable {
     /// Changes a copy, and charges the account for its growth.
     @discardableResult
     mutating func changeCopy<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
-        let (indexBytes, markBytes) = (copies[place].indexBytes, copies[place].marks.bytes)
+        let (indexBytes, tombstoneBytes) = (copies[place].indexBytes, copies[place].tombstones.bytes)
         let result = copies.change(place, body)
         if copies[place].byKeyHash.isVacant {
             copies.change(place) { $0.byKeyHash = PartitionIndex() }
         }
         let indexGrowth = copies[place].indexBytes - indexBytes
-        let markGrowth = copies[place].marks.bytes - markBytes
-        guard indexGrowth != 0 || markGrowth != 0 else { return result }
+        let tombstoneGrowth = copies[place].tombstones.bytes - tombstoneBytes
+        guard indexGrowth != 0 || tombstoneGrowth != 0 else { return result }
         use.indexes += indexGrowth
-        use.marks += markGrowth
-        account.charge(indexGrowth + markGrowth)
+        use.tombstones += tombstoneGrowth
+        account.charge(indexGrowth + tombstoneGrowth)
         return result
     }
 
     /// Continues resizing the copy's indexes.
     mutating func maintainCopy(_ place: Int, visits: Int) {
-        guard copies[place].byKeyHash.isMoving || partitions[place].marks > 0 else { return }
+        guard copies[place].byKeyHash.isMoving || partitions[place].tombstones > 0 else { return }
         changeCopy(place) { copy in
             if copy.byKeyHash.isMoving { copy.byKeyHash.move(visits: visits) }
-            copy.marks.maintain(visits: visits)
+            copy.tombstones.maintain(visits: visits)
         }
     }
 }

@@ -24,7 +24,7 @@ extension CacheTable {
 
     func version(of keyHash: UInt64, at place: Int) -> Version? {
         let ref = ref(of: keyHash, at: place)
-        return ref == 0 ? copies[place].marks.version(of: keyHash) : arena.record(ref).version
+        return ref == 0 ? copies[place].tombstones.version(of: keyHash) : arena.record(ref).version
     }
 
     func tree(of keyHash: UInt64, at place: Int) -> TreeEntry? {

@@ -6,7 +6,7 @@ struct PartitionCopy: ~Copyable {
     /// nodes, and peers identify entries only by it. It is not secret, so a client could craft collisions; client
     /// lookups therefore never use this index.
     var byKeyHash = PartitionIndex()
-    var marks = Tombstones()
+    var tombstones = Tombstones()
     /// The version of the latest clear. Every entry and tombstone is later. It counts as a tombstone itself. Zero if
     /// there was no clear, or it was forgotten.
     var clearedThrough = Version.zero

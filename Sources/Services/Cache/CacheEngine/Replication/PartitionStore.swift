@@ -73,7 +73,7 @@ package struct PartitionStore: ReplicaStore {
 
     package var entryCount: Int { box.contents.table.partitions[place].index.count }
 
-    package var tombstoneCount: Int { box.contents.table.partitions[place].marks }
+    package var tombstoneCount: Int { box.contents.table.partitions[place].tombstones }
 
     package var pressure: UInt8 { shard.account.pressure }
 }

@@ -112,9 +112,9 @@ extension ReplicaHost: ReplicaService {
         if entries.isEmpty, ask(place, { $0.knows(id) }) {
             return (ask(place) { repetition(of: id, $0, shard.store(of: $0.partition)) }, [])
         }
-        let mark = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
-        guard entries.count > 1 else { return (ReplicaRecord(entries: entries, mark: mark), []) }
+        let receipt = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome, touched: TouchedKey(entries))
+        guard entries.count > 1 else { return (ReplicaRecord(entries: entries, receipt: receipt), []) }
         let last = ReplicaRecord.pieces(of: entries).last ?? []
-        return (ReplicaRecord(entries: last, mark: mark), entries.dropLast(last.count))
+        return (ReplicaRecord(entries: last, receipt: receipt), entries.dropLast(last.count))
     }
 }

@@ -88,6 +88,6 @@ extension ShardKeyspace: ReplicaShard {
     /// for (Cache rule 19).
     package var hasTooManyTombstones: Bool {
         loop.assertInLoop()
-        return box.contents.table.use.marks > account.budget / account.shards / 20
+        return box.contents.table.use.tombstones > account.budget / account.shards / 20
     }
 }

@@ -40,19 +40,19 @@ extension CacheTable {
     ///
     /// A clear of the partition is written as a tombstone under `clearedHash`, so any other tombstone with that hash is
     /// left out.
-    func writeMarks(at place: Int, from start: UInt64, to things: inout SnapshotItems) -> UInt64? {
+    func writeTombstones(at place: Int, from start: UInt64, to things: inout SnapshotItems) -> UInt64? {
         let cleared = copies[place].clearedThrough
-        if start == 0, cleared != .zero { things.append(cleared, mark: Self.clearedHash) }
-        guard copies[place].marks.count > 0 else { return nil }
-        let steps = UInt64(copies[place].marks.count / Self.snapshotMarks + 1)
+        if start == 0, cleared != .zero { things.append(cleared, tombstone: Self.clearedHash) }
+        guard copies[place].tombstones.count > 0 else { return nil }
+        let steps = UInt64(copies[place].tombstones.count / Self.tombstonesPerBlock + 1)
         let end = min(PartitionIndex.hashEnd, start + PartitionIndex.hashEnd / steps + 1)
-        copies[place].marks.forEach(in: start..<end) { mark in
-            if mark.keyHash != Self.clearedHash { things.append(mark.version, mark: mark.keyHash) }
+        copies[place].tombstones.forEach(in: start..<end) { tombstone in
+            if tombstone.keyHash != Self.clearedHash { things.append(tombstone.version, tombstone: tombstone.keyHash) }
         }
         return end < PartitionIndex.hashEnd ? end : nil
     }
 
-    private static let snapshotMarks = 4_096
+    private static let tombstonesPerBlock = 4_096
 }
 
 /// The outcome of restoring an entry or a tombstone from a snapshot.
@@ -91,8 +91,8 @@ extension CacheTable {
             return .expired
         }
         let flushed = flushedThrough(key.database, at: place)
-        let mark = copies[place].marks.version(of: key.sharedHash) ?? .zero
-        guard version > max(mark, flushed, copies[place].clearedThrough) else { return .outdone }
+        let tombstone = copies[place].tombstones.version(of: key.sharedHash) ?? .zero
+        guard version > max(tombstone, flushed, copies[place].clearedThrough) else { return .outdone }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
@@ -115,7 +115,7 @@ extension CacheTable {
         return .taken
     }
 
-    mutating func restore(mark keyHash: UInt64, _ version: Version, at place: Int, now: UInt64) -> Restored {
+    mutating func restore(tombstone keyHash: UInt64, _ version: Version, at place: Int, now: UInt64) -> Restored {
         guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
         let isNew =
             keyHash == Self.clearedHash

@@ -25,7 +25,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         /// For each entry: length u32, version (time u64, node u16), and the entry (`EntryCodec`).
         case entries
         /// For each tombstone: key hash u64, version.
-        case marks
+        case tombstones
         /// Tag stamps (`TagMessage`), for all partitions.
         case tags
         /// How many blocks came before: u64.
@@ -55,7 +55,7 @@ package struct SnapshotBlock: Hashable, Sendable {
 
     static let headBytes = 32
     /// `TBLK`
-    static let mark: UInt32 = 0x4b4c_4254
+    static let magic: UInt32 = 0x4b4c_4254
     /// The offset of the head's own checksum.
     private static let checkedBytes = 24
 
@@ -65,7 +65,7 @@ package struct SnapshotBlock: Hashable, Sendable {
     /// The head that precedes the contents, for a block at file offset `place`.
     package func head(at place: Int) -> [UInt8] {
         var writer = WireWriter(capacity: Self.headBytes)
-        writer.append(Self.mark)
+        writer.append(Self.magic)
         writer.append(kind.rawValue)
         writer.append(UInt8(0))
         writer.append(partition.rawValue)
@@ -89,7 +89,7 @@ package struct SnapshotBlock: Hashable, Sendable {
             guard bytes.count == headBytes else { return nil }
             var reader = WireReader(bytes)
             do throws(WireFault) {
-                guard try reader.number(UInt32.self) == mark else { return nil }
+                guard try reader.number(UInt32.self) == magic else { return nil }
                 kind = try reader.word()
                 guard try reader.number(UInt8.self) == 0 else { return nil }
                 let partition = try reader.number(UInt16.self)

@@ -58,7 +58,7 @@ final class SnapshotIntake: @unchecked Sendable {
         case .tags: takeTags(block)
         case .standing:
             standings[block.partition] = try? ReplicaStanding(block, isOvertaken: isOvertaken)
-        case .entries, .marks:
+        case .entries, .tombstones:
             noteStanding(of: block.partition)
             takeThings(block)
         }
@@ -99,7 +99,7 @@ final class SnapshotIntake: @unchecked Sendable {
         guard block.kind == .entries else {
             let keyHash = try reader.number(UInt64.self)
             let version = Version(time: try reader.number(), node: try reader.number())
-            return (version, keyspace.box.contents.table.restore(mark: keyHash, version, at: place, now: now))
+            return (version, keyspace.box.contents.table.restore(tombstone: keyHash, version, at: place, now: now))
         }
         let length = Int(try reader.number(UInt32.self))
         let version = Version(time: try reader.number(), node: try reader.number())

@@ -56,7 +56,7 @@ package struct SnapshotScanner {
             let window = read(place, Self.windowBytes)
             let last = window.count - SnapshotBlock.headBytes
             guard last >= 0 else { break }
-            for index in 0...last where window[index] == UInt8(truncatingIfNeeded: SnapshotBlock.mark) {
+            for index in 0...last where window[index] == UInt8(truncatingIfNeeded: SnapshotBlock.magic) {
                 let bytes = window.span.extracting(index..<index + SnapshotBlock.headBytes)
                 guard SnapshotBlock.Head(bytes, at: place + index) != nil else { continue }
                 place += index

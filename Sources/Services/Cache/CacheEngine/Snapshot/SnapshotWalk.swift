@@ -12,7 +12,7 @@ package struct SnapshotWalk: Sendable {
         case standing
         case entries(ScanCursor)
         /// Tombstones, from this upper half of the key hash on.
-        case marks(UInt64)
+        case tombstones(UInt64)
     }
 
     /// Finished blocks, to be taken.
@@ -77,12 +77,12 @@ package struct SnapshotWalk: Sendable {
                 let next = contents.table.write(
                     id, from: cursor, to: &things, trees: &trees, bytesMax: Self.stepBytes, visits: &visits, now: now,
                     tags: contents.tags)
-                stage = next.map { .entries($0) } ?? .marks(0)
+                stage = next.map { .entries($0) } ?? .tombstones(0)
                 close(.entries, id, isLast: next == nil)
-            case .marks(let start):
-                let next = contents.table.writeMarks(at: place, from: start, to: &things)
-                close(.marks, id, isLast: next == nil)
-                stage = next.map { .marks($0) } ?? .standing
+            case .tombstones(let start):
+                let next = contents.table.writeTombstones(at: place, from: start, to: &things)
+                close(.tombstones, id, isLast: next == nil)
+                stage = next.map { .tombstones($0) } ?? .standing
                 if next == nil { place += 1 }
             }
         }
@@ -131,7 +131,7 @@ struct SnapshotItems: Sendable {
         count += 1
     }
 
-    mutating func append(_ version: Version, mark keyHash: UInt64) {
+    mutating func append(_ version: Version, tombstone keyHash: UInt64) {
         writer.append(keyHash)
         append(version)
         count += 1

@@ -135,7 +135,7 @@ extension JobBootstrap {
         guard !others.allSatisfy(agreed.contains) else { return begin(draft) }
         let open = others.filter { !agreed.contains($0) && !asked.contains($0) }
         asked.formUnion(open)
-        return open.map { .ask($0, .agree(draft, roster: roster.mark)) }
+        return open.map { .ask($0, .agree(draft, roster: roster.version)) }
     }
 
     private func learn(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
@@ -209,8 +209,8 @@ extension JobBootstrap {
             guard let plane, plane.revision > revision else { return (.no, []) }
             return (.begun(plane), [])
         case .begun(let other): return (.agreed, note(other, at: node))
-        case .agree(let other, let mark):
-            guard other.partitions.count == partitions, mark == roster.mark else { return (.no, []) }
+        case .agree(let other, let version):
+            guard other.partitions.count == partitions, version == roster.version else { return (.no, []) }
             if let plane, other.id != plane.id || other.revision <= plane.revision { return (.begun(plane), []) }
             guard other != record.draft else { return (.agreed, isKept ? [] : [.keep]) }
             if let draft = record.draft, draft.revision >= other.revision { return (.promised(draft.revision), []) }

@@ -94,22 +94,24 @@ enum JobSchema {
     /// version, so the next step waits for the entry `raise` (Job rule 46).
     private static let openingVersion = 2
 
-    /// `isMarked`: the file has a `RedoCheckpoint`.
-    typealias Version = (tables: Int, isMarked: Bool)
+    /// `hasCheckpoint`: the file has a `RedoCheckpoint`.
+    typealias Version = (tables: Int, hasCheckpoint: Bool)
 
     /// A mark adds this to `user_version`. Only the next two functions touch that number.
-    private static let markOffset = 100
+    private static let checkpointOffset = 100
 
     static func version(of database: Database) throws(DatabaseFault) -> Version {
         let number = try database.number(of: "user_version")
-        return number > markOffset ? (number - markOffset, true) : (number, false)
+        return number > checkpointOffset ? (number - checkpointOffset, true) : (number, false)
     }
 
     static func changeVersion(of database: Database, _ change: (inout Version) -> Void) throws(DatabaseFault) {
         let old = try version(of: database)
         var new = old
         change(&new)
-        if new != old { try database.execute("PRAGMA user_version = \(new.tables + (new.isMarked ? markOffset : 0));") }
+        if new != old {
+            try database.execute("PRAGMA user_version = \(new.tables + (new.hasCheckpoint ? checkpointOffset : 0));")
+        }
     }
 
     private static func upgrade(_ database: Database, to tables: Int) throws(DatabaseFault) {
@@ -162,9 +164,9 @@ enum JobSchema {
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let version = try version(of: database).tables
-            let mark = try database.number(of: "application_id")
+            let foundID = try database.number(of: "application_id")
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
-            guard mark == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
+            guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
             for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
             // From now on the file itself says what it is, whatever becomes of its write-ahead log.
             if version < openingVersion { try database.checkpoint() }

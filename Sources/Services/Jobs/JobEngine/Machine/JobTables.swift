@@ -28,9 +28,9 @@ final class JobTables {
     private var knownDeadlines: (ready: UInt64?, leaseEnd: UInt64?)?
 
     /// In place of the checksum of a payload that is known to be lost.
-    private static let lostMark: UInt64 = 0
+    private static let lostChecksum: UInt64 = 0
     /// The condition for such a row of `bodies`.
-    static let isLost = "checksum = \(lostMark) AND length(payload) = 0"
+    static let isLost = "checksum = \(lostChecksum) AND length(payload) = 0"
 
     static let columns = """
         id, queue, type, state, rank, attempt, lost, token, ending, lease, started, worker, size, extras, head
@@ -131,13 +131,15 @@ extension JobTables {
     func payload(of id: JobID) throws(DatabaseFault) -> [UInt8]? {
         let body = try selectBody.bind(id.rawValue).first { (checksum: $0.uint(0), payload: $0.blob(1)) }
         if let body, body.checksum == Self.checksum(of: body.payload) { return body.payload }
-        guard !hasOtherCopies || body?.checksum == Self.lostMark && body?.payload == [] else { throw Self.damaged(id) }
+        guard !hasOtherCopies || body?.checksum == Self.lostChecksum && body?.payload == [] else {
+            throw Self.damaged(id)
+        }
         return nil
     }
 
     func markPayloadLost(of id: JobID) throws(DatabaseFault) {
         try deleteBody.bind(id.rawValue).run()
-        try insertBody.bind(id.rawValue).bind(Self.lostMark).run(blob: [])
+        try insertBody.bind(id.rawValue).bind(Self.lostChecksum).run(blob: [])
     }
 
     /// The unfinished jobs whose payloads are damaged.

@@ -11,7 +11,7 @@ package struct RedoCheckpoint: Hashable, Sendable {
         let row = try database.prepare("SELECT checksum, state FROM vote WHERE id = 2").first {
             ($0.uint(0), $0.blob(1))
         }
-        guard try JobSchema.version(of: database).isMarked || row != nil else { return nil }
+        guard try JobSchema.version(of: database).hasCheckpoint || row != nil else { return nil }
         let (checksum, bytes) = row ?? (0, [])
         var reader = WireReader(bytes.span)
         guard checksum == XXH3.hash(bytes.span, seed: 0), let generation = try? reader.number(UInt64.self),
@@ -21,11 +21,11 @@ package struct RedoCheckpoint: Hashable, Sendable {
     }
 
     /// Within the caller's transaction. Nil removes the mark.
-    static func store(_ mark: RedoCheckpoint?, in database: Database) throws(DatabaseFault) {
-        try JobSchema.changeVersion(of: database) { $0.isMarked = mark != nil }
-        guard let mark else { return try database.execute("DELETE FROM vote WHERE id = 2") }
+    static func store(_ checkpoint: RedoCheckpoint?, in database: Database) throws(DatabaseFault) {
+        try JobSchema.changeVersion(of: database) { $0.hasCheckpoint = checkpoint != nil }
+        guard let checkpoint else { return try database.execute("DELETE FROM vote WHERE id = 2") }
         var writer = WireWriter(capacity: 16)
-        for number in [mark.generation, mark.write] { writer.append(number) }
+        for number in [checkpoint.generation, checkpoint.write] { writer.append(number) }
         let bytes = writer.bytes
         try database.prepare("INSERT OR REPLACE INTO vote VALUES (2, ?, ?)").bind(XXH3.hash(bytes.span, seed: 0)).run(
             blob: bytes)

@@ -48,18 +48,18 @@ enum RedoCodec {
 
     /// The writes that follow the mark without a gap. `damage` says why acknowledged ones may be missing. Batches are
     /// written one at a time, so only the last can be torn, and that one was never acknowledged.
-    static func writes(in ring: [UInt8], of size: Int, after mark: RedoCheckpoint) -> (
+    static func writes(in ring: [UInt8], of size: Int, after checkpoint: RedoCheckpoint) -> (
         writes: [RaftWrite], damage: String?
     ) {
         var found: [UInt64: RaftWrite] = [:]
         for offset in stride(from: blockBytes, to: ring.count, by: blockBytes) {
-            let batch = body(in: ring, at: offset, of: mark.generation).flatMap { try? readWrites($0) }
-            for write in batch ?? [] where write.number > mark.write { found[write.number] = write }
+            let batch = body(in: ring, at: offset, of: checkpoint.generation).flatMap { try? readWrites($0) }
+            for write in batch ?? [] where write.number > checkpoint.write { found[write.number] = write }
         }
         var writes: [RaftWrite] = []
-        while let next = found[mark.write + UInt64(writes.count) + 1] { writes.append(next) }
+        while let next = found[checkpoint.write + UInt64(writes.count) + 1] { writes.append(next) }
         guard ring.count == size else { return (writes, ring.isEmpty ? "is missing" : "is cut short") }
-        guard body(in: ring, at: 0, of: mark.generation) == signature else { return (writes, "is not its own") }
+        guard body(in: ring, at: 0, of: checkpoint.generation) == signature else { return (writes, "is not its own") }
         return (writes, writes.count == found.count ? nil : "lacks a write")
     }
 

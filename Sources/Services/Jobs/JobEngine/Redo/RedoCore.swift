@@ -16,10 +16,10 @@ package struct RedoCore: Sendable {
     package enum Order: Sendable {
         /// Under a mark, the transaction stays open unless `commits`. Without one, every write is committed.
         case tasks([JobTask], commits: Bool)
-        /// Remove any old mark, rename the draft, sync its header, and commit with this mark. Then call `marked`.
-        case mark(RedoCheckpoint)
+        /// Remove any old mark, rename the draft, sync its header, and commit with this mark. Then call `checkpointed`.
+        case checkpoint(RedoCheckpoint)
         /// Commit without a mark. Only then may the ring be deleted.
-        case unmark
+        case removeCheckpoint
     }
 
     /// For `RingDrafts`. A draft is the file of zeros that becomes the ring.
@@ -48,7 +48,7 @@ package struct RedoCore: Sendable {
     private var latestGeneration: UInt64
     private var draftTask: DraftTask?
     /// A mark is ordered and not answered. Its draft may not be renamed yet, so no other may take that name.
-    private var isMarking = false
+    private var awaitsCheckpoint = false
     private var allowsRing = false
     private var demand = RedoDemand()
 
@@ -131,9 +131,9 @@ extension RedoCore {
         if isMade { maybeArm() } else { dropRing(resting: limits.failureTicks) }
     }
 
-    /// The answer to `Order.mark`.
-    package mutating func marked(_ generation: UInt64, isStored: Bool) {
-        isMarking = false
+    /// The answer to `Order.checkpoint`.
+    package mutating func checkpointed(_ generation: UInt64, isStored: Bool) {
+        awaitsCheckpoint = false
         guard phase == .arming(generation: generation) else { return }
         guard isStored else { return dropRing(resting: limits.failureTicks) }
         (phase, barrier, space) = (.armed(generation: generation), lastWrite, RingSpace(bytes: limits.ringBytes))
@@ -154,7 +154,7 @@ extension RedoCore {
         case .drafted: draftTask = .remove
         case .arming, .armed:
             if !backlog.isEmpty { orderBacklog(commits: false) }
-            orders.append(.unmark)
+            orders.append(.removeCheckpoint)
         }
         phase = .off
         gathered = WireWriter()
@@ -244,17 +244,17 @@ extension RedoCore {
     }
 
     private mutating func maybeArm() {
-        guard phase == .off || phase == .drafted, !isMarking else { return }
+        guard phase == .off || phase == .drafted, !awaitsCheckpoint else { return }
         guard allowsRing, !isFrozen, underWay == nil, demand.isBusy(limits) else { return }
         guard phase == .drafted else {
             phase = .drafting
             draftTask = .make
             return
         }
-        isMarking = true
+        awaitsCheckpoint = true
         latestGeneration &+= 1
         phase = .arming(generation: latestGeneration)
-        orders.append(.mark(RedoCheckpoint(generation: latestGeneration, write: lastWrite)))
+        orders.append(.checkpoint(RedoCheckpoint(generation: latestGeneration, write: lastWrite)))
     }
 }
 

@@ -15,9 +15,9 @@ package final class JobDatabase {
     /// Waits for its entry to be applied.
     private var probe: StateProbe?
     /// The mark that the next commit stores. Nil: there is no ring, and only a commit makes a write count.
-    package private(set) var mark: RedoCheckpoint?
+    package private(set) var checkpoint: RedoCheckpoint?
     /// As of the last commit. One that a crash left, with no writes behind it, stays until something is saved.
-    package private(set) var storedMark: RedoCheckpoint?
+    package private(set) var storedCheckpoint: RedoCheckpoint?
 
     /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
     private static let logBytesMax = 256 << 20
@@ -33,7 +33,7 @@ package final class JobDatabase {
         machine = try JobMachine(database, partition)
         do throws(DatabaseFault) {
             log = try JobLog(database, try JobLogState(in: database))
-            storedMark = try RedoCheckpoint.stored(in: database)
+            storedCheckpoint = try RedoCheckpoint.stored(in: database)
         } catch {
             throw .database(error)
         }
@@ -113,13 +113,13 @@ extension JobDatabase {
     package func commit() throws(DatabaseFault) {
         guard database.isInTransaction else { return }
         try log.saveEntries()
-        if needsSave || mark != nil && mark != storedMark { machine.noteChange() }
+        if needsSave || checkpoint != nil && checkpoint != storedCheckpoint { machine.noteChange() }
         if machine.isChanged {
             try log.save()
-            if mark != storedMark { try RedoCheckpoint.store(mark, in: database) }
+            if checkpoint != storedCheckpoint { try RedoCheckpoint.store(checkpoint, in: database) }
         }
         try machine.commit()
-        if machine.isChanged { storedMark = mark }
+        if machine.isChanged { storedCheckpoint = checkpoint }
         needsSave = false
     }
 
@@ -157,7 +157,7 @@ extension JobDatabase {
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
         results.write = write.number
-        if let old = mark { mark = RedoCheckpoint(generation: old.generation, write: write.number) }
+        if let old = checkpoint { checkpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
         if let promise = write.promise { log.state.promise = promise }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
         let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
@@ -194,17 +194,17 @@ extension JobDatabase {
 
 extension JobDatabase {
     /// Has the next commit store this mark, or remove the stored one.
-    package func stage(mark: RedoCheckpoint?) throws(DatabaseFault) {
+    package func stage(checkpoint: RedoCheckpoint?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
-        (self.mark, needsSave) = (mark, true)
+        (self.checkpoint, needsSave) = (checkpoint, true)
     }
 
     /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
     ///
     /// - Parameter ring: empty if the file is missing.
     package func replay(_ ring: [UInt8], _ limits: RedoLimits = RedoLimits()) throws(DatabaseFault) {
-        guard let storedMark else { return }
-        let (writes, damage) = RedoCodec.writes(in: ring, of: limits.ringBytes, after: storedMark)
+        guard let storedCheckpoint else { return }
+        let (writes, damage) = RedoCodec.writes(in: ring, of: limits.ringBytes, after: storedCheckpoint)
         if let damage { throw DatabaseFault(.corrupt, "its redo file \(damage)") }
         guard !writes.isEmpty else { return }
         let fits = try stage(replaying: writes) { task throws(DatabaseFault) in _ = try stage([task]) }

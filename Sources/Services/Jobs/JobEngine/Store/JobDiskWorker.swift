@@ -24,7 +24,7 @@ final class JobDiskWorker: @unchecked Sendable {
         /// Results ahead of their commit.
         case staged(JobResults)
         /// After a failure, no mark was stored.
-        case marked(generation: UInt64, Result<SyncedFile, HostFile.Fault>)
+        case checkpointed(generation: UInt64, Result<SyncedFile, HostFile.Fault>)
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
@@ -66,7 +66,7 @@ final class JobDiskWorker: @unchecked Sendable {
     private var mayHaveRing = true
     /// The database must show the mark and the members even if its write-ahead log is lost (Job rule 61). Otherwise
     /// it would hide its ring, or a founder would elect itself. A file that was just opened may lack either.
-    private var isCheckpointDue = true
+    private var isWALCheckpointDue = true
     /// The last entry that changed the members, as of the last checkpoint.
     private var checkpointedMembers = LogIndex.zero
 
@@ -95,7 +95,7 @@ final class JobDiskWorker: @unchecked Sendable {
             try JobStoreFault.catching { try run(items, send) }
             guard case .close(let isDiverged) = items.last else { return }
             // After an orderly end the next opening finds no write-ahead log to speak of.
-            try JobStoreFault.catching { if let copy { try commitWithoutMark(copy) } }
+            try JobStoreFault.catching { if let copy { try commitWithoutCheckpoint(copy) } }
             if let file, let copy { try file.finishWriting(copy.database) }
             copy = nil
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
@@ -127,7 +127,7 @@ final class JobDiskWorker: @unchecked Sendable {
             try copy.database.adopt(settings.database(isInMemory: file == nil))
         }
         let isTidied = try follow(items, copy, send)
-        let vanished = isTidied ? file?.vanishedPath(hasRing: copy.storedMark != nil) : nil
+        let vanished = isTidied ? file?.vanishedPath(hasRing: copy.storedCheckpoint != nil) : nil
         if let vanished { send(.vanished(path: vanished)) }
         for item in items {
             switch item {
@@ -149,11 +149,16 @@ final class JobDiskWorker: @unchecked Sendable {
             switch order {
             case .tasks(let tasks, let commits):
                 isTidied = isTidied || tasks.hasTidy
-                if copy.mark == nil { try transact(tasks, copy, send) } else { try stage(tasks, commits, copy, send) }
-            case .mark(let mark): send(.marked(generation: mark.generation, try store(mark, copy)))
-            case .unmark:
-                let written = copy.mark?.write
-                try commitWithoutMark(copy)
+                if copy.checkpoint == nil {
+                    try transact(tasks, copy, send)
+                } else {
+                    try stage(tasks, commits, copy, send)
+                }
+            case .checkpoint(let checkpoint):
+                send(.checkpointed(generation: checkpoint.generation, try store(checkpoint, copy)))
+            case .removeCheckpoint:
+                let written = copy.checkpoint?.write
+                try commitWithoutCheckpoint(copy)
                 try noteCommit(of: [], nil, written: written, copy, send)
             }
         }
@@ -194,11 +199,11 @@ extension JobDiskWorker {
         send(.done(results, written: written, statistics))
         deleteUnusedRing(copy)
         logFileBytes = max(logFileBytes, copy.database.logBytes)
-        if copy.log.state.members.since != checkpointedMembers { isCheckpointDue = true }
-        if isCheckpointDue {
-            try checkpoint(copy, emptiesLog: true)
+        if copy.log.state.members.since != checkpointedMembers { isWALCheckpointDue = true }
+        if isWALCheckpointDue {
+            try checkpointWAL(copy, emptiesLog: true)
         } else if copy.database.logBytes > space.logLimit {
-            try checkpoint(copy, emptiesLog: space.isTight)
+            try checkpointWAL(copy, emptiesLog: space.isTight)
         }
     }
 
@@ -249,33 +254,33 @@ extension JobDiskWorker {
         guard commits else { return }
         try copy.commit()
         statistics.shortage = try shortage(copy)
-        try noteCommit(of: tasks, nil, written: copy.mark?.write, copy, send)
+        try noteCommit(of: tasks, nil, written: copy.checkpoint?.write, copy, send)
     }
 
     /// Makes the ring from its draft, and stores the mark if that succeeds.
-    private func store(_ mark: RedoCheckpoint, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
+    private func store(_ checkpoint: RedoCheckpoint, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
         SyncedFile, HostFile.Fault
     > {
         guard let file else { preconditionFailure("a copy in memory allows no ring") }
-        try commitWithoutMark(copy)
+        try commitWithoutCheckpoint(copy)
         mayHaveRing = true
-        let ring = Result { () throws(HostFile.Fault) in try file.makeRing(of: mark.generation) }
+        let ring = Result { () throws(HostFile.Fault) in try file.makeRing(of: checkpoint.generation) }
         guard case .success = ring else { return ring }
-        try copy.stage(mark: mark)
+        try copy.stage(checkpoint: checkpoint)
         try copy.commit()
-        isCheckpointDue = true
-        try checkpoint(copy, emptiesLog: true)
+        isWALCheckpointDue = true
+        try checkpointWAL(copy, emptiesLog: true)
         return ring
     }
 
-    private func commitWithoutMark(_ copy: JobDatabase) throws(DatabaseFault) {
-        if copy.storedMark != nil { try copy.stage(mark: nil) }
+    private func commitWithoutCheckpoint(_ copy: JobDatabase) throws(DatabaseFault) {
+        if copy.storedCheckpoint != nil { try copy.stage(checkpoint: nil) }
         try copy.commit()
         deleteUnusedRing(copy)
     }
 
     private func deleteUnusedRing(_ copy: JobDatabase) {
-        guard mayHaveRing, copy.storedMark == nil, let file else { return }
+        guard mayHaveRing, copy.storedCheckpoint == nil, let file else { return }
         HostFile.remove(file.ring)
         mayHaveRing = false
     }
@@ -286,12 +291,12 @@ extension JobDiskWorker {
 extension JobDiskWorker {
     private var space: JobSpace { JobSpace(free: statistics.freeBytes, settings) }
 
-    private func checkpoint(_ copy: JobDatabase, emptiesLog: Bool) throws(DatabaseFault) {
+    private func checkpointWAL(_ copy: JobDatabase, emptiesLog: Bool) throws(DatabaseFault) {
         guard file != nil, frozen == nil else { return }
         try unlessFull(copy) { () throws(DatabaseFault) in
             try copy.database.checkpoint(emptiesLog: emptiesLog)
             if emptiesLog { logFileBytes = 0 }
-            isCheckpointDue = false
+            isWALCheckpointDue = false
             checkpointedMembers = copy.log.state.members.since
         }
     }
@@ -316,11 +321,11 @@ extension JobDiskWorker {
             idle: idle)
         if case .shrink(let bytes) = step {
             try unlessFull(copy) { () throws(DatabaseFault) in try shrink(database, by: bytes) }
-            try checkpoint(copy, emptiesLog: true)
+            try checkpointWAL(copy, emptiesLog: true)
         } else if space.emptiesLog(ofBytes: logFileBytes, idle: idle) {
-            try checkpoint(copy, emptiesLog: true)
+            try checkpointWAL(copy, emptiesLog: true)
         }
-        return step == .compact && mayCompact && copy.mark == nil
+        return step == .compact && mayCompact && copy.checkpoint == nil
     }
 
     private func shrink(_ database: Database, by bytes: Int) throws(DatabaseFault) {
@@ -381,8 +386,8 @@ extension JobDiskWorker {
 
     private func freeze(_ copy: JobDatabase) throws(DatabaseFault) -> Frozen {
         if let frozen { return frozen }
-        precondition(copy.mark == nil, "a file is frozen while its ring is in use")
-        try commitWithoutMark(copy)
+        precondition(copy.checkpoint == nil, "a file is frozen while its ring is in use")
+        try commitWithoutCheckpoint(copy)
         try copy.database.checkpoint()
         var figures = JobFilePart()
         (figures.size, figures.queues) = (UInt64(try copy.database.fileBytes), copy.machine.queues.rows.count)

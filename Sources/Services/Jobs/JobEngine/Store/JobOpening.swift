@@ -64,7 +64,7 @@ package struct JobOpening: Sendable {
             let copy = try JobDatabase(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
-            if let file, copy.storedMark != nil { try copy.replay(try file.readRing()) }
+            if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }
             guard copy.log.state.log != log else { return copy }
             wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.

@@ -325,12 +325,12 @@ extension JobStore {
     private func take(_ report: JobDiskWorker.Report) {
         switch report {
         case .staged(let results): redo.stage(results)
-        case .marked(let generation, .failure(let fault)):
-            redo.marked(generation, isStored: false)
+        case .checkpointed(let generation, .failure(let fault)):
+            redo.checkpointed(generation, isStored: false)
             noteRingFailure("\(fault)")
-        case .marked(let generation, .success(let file)):
+        case .checkpointed(let generation, .success(let file)):
             ring = makeWriter(for: file)
-            redo.marked(generation, isStored: ring != nil)
+            redo.checkpointed(generation, isStored: ring != nil)
         case .done(let results, let written, let statistics):
             (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
             replica.noteCommit()

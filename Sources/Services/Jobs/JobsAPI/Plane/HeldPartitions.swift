@@ -119,7 +119,7 @@ final class HeldPartitions {
 extension HeldPartitions {
     func clusterChanged(_ view: ClusterView) {
         let roster = view.snapshot.roster
-        if self.view.snapshot.roster.mark != roster.mark { placement = JobPlacement(roster, settings) }
+        if self.view.snapshot.roster.version != roster.version { placement = JobPlacement(roster, settings) }
         peers.clusterChanged(view)
         reviewSoon()
     }

@@ -28,8 +28,8 @@ extension JobService {
         let (settings, node) = (parts.held.settings, parts.cluster.node)
         let allowed = settings.jobs.pushAllow.compactMap(IPNetwork.init)
         parts.pusher.addresses.allowed = allowed + (settings.isDevelopment ? AddressGuard.loopback : [])
-        guard guardedRoster != roster.mark else { return }
-        guardedRoster = roster.mark
+        guard guardedRoster != roster.version else { return }
+        guardedRoster = roster.version
         let own = [node.httpAddress, node.respAddress]
         let ports = roster.nodes.flatMap { node in
             [node.peer, node.http, node.resp].map {
@@ -43,7 +43,7 @@ extension JobService {
         loop.offload {
             (own + ports).flatMap { (try? SocketAddress.resolve($0)) ?? [] }
         } completion: { [self] nodes in
-            if guardedRoster == roster.mark { parts.pusher.addresses.nodes = nodes }
+            if guardedRoster == roster.version { parts.pusher.addresses.nodes = nodes }
         }
     }
 

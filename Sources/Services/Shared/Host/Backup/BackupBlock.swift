@@ -77,7 +77,7 @@ extension BackupBlock.Setting {
 package struct BackupWriter: Sendable {
     private var checksum: UInt64 = 0
 
-    static let mark = Array("TRIBEBAK".utf8)
+    static let magic = Array("TRIBEBAK".utf8)
     static let format: UInt32 = 1
 
     package init() {}
@@ -86,7 +86,7 @@ package struct BackupWriter: Sendable {
     package mutating func bytes(of block: BackupBlock) -> [UInt8] {
         var writer = WireWriter()
         if case .header = block {
-            writer.append(raw: Self.mark)
+            writer.append(raw: Self.magic)
             writer.append(Self.format)
         }
         let start = writer.bytes.count

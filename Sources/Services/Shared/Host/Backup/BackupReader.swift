@@ -74,9 +74,9 @@ package struct BackupReader: Sendable {
 
     private var hasStart: Bool {
         get throws(BackupFault) {
-            guard zip(buffer, BackupWriter.mark).allSatisfy(==) else { throw .foreign }
+            guard zip(buffer, BackupWriter.magic).allSatisfy(==) else { throw .foreign }
             guard buffer.count >= Self.startBytes else { return false }
-            let format = UInt32(number(at: BackupWriter.mark.count, size: 4))
+            let format = UInt32(number(at: BackupWriter.magic.count, size: 4))
             guard format == BackupWriter.format else { throw format == 0 ? .foreign : .laterFormat(format) }
             return true
         }

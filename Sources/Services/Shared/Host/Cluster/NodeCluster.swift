@@ -113,10 +113,10 @@ package final class NodeCluster: @unchecked Sendable {
     package func whenInForce(_ roster: Roster, completion: @escaping (_ failure: String?) -> Void) {
         loop.assertInLoop()
         guard let shell else {
-            publish(view.snapshot.with(roster), rosterChanged: roster.mark != view.snapshot.roster.mark)
+            publish(view.snapshot.with(roster), rosterChanged: roster.version != view.snapshot.roster.version)
             return completion(nil)
         }
-        shell.whenInForce(roster.mark, completion: completion)
+        shell.whenInForce(roster.version, completion: completion)
     }
 
     // MARK: Publishing

@@ -7,32 +7,32 @@ import Cluster
 /// that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one key that
 /// the mark names.
 extension PartitionReplica {
-    mutating func heard(_ marks: [WriteReceipt], of copy: CopyID) {
-        receiptsAhead[copy.node, default: []].append(contentsOf: marks)
-        let excess = receiptsAhead[copy.node, default: []].count - ReplicationLimits.marksMax
+    mutating func heard(_ receipts: [WriteReceipt], of copy: CopyID) {
+        receiptsAhead[copy.node, default: []].append(contentsOf: receipts)
+        let excess = receiptsAhead[copy.node, default: []].count - ReplicationLimits.receiptsMax
         if excess > 0 { receiptsAhead[copy.node]?.removeFirst(excess) }
-        countMarksOfPrimary()
+        countReceiptsOfPrimary()
     }
 
     /// Accepts all marks from a node. Call this once all of that node's contents are here.
     mutating func countReceipts(of id: NodeID) {
-        if let marks = receiptsAhead.removeValue(forKey: id) { count(marks) }
+        if let receipts = receiptsAhead.removeValue(forKey: id) { count(receipts) }
     }
 
     /// Accepts a node's marks for the keys of `entries`, which are now at least as new here as on that node.
     mutating func countReceipts(of id: NodeID, touching entries: [ReplicaEntry]) {
-        guard let marks = receiptsAhead[id], !marks.isEmpty else { return }
+        guard let receipts = receiptsAhead[id], !receipts.isEmpty else { return }
         let keys = Set(entries.map(\.keyHash))
-        count(marks.filter { keys.contains($0.touched.rawValue) })
-        receiptsAhead[id] = marks.filter { !keys.contains($0.touched.rawValue) }
+        count(receipts.filter { keys.contains($0.touched.rawValue) })
+        receiptsAhead[id] = receipts.filter { !keys.contains($0.touched.rawValue) }
     }
 
     /// Remembers new marks and passes them on. Followers get the entries through the stream, but also need the marks in
     /// case one of them takes over.
-    private mutating func count(_ marks: [WriteReceipt]) {
-        let news = marks.filter { recent.touched(by: $0.id) == nil }
+    private mutating func count(_ receipts: [WriteReceipt]) {
+        let news = receipts.filter { recent.touched(by: $0.id) == nil }
         guard !news.isEmpty else { return }
-        for mark in news { recent.insert(mark, now: now) }
+        for receipt in news { recent.insert(receipt, now: now) }
         let followers = writes.followers.filter(\.knowsReceipts)
         guard !followers.isEmpty else { return }
         flush()
@@ -48,7 +48,7 @@ extension PartitionReplica {
     }
 
     /// A complete copy has all of its primary's contents, so the primary's marks count.
-    mutating func countMarksOfPrimary() {
+    mutating func countReceiptsOfPrimary() {
         if let record, reigning == nil, record.isComplete(own) { countReceipts(of: record.primary.node) }
     }
 
@@ -64,10 +64,10 @@ extension PartitionReplica {
 
     mutating func sendReceipts(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }
 
-    private mutating func send(_ marks: [WriteReceipt], to id: NodeID, over lane: LinkKind) {
-        let parts = marks.chunks(
+    private mutating func send(_ receipts: [WriteReceipt], to id: NodeID, over lane: LinkKind) {
+        let parts = receipts.chunks(
             countMax: ReplicationLimits.receiptsPerMessage, bytesMax: ReplicationLimits.controlBytes
         ) { $0.byteCount }
-        for marks in parts { send(.marks(marks), to: id, over: lane) }
+        for receipts in parts { send(.receipts(receipts), to: id, over: lane) }
     }
 }
