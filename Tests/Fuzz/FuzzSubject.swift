@@ -27,7 +27,7 @@ extension FuzzSubject {
 enum FuzzSubjects {
     static var all: [any FuzzSubject.Type] {
         [
-            FuzzFrames.self, FuzzHTTPGate.self, FuzzJSON.self, FuzzRESP.self, FuzzJobs.self, FuzzRaft.self,
+            FuzzFrames.self, FuzzHTTPHeads.self, FuzzJSON.self, FuzzRESP.self, FuzzJobs.self, FuzzRaft.self,
             FuzzReplication.self, FuzzEntries.self, FuzzElements.self, FuzzStructures.self, FuzzSnapshots.self,
             FuzzLuaJSON.self, FuzzLuaPatterns.self, FuzzLuaMessagePack.self, FuzzLuaStruct.self, FuzzCron.self,
             FuzzZones.self, FuzzBackups.self, FuzzGroups.self, FuzzRedo.self, FuzzGrants.self,

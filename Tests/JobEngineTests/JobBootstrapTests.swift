@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// Nodes that agree on where job partitions begin, with disks that forget what they have not kept yet.
-private struct GenesisNetwork {
+private struct BootstrapNetwork {
     struct Node {
         var core: JobBootstrap
         var disk = JobBootstrap.Record()
@@ -74,7 +74,7 @@ private struct GenesisNetwork {
         }
     }
 
-    func plane(_ id: NodeID) -> JobManifest? { nodes[id]!.core.plane }
+    func manifest(_ id: NodeID) -> JobManifest? { nodes[id]!.core.manifest }
 }
 
 extension JobManifest {
@@ -87,93 +87,93 @@ struct JobBootstrapTests {
     private let c = NodeID("c")!
 
     @Test func jobsBeginOnceAllNodesHaveBeenUpTogether() throws {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([a, b])
         network.tick([a, b])
-        #expect(network.plane(a) == nil && network.nodes[a]!.core.missing == [c])
+        #expect(network.manifest(a) == nil && network.nodes[a]!.core.missing == [c])
         network.link([a, b, c])
-        let plane = try #require(network.plane(a))
-        #expect(network.plane(b) == plane && network.plane(c) == plane)
-        #expect(Set(plane.founders) == [a, b, c])
+        let manifest = try #require(network.manifest(a))
+        #expect(network.manifest(b) == manifest && network.manifest(c) == manifest)
+        #expect(Set(manifest.founders) == [a, b, c])
     }
 
     @Test func aNodeAloneBeginsAtOnce() {
-        var network = GenesisNetwork(["a"])
+        var network = BootstrapNetwork(["a"])
         network.tick([a])
-        #expect(network.plane(a)?.founders == Array(repeating: a, count: 16))
+        #expect(network.manifest(a)?.founders == Array(repeating: a, count: 16))
     }
 
     @Test func aRestartOfAllKeepsTheRecord() {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([a, b, c])
-        let before = network.plane(a)
+        let before = network.manifest(a)
         for id in [a, b, c] { network.start(id) }
-        #expect(network.plane(b) == before)
+        #expect(network.manifest(b) == before)
         network.link([a, b, c])
-        #expect(network.plane(a) == before)
+        #expect(network.manifest(a) == before)
     }
 
     /// An empty disk is no permission to begin: the queues of the others would be doubled.
     @Test func aNodeThatWasWipedLearnsTheRecordFromTheOthers() throws {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([a, b, c])
-        let before = try #require(network.plane(b))
+        let before = try #require(network.manifest(b))
         network.start(a, uid: 2)
         network.tick([a])
-        #expect(network.plane(a) == nil)
+        #expect(network.manifest(a) == nil)
         network.link([a, b], uids: [a: 2])
-        #expect(network.plane(a) == before)
+        #expect(network.manifest(a) == before)
     }
 
     @Test func partitionsGetNewLogsOnlyWhenAnOperatorSaysSo() throws {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([a, b, c])
-        let before = try #require(network.plane(a))
+        let before = try #require(network.manifest(a))
         network.link([a, b])
         network.link([c])
         network.tick([a, b])
-        #expect(network.plane(a) == before)
+        #expect(network.manifest(a) == before)
         let lost = JobPartitionID.all.filter { before[$0].founder.id == c }.map { ($0, a) }
         let directives = network.nodes[b]!.core.giveUp(
             [c], founders: Dictionary(uniqueKeysWithValues: lost), using: &network.random)
         network.perform(directives, of: b)
         network.tick([a, b])
-        let after = try #require(network.plane(a))
-        #expect(network.plane(b) == after && !after.founders.contains(c))
+        let after = try #require(network.manifest(a))
+        #expect(network.manifest(b) == after && !after.founders.contains(c))
         for (old, new) in zip(before.partitions, after.partitions) {
             #expect((old.log == new.log) == (old.founder.id != c))
         }
         network.link([a, b, c])
-        #expect(network.plane(c) == after, "whoever returns learns of it")
+        #expect(network.manifest(c) == after, "whoever returns learns of it")
     }
 
     @Test func jobsBeginWithoutANodeThatNeverCameWhenAnOperatorSaysSo() throws {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([b, c])
         network.tick([b, c])
-        #expect(network.plane(b) == nil)
+        #expect(network.manifest(b) == nil)
         network.perform(network.nodes[c]!.core.giveUp([a], using: &network.random), of: c)
         network.tick([b, c])
-        let plane = try #require(network.plane(b))
-        #expect(network.plane(c) == plane && Set(plane.founders) == [b, c])
+        let manifest = try #require(network.manifest(b))
+        #expect(network.manifest(c) == manifest && Set(manifest.founders) == [b, c])
         network.link([a, b, c])
-        #expect(network.plane(a) == plane, "who comes late begins nothing of its own")
+        #expect(network.manifest(a) == manifest, "who comes late begins nothing of its own")
     }
 
     @Test func theFirstJobOfANodeThatHasJustJoinedOutranksNobody() {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([b, c])
         network.perform(network.nodes[a]!.core.giveUp([b, c], using: &network.random), of: a)
         network.perform(network.nodes[b]!.core.giveUp([a], using: &network.random), of: b)
         network.talk()
         network.link([a, b, c])
-        #expect(network.plane(a) != nil && network.plane(a) != network.plane(b))
+        #expect(network.manifest(a) != nil && network.manifest(a) != network.manifest(b))
         for now: UInt64 in [0, 2_000] {
             let use: [NodeID: JobUse] = [a: .unused, b: .unused, c: .unused]
             network.perform(network.nodes[a]!.core.weigh(use, holders: [a], at: now), of: a)
         }
         network.talk()
-        #expect(network.plane(a) == network.plane(b))
+        #expect(network.manifest(a) == network.manifest(b))
         for id in [b, c] {
             _ = network.nodes[id]!.core.weigh([a: .used, b: .unused, c: .unused], holders: [a, b, c], at: 2_001)
             #expect(network.nodes[id]!.core.outrankedBy.isEmpty)
@@ -181,14 +181,14 @@ struct JobBootstrapTests {
     }
 
     @Test func aNodeIsNotGivenUpLaterOnceTheOthersHaveNotAgreedInTime() throws {
-        var network = GenesisNetwork(["a", "b", "c"])
+        var network = BootstrapNetwork(["a", "b", "c"])
         network.link([a, b, c])
-        let before = try #require(network.plane(a))
+        let before = try #require(network.manifest(a))
         for id in [a, b, c] { network.link([id]) }
         #expect(network.nodes[a]!.core.giveUp([c], using: &network.random).isEmpty)
         network.nodes[a]!.core.stopGivingUp()
         network.link([a, b])
         network.tick([a, b])
-        #expect(network.plane(a) == before && network.plane(b) == before)
+        #expect(network.manifest(a) == before && network.manifest(b) == before)
     }
 }

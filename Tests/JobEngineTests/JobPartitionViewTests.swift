@@ -37,8 +37,8 @@ private struct Reports {
             #expect((try? JobReport(reading: report.bytes.span)) == report)
             peers[member.id] = .linked(member.uid, report)
         }
-        let plane = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(log: 7, founder: a)])
-        return JobPartitionView(partition, plane, homes: homes.map(\.id), favourite: favourite, peers: peers)
+        let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(log: 7, founder: a)])
+        return JobPartitionView(partition, manifest, homes: homes.map(\.id), favourite: favourite, peers: peers)
     }
 }
 

@@ -8,89 +8,89 @@ struct LeaseWaitersTests {
     }
 
     /// Workers 1 to `count`, which have looked for jobs in vain.
-    private func desk(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseWaiters {
-        var desk = LeaseWaiters()
+    private func waiters(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseWaiters {
+        var waiters = LeaseWaiters()
         for id in 1...count {
-            desk.enter(id, .init(queues: ["mail"], since: 100 + id, nodes: nodes, place: place))
-            #expect(desk.wait(id) == false)
+            waiters.enter(id, .init(queues: ["mail"], since: 100 + id, nodes: nodes, place: place))
+            #expect(waiters.wait(id) == false)
         }
-        return desk
+        return waiters
     }
 
     @Test func aWorkerThatLeavesWithoutItsJobPassesItOn() {
-        var desk = LeaseWaiters()
+        var waiters = LeaseWaiters()
         for id: UInt64 in 1...2 {
-            desk.enter(id, .init(queues: ["mail"], since: id))
-            #expect(desk.wait(id) == false)
+            waiters.enter(id, .init(queues: ["mail"], since: id))
+            #expect(waiters.wait(id) == false)
         }
-        #expect(desk.wake(ready(1)) == [1])
-        #expect(desk.leave(1) == [2])
+        #expect(waiters.wake(ready(1)) == [1])
+        #expect(waiters.leave(1) == [2])
     }
 
     @Test func aJobWakesTheWorkerThatHasWaitedLongest() {
-        var desk = desk(3)
-        #expect(desk.wake(ready(1)) == [1])
-        #expect(desk.wake(ready(1)) == [2], "the first one is being served")
+        var waiters = waiters(3)
+        #expect(waiters.wake(ready(1)) == [1])
+        #expect(waiters.wake(ready(1)) == [2], "the first one is being served")
         let job = LeasedJob(
             id: JobID(rawValue: 1), queue: "mail", type: "send", payload: [], attempt: 1, attemptsMax: 1,
             token: JobToken(rawValue: 1), expiresAt: 0, enqueuedAt: 0, priority: 0, tags: [])
-        #expect(desk.leave(1, with: [job]) == [])
-        #expect(desk.wait(2) == false, "somebody else got the job")
-        #expect(desk.wake(ready(5)) == [2, 3])
+        #expect(waiters.leave(1, with: [job]) == [])
+        #expect(waiters.wait(2) == false, "somebody else got the job")
+        #expect(waiters.wake(ready(5)) == [2, 3])
     }
 
     @Test func aWorkerThatWaitedElsewhereKeepsItsPlace() {
-        var desk = desk(3)
-        desk.enter(9, .init(queues: ["mail"], since: 50))
-        #expect(desk.wait(9) == false)
-        #expect(desk.wake(ready(1)) == [9])
+        var waiters = waiters(3)
+        waiters.enter(9, .init(queues: ["mail"], since: 50))
+        #expect(waiters.wait(9) == false)
+        #expect(waiters.wake(ready(1)) == [9])
     }
 
     @Test func onlyWorkersThatTakeTheTypeAreWoken() {
-        var desk = LeaseWaiters()
-        desk.enter(1, .init(queues: ["mail"], types: ["report"], since: 1))
-        desk.enter(2, .init(queues: ["mail", "sms"], since: 2))
-        #expect(desk.wait(1) == false)
-        #expect(desk.wait(2) == false)
-        #expect(desk.wake(ready(1, type: "send")) == [2])
-        #expect(desk.wake(ready(1, queue: "sms", type: "report")).isEmpty)
-        #expect(desk.wake(ready(1, type: "report")) == [1])
-        #expect(desk.wait(2) == true, "a job for it became ready while it was served")
+        var waiters = LeaseWaiters()
+        waiters.enter(1, .init(queues: ["mail"], types: ["report"], since: 1))
+        waiters.enter(2, .init(queues: ["mail", "sms"], since: 2))
+        #expect(waiters.wait(1) == false)
+        #expect(waiters.wait(2) == false)
+        #expect(waiters.wake(ready(1, type: "send")) == [2])
+        #expect(waiters.wake(ready(1, queue: "sms", type: "report")).isEmpty)
+        #expect(waiters.wake(ready(1, type: "report")) == [1])
+        #expect(waiters.wait(2) == true, "a job for it became ready while it was served")
     }
 
     /// It looked at the first queue, and a job came there while it looked at the second.
     @Test func noJobIsMissedThatComesWhileAWorkerLooks() {
-        var desk = LeaseWaiters()
-        desk.enter(1, .init(queues: ["mail"], since: 1))
-        #expect(desk.wake(ready(1)).isEmpty)
-        #expect(desk.wait(1) == true, "it looks again")
-        #expect(desk.wait(1) == false)
-        #expect(desk.wake(ready(1)) == [1])
+        var waiters = LeaseWaiters()
+        waiters.enter(1, .init(queues: ["mail"], since: 1))
+        #expect(waiters.wake(ready(1)).isEmpty)
+        #expect(waiters.wait(1) == true, "it looks again")
+        #expect(waiters.wait(1) == false)
+        #expect(waiters.wake(ready(1)) == [1])
     }
 
     @Test func aWorkerThatTakesManyIsOneForMany() {
-        var desk = LeaseWaiters()
+        var waiters = LeaseWaiters()
         for id: UInt64 in 1...3 {
-            desk.enter(id, .init(queues: ["mail"], max: 10, since: id))
-            #expect(desk.wait(id) == false)
+            waiters.enter(id, .init(queues: ["mail"], max: 10, since: id))
+            #expect(waiters.wait(id) == false)
         }
-        #expect(desk.wake(ready(15)) == [1, 2])
+        #expect(waiters.wake(ready(15)) == [1, 2])
     }
 
     /// Else all of them grant to the same worker, and all grants but one are given back.
     @Test func nodesThatShareWorkersBeginAtDifferentOnes() {
         let woken = (0..<3).map { place in
-            var desk = desk(9, nodes: 3, place: place)
-            return desk.wake(ready(1))
+            var waiters = waiters(9, nodes: 3, place: place)
+            return waiters.wake(ready(1))
         }
         #expect(woken == [[1], [4], [7]])
     }
 
     @Test func whoHasGoneIsNotWoken() {
-        var desk = desk(2)
-        desk.leave(1)
-        #expect(desk.wake(ready(2)) == [2])
-        desk.leave(2)
-        #expect(desk.queues.isEmpty && desk.wake(ready(1)).isEmpty)
+        var waiters = waiters(2)
+        waiters.leave(1)
+        #expect(waiters.wake(ready(2)) == [2])
+        waiters.leave(2)
+        #expect(waiters.queues.isEmpty && waiters.wake(ready(1)).isEmpty)
     }
 }

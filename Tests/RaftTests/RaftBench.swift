@@ -193,7 +193,7 @@ struct RaftBench {
         let receiver = members.firstIndex { $0.identity == member && $0.core != nil }
         if let receiver {
             if members[receiver].core!.needs(snapshotAt: snapshot.last) {
-                members[receiver].store = RaftStore(snapshot, promise: members[receiver].core!.promise)
+                members[receiver].store = RaftStore(snapshot, hardState: members[receiver].core!.hardState)
                 members[receiver].writes = []
                 members[receiver].core = RaftCore(
                     own: member, logID: 1, stored: members[receiver].store.stored, settings: settings,

@@ -8,8 +8,8 @@ struct RaftElectionTests {
         let bench = RaftBench.led(by: "n1")
         #expect(bench.leaders == ["n1"])
         #expect(bench["n2"].core?.standing.leader == bench["n1"].identity)
-        let promise = RaftHardState(term: Term(rawValue: 1), vote: bench["n1"].identity)
-        #expect(bench.members.allSatisfy { $0.store.promise == promise })
+        let hardState = RaftHardState(term: Term(rawValue: 1), vote: bench["n1"].identity)
+        #expect(bench.members.allSatisfy { $0.store.hardState == hardState })
     }
 
     @Test func aGroupOfOneVoterLeadsAfterItsFirstWrite() {
@@ -23,7 +23,7 @@ struct RaftElectionTests {
         var bench = RaftBench.led(by: "n1")
         bench.run(10_000)
         #expect(bench.leaders == ["n1"])
-        #expect(bench["n1"].core?.promise.term == Term(rawValue: 1))
+        #expect(bench["n1"].core?.hardState.term == Term(rawValue: 1))
     }
 
     @Test func aResetLinkBringsANewLeaderWithinATenthOfASecond() {
@@ -93,10 +93,10 @@ struct RaftElectionTests {
     @Test func whoWasCutOffDisturbsNobodyWhenItIsBack() {
         var bench = RaftBench.led(by: "n1")
         bench.run(5_000, without: ["n3"])
-        #expect(bench["n3"].core?.promise.term == Term(rawValue: 1), "it only asked whether it would be elected")
+        #expect(bench["n3"].core?.hardState.term == Term(rawValue: 1), "it only asked whether it would be elected")
         bench.run(1_000)
         #expect(bench.leaders == ["n1"])
-        #expect(bench["n1"].core?.promise.term == Term(rawValue: 1))
+        #expect(bench["n1"].core?.hardState.term == Term(rawValue: 1))
     }
 
     @Test func aLeaderWithoutAMajorityStepsDown() {
@@ -112,12 +112,12 @@ struct RaftElectionTests {
         var bench = RaftBench.led(by: "n1")
         bench.crash("n3")
         var write = RaftWrite(number: 1, committed: .zero)
-        write.promise = RaftHardState(term: Term(rawValue: 7))
+        write.hardState = RaftHardState(term: Term(rawValue: 7))
         _ = bench["n3"].store.perform(write)
         bench.start("n3")
         bench.run(3_000)
         #expect(bench.leaders.count == 1)
-        #expect(bench.members.allSatisfy { $0.core?.promise.term == bench["n3"].core?.promise.term })
+        #expect(bench.members.allSatisfy { $0.core?.hardState.term == bench["n3"].core?.hardState.term })
         #expect(bench["n3"].store.last == bench["n1"].store.last)
     }
 
@@ -156,7 +156,7 @@ struct RaftElectionTests {
         bench.timeOut("n1")
         bench.deliver()
         #expect(bench["n1"].core?.role == .candidate)
-        #expect(bench["n2"].store.promise == RaftHardState(), "nobody was asked for more than a PreVote")
+        #expect(bench["n2"].store.hardState == RaftHardState(), "nobody was asked for more than a PreVote")
         bench.sync("n1")
         bench.deliver()
         #expect(bench.leaders == ["n1"])
@@ -217,6 +217,6 @@ struct RaftElectionTests {
         let sender = bench["n2"].identity
         bench.with("n1") { $0.receive(other, from: sender, at: $1) }
         #expect(bench.wire.isEmpty)
-        #expect(bench["n1"].core?.promise.term == .zero)
+        #expect(bench["n1"].core?.hardState.term == .zero)
     }
 }

@@ -110,7 +110,7 @@ struct RaftMembershipTests {
         var bench = RaftBench.led(by: "n2")
         _ = changes(&bench, to: bench.target("n1", "n2", "n3", leader: "n1"))
         #expect(bench.leaders == ["n1"])
-        #expect(bench["n1"].core?.promise.term == Term(rawValue: 2), "one election, by transfer")
+        #expect(bench["n1"].core?.hardState.term == Term(rawValue: 2), "one election, by transfer")
     }
 
     /// A start knows nothing of the others until they are linked. That is no reason to change anything.

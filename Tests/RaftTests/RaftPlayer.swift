@@ -60,7 +60,7 @@ struct RaftPlayer {
         for disk in disks {
             var store = RaftStore(RaftMachine(members: group))
             var write = RaftWrite(number: 1, committed: .zero)
-            write.promise = RaftHardState(term: disk.term)
+            write.hardState = RaftHardState(term: disk.term)
             write.entries = disk.terms.enumerated().map { place, term in
                 RaftEntry(index: LogIndex(rawValue: UInt64(place + 1)), term: term, .command([]))
             }
@@ -117,6 +117,6 @@ struct RaftPlayer {
         let entries = member.store.entries.map { "\($0.term)" }.joined(separator: " ")
         guard let core = member.core else { return "\(member.identity)  down       \(entries)" }
         let role = "\(core.role)".padding(toLength: 9, withPad: " ", startingAt: 0)
-        return "\(member.identity)  \(role)  \(entries)  (term \(core.promise.term), committed \(core.committed))"
+        return "\(member.identity)  \(role)  \(entries)  (term \(core.hardState.term), committed \(core.committed))"
     }
 }

@@ -14,7 +14,7 @@ struct RaftRestoreTests {
     private func member(voters: [RaftMember], termMin: Term = .zero) -> RaftCore {
         let base = Self.position(500, 2)
         let stored = RaftStored(
-            promise: RaftHardState(term: base.term), log: LogOutline(base: base), applied: base.index,
+            hardState: RaftHardState(term: base.term), log: LogOutline(base: base), applied: base.index,
             members: [RaftMembersRecord(RaftMembers(voters: voters), since: .zero)])
         return RaftCore(own: own, logID: 1, stored: stored, seed: 1, termMin: termMin, at: 0)
     }
@@ -38,7 +38,7 @@ struct RaftRestoreTests {
     }
 
     @Test func theFirstTermAfterAStartIsAboveAllThatWereForgotten() {
-        #expect(member(voters: [own], termMin: Term(rawValue: 7_000)).promise.term == Term(rawValue: 7_000))
-        #expect(member(voters: [own], termMin: Term(rawValue: 1)).promise.term == Term(rawValue: 3))
+        #expect(member(voters: [own], termMin: Term(rawValue: 7_000)).hardState.term == Term(rawValue: 7_000))
+        #expect(member(voters: [own], termMin: Term(rawValue: 1)).hardState.term == Term(rawValue: 3))
     }
 }

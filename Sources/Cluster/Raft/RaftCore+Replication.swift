@@ -8,7 +8,7 @@ extension RaftCore {
     /// False: the message is to be ignored, as it can't be.
     mutating func follow(_ leader: RaftMember, _ append: AppendEntries) -> Bool {
         guard role != .leader, following.leader == nil || following.leader == leader else {
-            work.faults.append(.twoLeaders(promise.term, other: leader))
+            work.faults.append(.twoLeaders(hardState.term, other: leader))
             return false
         }
         if let other = contradiction(in: append) {
@@ -59,7 +59,7 @@ extension RaftCore {
     /// Tells the leader what is on this disk. Until the term is there too, entries that it acknowledged could be
     /// overwritten after a crash by a leader of an earlier one.
     mutating func answerLeader() {
-        guard let leader = following.leader, writes.isPromiseWritten else { return }
+        guard let leader = following.leader, writes.isHardStateWritten else { return }
         let held = min(writes.synced, following.verified)
         following.owesAnswer = held < following.verified
         send(.appended(AppendEntriesResponse(number: following.number, .matches(held))), to: leader)
@@ -100,7 +100,7 @@ extension RaftCore {
     }
 
     mutating func appendOwn(_ content: RaftContent) -> LogPosition {
-        let entry = RaftEntry(index: log.lastIndex.next, term: promise.term, content)
+        let entry = RaftEntry(index: log.lastIndex.next, term: hardState.term, content)
         add([entry])
         leadership.recent.append(entry)
         leadership.uncommittedBytes += entry.size

@@ -10,7 +10,7 @@ package struct RaftHardState: Hashable, Sendable {
 
 /// The state that a member loads from its store at startup.
 package struct RaftStored: Sendable {
-    package var promise: RaftHardState
+    package var hardState: RaftHardState
     /// The terms of the entries that are kept.
     package var log: LogOutline
     /// The last entry that is in the machine.
@@ -22,10 +22,10 @@ package struct RaftStored: Sendable {
     package static let nothing = RaftStored(members: [RaftMembersRecord(.none, since: .zero)])
 
     package init(
-        promise: RaftHardState = RaftHardState(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
+        hardState: RaftHardState = RaftHardState(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
         members: [RaftMembersRecord]
     ) {
-        (self.promise, self.log, self.applied, self.members) = (promise, log, applied, members)
+        (self.hardState, self.log, self.applied, self.members) = (hardState, log, applied, members)
     }
 }
 
@@ -64,7 +64,7 @@ package struct RaftWrite: Hashable, Sendable {
     /// Rises with each write.
     package let number: UInt64
     /// Replaces the stored one. Nil: it stays.
-    package var promise: RaftHardState?
+    package var hardState: RaftHardState?
     /// They replace everything in the store from the first one's index on.
     package var entries: [RaftEntry] = []
     /// Entries up to here may be applied in the transaction that keeps them: nobody else has to have them.

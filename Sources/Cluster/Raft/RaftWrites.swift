@@ -8,7 +8,7 @@ struct RaftWrites: Hashable, Sendable {
 
     // Gathered for the next write.
 
-    private var promise: RaftHardState?
+    private var hardState: RaftHardState?
     private var entries: [RaftEntry] = []
     private var messages: [RaftEnvelope] = []
 
@@ -19,7 +19,7 @@ struct RaftWrites: Hashable, Sendable {
         let number: UInt64
         /// The log is on the disk up to here once this write is.
         var last: LogIndex
-        let hasPromise: Bool
+        let hasHardState: Bool
         /// As in `RaftWrite`.
         let committed: LogIndex
         let isForMachineAlone: Bool
@@ -39,11 +39,11 @@ struct RaftWrites: Hashable, Sendable {
     init(synced: LogIndex) { self.synced = synced }
 
     /// Nobody would hear another promise from this member after a crash.
-    var isPromiseWritten: Bool { promise == nil && !underWay.contains { $0.hasPromise } }
+    var isHardStateWritten: Bool { hardState == nil && !underWay.contains { $0.hasHardState } }
 
-    var isIdle: Bool { promise == nil && entries.isEmpty && underWay.isEmpty }
+    var isIdle: Bool { hardState == nil && entries.isEmpty && underWay.isEmpty }
 
-    mutating func keep(_ promise: RaftHardState) { self.promise = promise }
+    mutating func keep(_ hardState: RaftHardState) { self.hardState = hardState }
 
     /// They replace all that is in the log from the first one's index on.
     mutating func keep(_ entries: [RaftEntry]) {
@@ -62,7 +62,7 @@ struct RaftWrites: Hashable, Sendable {
     /// Keeps a message back until all is on the disk that was to be kept so far. False: it is already.
     mutating func hold(_ message: RaftEnvelope) -> Bool {
         guard !isIdle else { return false }
-        if promise == nil, entries.isEmpty {
+        if hardState == nil, entries.isEmpty {
             underWay[underWay.count - 1].messages.append(message)
         } else {
             messages.append(message)
@@ -72,16 +72,16 @@ struct RaftWrites: Hashable, Sendable {
 
     /// Returns the pending changes as one write, or nil if there are none.
     mutating func take(committed: LogIndex, isForMachineAlone: Bool) -> RaftWrite? {
-        guard promise != nil || !entries.isEmpty else { return nil }
+        guard hardState != nil || !entries.isEmpty else { return nil }
         lastNumber += 1
         var write = RaftWrite(number: lastNumber, committed: committed)
-        (write.promise, write.entries, write.isForMachineAlone) = (promise, entries, isForMachineAlone)
+        (write.hardState, write.entries, write.isForMachineAlone) = (hardState, entries, isForMachineAlone)
         underWay.append(
             UnderWay(
                 number: lastNumber, last: entries.last?.index ?? underWay.last?.last ?? synced,
-                hasPromise: promise != nil, committed: committed, isForMachineAlone: isForMachineAlone,
+                hasHardState: hardState != nil, committed: committed, isForMachineAlone: isForMachineAlone,
                 messages: messages))
-        (promise, entries, messages) = (nil, [], [])
+        (hardState, entries, messages) = (nil, [], [])
         return write
     }
 

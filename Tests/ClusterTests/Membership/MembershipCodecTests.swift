@@ -22,12 +22,13 @@ struct MembershipCodecTests {
         .heartbeat(
             .init(
                 sequence: 3, incarnation: Incarnation(rawValue: 8), lag: 17,
-                cargo: HeartbeatPayload(clock: 1 << 60, roster: version, epoch: 1 << 52), held: held, wantsAnswer: true,
+                payload: HeartbeatPayload(clock: 1 << 60, roster: version, epoch: 1 << 52), held: held,
+                wantsAnswer: true,
                 claims: claims)),
         .heartbeat(
             .init(
                 sequence: .max, incarnation: .highest, state: .left,
-                cargo: HeartbeatPayload(
+                payload: HeartbeatPayload(
                     clock: 0, roster: RosterVersion(generation: 0, hash: 0), epoch: 0, ahead: [NodeID("n3")!]),
                 held: .init(state: .alive, incarnation: .highest))),
         .relay(.init(step: .ask, origin: NodeID("n1")!, target: NodeID("node-2")!, askedAt: 4, held: held)),
@@ -117,7 +118,7 @@ struct MembershipCodecTests {
         func heartbeat(_ own: Incarnation, held: Incarnation) -> MembershipMessage {
             .heartbeat(
                 .init(
-                    sequence: 1, incarnation: own, cargo: HeartbeatPayload(clock: 0, roster: Self.version, epoch: 0),
+                    sequence: 1, incarnation: own, payload: HeartbeatPayload(clock: 0, roster: Self.version, epoch: 0),
                     held: .init(state: .suspect, incarnation: held)))
         }
         let claim = MemberClaim(identity: Self.peer, incarnation: beyond, state: .suspect)

@@ -47,7 +47,7 @@ struct MembershipRuleTests {
         ) {
             let heartbeat = MembershipMessage.Heartbeat(
                 sequence: 1, incarnation: Incarnation(rawValue: incarnation), state: state,
-                cargo: HeartbeatPayload(clock: 0, roster: roster(3).version, epoch: 0),
+                payload: HeartbeatPayload(clock: 0, roster: roster(3).version, epoch: 0),
                 held: held ?? .init(state: .alive, incarnation: core.incarnation), claims: claims)
             directives += core.received(.heartbeat(heartbeat), from: peer ?? identity(index), at: moment(now))
         }

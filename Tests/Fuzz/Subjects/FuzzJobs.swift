@@ -9,7 +9,7 @@ struct FuzzJobs: FuzzSubject {
 
     /// Tests/Corpus/jobs has the entries, queries and answers.
     var seeds: [[UInt8]] {
-        let plane = JobManifest(id: 1, revision: 1, partitions: [.init(log: 2, founder: FuzzRaft.members.voters[0])])
+        let manifest = JobManifest(id: 1, revision: 1, partitions: [.init(log: 2, founder: FuzzRaft.members.voters[0])])
         var copy = JobReport.Copy(log: 1, .open)
         (copy.members, copy.behind, copy.trouble) = (FuzzRaft.members, [0, 1, 2], "disk full")
         var report = JobReport()
@@ -23,8 +23,8 @@ struct FuzzJobs: FuzzSubject {
             JobTick(time: 1, leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
             JobRewind(time: 2, relativeSince: 1).bytes, report.bytes, noted.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
-            JobManifestQuestion.agree(plane, roster: RosterVersion(generation: 1, hash: 2)).bytes,
-            JobManifestAnswer.begun(plane).bytes,
+            JobManifestQuestion.agree(manifest, roster: RosterVersion(generation: 1, hash: 2)).bytes,
+            JobManifestAnswer.begun(manifest).bytes,
         ]
     }
 

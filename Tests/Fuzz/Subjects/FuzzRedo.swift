@@ -11,7 +11,7 @@ struct FuzzRedo: FuzzSubject {
 
     var seeds: [[UInt8]] {
         var writes = (1...3).map { RaftWrite(number: $0, committed: .zero) }
-        writes[1].promise = RaftHardState(term: Term(rawValue: 2), vote: FuzzRaft.members.voters[0])
+        writes[1].hardState = RaftHardState(term: Term(rawValue: 2), vote: FuzzRaft.members.voters[0])
         writes[2].entries = [RaftContent.none, .command([1, 2]), .members(FuzzRaft.members)].enumerated().map {
             RaftEntry(index: LogIndex(rawValue: 1 + UInt64($0)), term: Term(rawValue: 2), $1)
         }

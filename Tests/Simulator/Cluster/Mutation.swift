@@ -81,11 +81,11 @@ struct Mutation {
     private func alter(incoming message: inout MembershipMessage, at moment: inout Moment, of core: ClusterCore) {
         switch message {
         case .heartbeat(var heartbeat):
-            if mutant == .trustAnyClock { moment.wall = max(moment.wall, heartbeat.cargo.clock >> 16) }
+            if mutant == .trustAnyClock { moment.wall = max(moment.wall, heartbeat.payload.clock >> 16) }
             if mutant == .breakTiesPerNode, machine % 2 == 1,
-                heartbeat.cargo.roster.conflicts(with: core.roster.version)
+                heartbeat.payload.roster.conflicts(with: core.roster.version)
             {
-                heartbeat.cargo.roster = core.roster.version
+                heartbeat.payload.roster = core.roster.version
             }
             if mutant == .answerNoProbes { heartbeat.wantsAnswer = false }
             heartbeat.claims = heartbeat.claims.map { altered(incoming: $0, of: core) }

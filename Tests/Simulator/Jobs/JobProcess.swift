@@ -52,7 +52,7 @@ struct JobProcess: SimulatedProcess {
     private var backUpAt: UInt64 = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
-    private var desk = LeaseWaiters()
+    private var waiters = LeaseWaiters()
     /// The lease of the worker that waits for jobs. `isLooking`: the replica has it.
     private var parked: (ticket: UInt64, entry: JobEntry, isLooking: Bool)?
 
@@ -254,7 +254,7 @@ struct JobProcess: SimulatedProcess {
                 return links.send(.copy(.receipt(transfer: 0, refusal)), to: peer, calls: &calls)
             }
             (file, copy) = (part.transfer, try files.open(part.transfer))
-            try copy!.adoptSnapshot(promise: part.promise(from: peer, replica?.raft))
+            try copy!.adoptSnapshot(hardState: part.hardState(from: peer, replica?.raft))
             (replica, disks, snapshots) = (nil, nil, [])
             unpark()
             self.news.append(.reset)
@@ -272,7 +272,7 @@ struct JobProcess: SimulatedProcess {
         part.transfer = try files.snapshot(of: copy!, without: mutant == .snapshotWithoutKeys ? "keys" : nil)
         let stored = try copy!.stored()
         (part.last, part.members) = (stored.log.position(at: stored.applied), stored.members[0].members)
-        (part.term, sentSnapshots[member]) = (replica!.raft.promise.term, stored.applied)
+        (part.term, sentSnapshots[member]) = (replica!.raft.hardState.term, stored.applied)
         links.send(.copy(.part(part)), to: member, calls: &calls)
     }
 
@@ -296,14 +296,15 @@ struct JobProcess: SimulatedProcess {
         }
         if case .lease(let request) = entry.command, request.queues == [JobWatch.awaitedQueue] {
             unpark()
-            desk.enter(ticket, LeaseWaiters.Waiter(queues: request.queues, max: request.max, since: moment.monotonic))
+            waiters.enter(
+                ticket, LeaseWaiters.Waiter(queues: request.queues, max: request.max, since: moment.monotonic))
             parked = (ticket, entry, true)
         }
         replica!.submit(ticket, entry.command, id: entry.id, at: moment)
     }
 
     private mutating func unpark() {
-        if let lease = parked.take() { desk.leave(lease.ticket) }
+        if let lease = parked.take() { waiters.leave(lease.ticket) }
     }
 
     /// Passes answers on, but a waiting worker is never told that there are no jobs. True: there is new work.
@@ -312,14 +313,14 @@ struct JobProcess: SimulatedProcess {
         for (ticket, answer) in work.answers {
             if ticket == parked?.ticket, answer == .leased([]) {
                 parked?.isLooking = false
-                isWoken = desk.wait(ticket)
+                isWoken = waiters.wait(ticket)
             } else {
                 if ticket == parked?.ticket { unpark() }
                 news.append(.answered(ticket, answer))
             }
         }
         guard let (ticket, entry, isLooking) = parked else { return false }
-        if !desk.wake(work.ready).isEmpty || isWoken {
+        if !waiters.wake(work.ready).isEmpty || isWoken {
             parked?.isLooking = true
             replica!.submit(ticket, entry.command, id: entry.id, at: moment)
             return true
@@ -387,9 +388,9 @@ struct JobProcess: SimulatedProcess {
     private mutating func watch(_ work: JobReplica.Work, at now: UInt64) {
         news += work.faults.map { .fault($0) }
         guard replica!.raft.role == .leader else { return }
-        if led?.term != replica!.raft.promise.term {
-            led = (replica!.raft.promise.term, now)
-            news.append(.leads(replica!.raft.promise.term))
+        if led?.term != replica!.raft.hardState.term {
+            led = (replica!.raft.hardState.term, now)
+            news.append(.leads(replica!.raft.hardState.term))
         }
         for case .write(let write) in work.tasks {
             for entry in write.entries {

@@ -13,9 +13,9 @@ enum RaftRecord {
         var writer = WireWriter(capacity: 64)
         writer.append { writer in
             switch self {
-            case .machine(let machine, let promise):
+            case .machine(let machine, let hardState):
                 writer.append(UInt8(0))
-                writer.append(promise)
+                writer.append(hardState)
                 writer.append(raw: machine.bytes)
             case .write(let write):
                 writer.append(UInt8(1))
@@ -58,8 +58,8 @@ extension RaftStore {
         var reader = WireReader(record.span)
         switch try reader.number(UInt8.self) {
         case 0:
-            let promise = try reader.promise()
-            self = RaftStore(try RaftMachine(reading: &reader), promise: promise)
+            let hardState = try reader.hardState()
+            self = RaftStore(try RaftMachine(reading: &reader), hardState: hardState)
         case 1: applied += perform(try reader.write())
         case 2: _ = apply(through: LogIndex(rawValue: try reader.number()))
         case 3: compact(through: LogIndex(rawValue: try reader.number()))
@@ -75,25 +75,25 @@ extension WireWriter {
         append { $0.append(raw: entry.content.bytes) }
     }
 
-    fileprivate mutating func append(_ promise: RaftHardState) {
-        append(promise.term.rawValue)
-        append(promise.vote != nil)
-        if let vote = promise.vote { append(vote) }
+    fileprivate mutating func append(_ hardState: RaftHardState) {
+        append(hardState.term.rawValue)
+        append(hardState.vote != nil)
+        if let vote = hardState.vote { append(vote) }
     }
 
     fileprivate mutating func append(_ write: RaftWrite) {
         append(write.number)
         append(write.committed.rawValue)
         append(write.isForMachineAlone)
-        append(write.promise != nil)
-        if let promise = write.promise { append(promise) }
+        append(write.hardState != nil)
+        if let hardState = write.hardState { append(hardState) }
         append(UInt32(write.entries.count))
         for entry in write.entries { append(entry) }
     }
 }
 
 extension WireReader {
-    fileprivate mutating func promise() throws(WireFault) -> RaftHardState {
+    fileprivate mutating func hardState() throws(WireFault) -> RaftHardState {
         let term = Term(rawValue: try number())
         return RaftHardState(term: term, vote: try flag() ? try raftMember() : nil)
     }
@@ -102,7 +102,7 @@ extension WireReader {
         let number: UInt64 = try number()
         var write = RaftWrite(number: number, committed: LogIndex(rawValue: try self.number()))
         write.isForMachineAlone = try flag()
-        if try flag() { write.promise = try promise() }
+        if try flag() { write.hardState = try hardState() }
         for _ in 0..<(try self.number(UInt32.self)) {
             let position = try logPosition()
             let kind: RaftContent.Kind = try word()

@@ -15,7 +15,7 @@ struct RaftLinks {
         case copy(CopyMessage)
         /// Its wall clock, as a heartbeat has it.
         case clock(UInt64)
-        /// Sent by a `GenesisProcess`.
+        /// Sent by a `BootstrapProcess`.
         case question(JobManifestQuestion)
         case answer(JobManifestQuestion, JobManifestAnswer)
         /// A `DurableProcess` asks the log, under a number of its choice.

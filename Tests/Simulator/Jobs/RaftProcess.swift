@@ -141,7 +141,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     private mutating func begin(at now: UInt64) {
-        news.append(.started(store.machine, store.promise))
+        news.append(.started(store.machine, store.hardState))
         core = RaftCore(
             own: own, logID: logID, stored: store.stored, settings: Self.settings, seed: random.next(), at: now)
         adoptTarget(at: now)
@@ -193,13 +193,13 @@ package struct RaftProcess: SimulatedProcess {
         guard core.needs(snapshotAt: machine.last) else {
             return links.send(.installed(core.committed), to: peer, calls: &calls)
         }
-        store = RaftStore(machine, promise: core.promise)
+        store = RaftStore(machine, hardState: core.hardState)
         queue = Batch()
         // Promises that are made meanwhile would be in the old journal.
         self.core = nil
         (waiting, reads, confirmed) = ([:], [], [])
         journal += 1
-        let record = RaftRecord.machine(machine, store.promise).bytes
+        let record = RaftRecord.machine(machine, store.hardState).bytes
         calls.append(.persist(wait(.snapshot(from: peer)), name: "journal-\(journal)", record))
     }
 
@@ -359,7 +359,7 @@ package struct RaftProcess: SimulatedProcess {
         guard voters.count == 3, voters.symmetricDifference(core.members.voters).count > 1 else { return }
         var write = RaftWrite(number: 0, committed: .zero)
         let members = RaftMembers(voters: Array(voters))
-        write.entries = [RaftEntry(index: core.log.lastIndex.next, term: core.promise.term, .members(members))]
+        write.entries = [RaftEntry(index: core.log.lastIndex.next, term: core.hardState.term, .members(members))]
         _ = store.perform(write)
         queue.bytes += RaftRecord.write(write).bytes
         begin(at: now)
@@ -377,12 +377,12 @@ package struct RaftProcess: SimulatedProcess {
 extension RaftStore {
     fileprivate mutating func forgetVote() {
         var write = RaftWrite(number: 0, committed: .zero)
-        write.promise = RaftHardState(term: promise.term)
+        write.hardState = RaftHardState(term: hardState.term)
         _ = perform(write)
     }
 
     /// Discards the log, including the entries that have not been applied.
-    fileprivate mutating func cut() { self = RaftStore(machine, promise: promise) }
+    fileprivate mutating func cut() { self = RaftStore(machine, hardState: hardState) }
 }
 
 extension UInt64 {

@@ -100,21 +100,21 @@ package struct RaftRun {
     }
 
     /// The same faults, while the nodes start for the first time. Then one of them loses its files.
-    func runGenesis() -> (world: World<GenesisProcess>, violation: Violation?) {
+    func runGenesis() -> (world: World<BootstrapProcess>, violation: Violation?) {
         let first = FaultSchedule.beginning + seed % 100 * 1_000
-        let world = makeWorld(of: GenesisProcess.self, starts: first...first + 30_000).world
+        let world = makeWorld(of: BootstrapProcess.self, starts: first...first + 30_000).world
         var violation: Violation?
         var (hasBegun, founded): (Bool, Set<UInt64>) = (false, [])
         world.afterTurn = { world, machine in
-            let planes = world.machines.compactMap { $0.process?.core.plane }
-            if planes.contains(where: { $0 != planes[0] }) {
+            let manifests = world.machines.compactMap { $0.process?.core.manifest }
+            if manifests.contains(where: { $0 != manifests[0] }) {
                 violation = Violation(invariant: .oneGenesis, time: world.now, text: "two records are in force")
             }
             for log in machine.process?.takeFounded() ?? [] where !founded.insert(log).inserted {
                 violation = Violation(invariant: .oneGenesis, time: world.now, text: "log \(log) is founded again")
             }
             if violation != nil { world.isOver = true }
-            guard planes.count == nodes, !hasBegun else { return }
+            guard manifests.count == nodes, !hasBegun else { return }
             hasBegun = true
             let wipe = Fault(start: world.now.milliseconds + 2_000, duration: 200, kind: .wipe(Int(seed) % nodes))
             world.schedule(FaultSchedule([wipe]))
@@ -155,7 +155,7 @@ private protocol GroupProcess: SimulatedProcess where Configuration == RaftProce
 extension RaftProcess: GroupProcess {}
 extension JobProcess: GroupProcess {}
 extension DurableProcess: GroupProcess {}
-extension GenesisProcess: GroupProcess {}
+extension BootstrapProcess: GroupProcess {}
 
 /// Fells leaders at the worst time, which chance would seldom hit: when they have just been elected, or have begun to
 /// change the members.

@@ -39,7 +39,7 @@ package struct RaftSearch {
         var committed: [LogPosition] = []
 
         /// Until somebody asks for votes all are alike, so it may as well be the first.
-        var hasBegun: Bool { cores.contains { $0.promise.term > .zero } }
+        var hasBegun: Bool { cores.contains { $0.hardState.term > .zero } }
 
         /// Whether the message would change anything.
         func mayMatter(_ letter: Letter) -> Bool {
@@ -47,8 +47,8 @@ package struct RaftSearch {
             switch letter.message.body {
             case .ask, .append, .timeoutNow: return true
             case .vote(let vote) where vote.isGranted:
-                return letter.message.term == receiver.promise.term && receiver.role == .candidate
-            case .vote, .appended: return letter.message.term > receiver.promise.term
+                return letter.message.term == receiver.hardState.term && receiver.role == .candidate
+            case .vote, .appended: return letter.message.term > receiver.hardState.term
             }
         }
     }
@@ -90,7 +90,7 @@ package struct RaftSearch {
     /// Counters that only number messages and writes are no part of a state.
     private func key(of core: RaftCore) -> Int {
         var hasher = Hasher()
-        hasher.combine(core.promise)
+        hasher.combine(core.hardState)
         hasher.combine(core.log)
         hasher.combine(core.committed)
         hasher.combine(core.role)
@@ -108,7 +108,7 @@ package struct RaftSearch {
     // MARK: Transitions
 
     private mutating func explore(_ state: State) {
-        let isLate = state.letter.map { letter in state.cores.contains { $0.promise.term > letter.message.term } }
+        let isLate = state.letter.map { letter in state.cores.contains { $0.hardState.term > letter.message.term } }
         if let letter = state.letter {
             var next = state
             next.letter = nil
@@ -118,25 +118,25 @@ package struct RaftSearch {
         }
         for place in members.indices {
             let core = state.cores[place]
-            if isLate == false, core.role == .leader || core.promise.term.rawValue >= terms { continue }
+            if isLate == false, core.role == .leader || core.hardState.term.rawValue >= terms { continue }
             if core.role == .leader {
                 // Its links are always new, so it speaks to all of them.
                 happen(to: place, in: state) { _ in }
                 if core.log.lastIndex.rawValue < entries {
                     happen(to: place, in: state) { _ = $0.propose([], at: 0) }
                 }
-            } else if core.promise.term.rawValue < terms, place == 0 || state.hasBegun {
+            } else if core.hardState.term.rawValue < terms, place == 0 || state.hasBegun {
                 happen(to: place, in: state) { $0.tick(at: 0) }
             }
-            if isLate != false, core.promise.term > .zero { restart(place, in: state) }
+            if isLate != false, core.hardState.term > .zero { restart(place, in: state) }
         }
     }
 
     private mutating func restart(_ place: Int, in state: State) {
         var stored = RaftStored(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
-        (stored.promise, stored.log) = (state.cores[place].promise, state.cores[place].log)
+        (stored.hardState, stored.log) = (state.cores[place].hardState, state.cores[place].log)
         stored.applied = state.cores[place].committed
-        if forgetsVotes { stored.promise.vote = nil }
+        if forgetsVotes { stored.hardState.vote = nil }
         var next = state
         next.cores[place] = core(place, stored)
         next.keys[place] = key(of: next.cores[place])
@@ -190,8 +190,8 @@ package struct RaftSearch {
 
     private mutating func check(_ place: Int, in state: inout State) {
         let core = state.cores[place]
-        if core.role == .leader, state.leaders.updateValue(place, forKey: core.promise.term) ?? place != place {
-            violation = "Election Safety: two leaders of term \(core.promise.term)"
+        if core.role == .leader, state.leaders.updateValue(place, forKey: core.hardState.term) ?? place != place {
+            violation = "Election Safety: two leaders of term \(core.hardState.term)"
         }
         if let other = state.cores.first(where: { !isMatching(core.log, $0.log) }) {
             violation = "Log Matching: \(core.log) and \(other.log)"
@@ -205,9 +205,9 @@ package struct RaftSearch {
             }
             index = index.next
         }
-        let isLatest = state.cores.allSatisfy { $0.promise.term <= core.promise.term }
+        let isLatest = state.cores.allSatisfy { $0.hardState.term <= core.hardState.term }
         if core.role == .leader, isLatest, let missing = state.committed.first(where: { !core.log.contains($0) }) {
-            violation = "Leader Completeness: the leader of term \(core.promise.term) lacks \(missing)"
+            violation = "Leader Completeness: the leader of term \(core.hardState.term) lacks \(missing)"
         }
     }
 

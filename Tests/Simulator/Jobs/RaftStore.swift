@@ -4,7 +4,7 @@ import Reactor
 
 /// A group member's state on disk: a naive twin of the production tables.
 package struct RaftStore: Hashable, Sendable {
-    package private(set) var promise = RaftHardState()
+    package private(set) var hardState = RaftHardState()
     /// The last entry that is no longer kept.
     package private(set) var base = LogPosition.zero
     package private(set) var entries: [RaftEntry] = []
@@ -14,15 +14,15 @@ package struct RaftStore: Hashable, Sendable {
     package init() {}
 
     /// Creates a store with this machine and no entries.
-    package init(_ machine: RaftMachine, promise: RaftHardState = RaftHardState()) {
-        (self.machine, base, self.promise) = (machine, machine.last, promise)
+    package init(_ machine: RaftMachine, hardState: RaftHardState = RaftHardState()) {
+        (self.machine, base, self.hardState) = (machine, machine.last, hardState)
     }
 
     package var last: LogPosition { entries.last?.position ?? base }
 
     /// One transaction. Returns the machine after each entry that was applied in it.
     package mutating func perform(_ write: RaftWrite) -> [RaftMachine] {
-        if let promise = write.promise { self.promise = promise }
+        if let hardState = write.hardState { self.hardState = hardState }
         if let first = write.entries.first {
             entries.removeAll { $0.index >= first.index }
             precondition(first.index == last.index.next, "a gap: \(first.position) after \(last)")
@@ -72,7 +72,7 @@ package struct RaftStore: Hashable, Sendable {
             }
         }
         return RaftStored(
-            promise: promise, log: LogOutline(base: base, terms: terms, lastIndex: last.index),
+            hardState: hardState, log: LogOutline(base: base, terms: terms, lastIndex: last.index),
             applied: machine.last.index, members: members)
     }
 }

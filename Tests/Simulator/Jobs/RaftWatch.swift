@@ -52,9 +52,9 @@ package final class RaftWatch {
     private func check(_ news: RaftProcess.News, of member: RaftMember, on machine: Int, in world: RaftWorld) {
         let name = "n\(machine + 1)"
         switch news {
-        case .started(let found, let promise):
+        case .started(let found, let hardState):
             if !history.isEmpty { compare(found, name, in: world) }
-            guard let vote = votes[member], promise.term <= vote.term, promise != vote else { return }
+            guard let vote = votes[member], hardState.term <= vote.term, hardState != vote else { return }
             fail(.keptVotes, world, "\(name) could vote again in term \(vote.term)")
         case .votes(let vote): votes[member] = vote
         case .holds(let term): logTerms[member] = max(term, logTerms[member] ?? .zero)
@@ -88,10 +88,10 @@ package final class RaftWatch {
 
     /// Until a majority holds an entry of the leader's term, another leader could replace older ones (Raft, figure 8).
     private func checkCommit(of entry: LogPosition, by machine: Int, in world: RaftWorld) {
-        guard let core = world.machines[machine].process?.core, core.role == .leader, entry.term < core.promise.term,
-            !core.members.hasQuorum({ logTerms[$0] ?? .zero >= core.promise.term })
+        guard let core = world.machines[machine].process?.core, core.role == .leader, entry.term < core.hardState.term,
+            !core.members.hasQuorum({ logTerms[$0] ?? .zero >= core.hardState.term })
         else { return }
-        fail(.ownTerm, world, "n\(machine + 1) applies \(entry) before most voters hold term \(core.promise.term)")
+        fail(.ownTerm, world, "n\(machine + 1) applies \(entry) before most voters hold term \(core.hardState.term)")
     }
 
     private func compare(_ found: RaftMachine, _ name: String, in world: RaftWorld) {

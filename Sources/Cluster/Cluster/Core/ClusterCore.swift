@@ -181,7 +181,7 @@ package struct ClusterCore: Sendable {
 
     /// Sets the cargo for heartbeats sent in this step.
     private mutating func load(_ moment: Moment) {
-        membership.cargo = HeartbeatPayload(
+        membership.payload = HeartbeatPayload(
             clock: clock.reading(now: moment.wall), roster: keeper.current.version, epoch: placement.epoch,
             wall: moment.wall, ahead: Array(clocksAhead.prefix(HeartbeatPayload.aheadMax)))
     }
@@ -238,7 +238,7 @@ package struct ClusterCore: Sendable {
     private mutating func kept(_ version: RosterVersion, at moment: Moment) {
         let directives = keeper.kept(version)
         if phase == .starting, keeper.current.version == version {
-            membership.cargo.roster = version
+            membership.payload.roster = version
             perform(directives.filter { if case .adopted = $0 { false } else { true } }, at: moment)
             // The operator's file may have been reloaded since the cores were created.
             if membership.roster.version != version { takeOver(keeper.current, at: moment) }
@@ -275,7 +275,7 @@ package struct ClusterCore: Sendable {
     }
 
     private mutating func adopt(_ roster: Roster, at moment: Moment) {
-        membership.cargo.roster = roster.version
+        membership.payload.roster = roster.version
         outbox.append(.roster(roster))
         let removed = links.roster.nodes.map(\.id).filter { roster.index(of: $0) == nil }
         for id in removed { perform(keeper.offer(to: id), at: moment) }
@@ -337,10 +337,10 @@ package struct ClusterCore: Sendable {
             perform(membership.linkUp(peer, at: moment), at: moment)
         }
         if case .heartbeat(let heartbeat) = message {
-            _ = clock.merge(Version(time: heartbeat.cargo.clock, node: 0), now: moment.wall)
-            compare(heartbeat.cargo.wall, of: peer.id, at: moment)
-            setAhead(heartbeat.cargo.ahead, of: peer.id)
-            perform(keeper.heard(heartbeat.cargo.roster, from: peer.id, at: moment.monotonic), at: moment)
+            _ = clock.merge(Version(time: heartbeat.payload.clock, node: 0), now: moment.wall)
+            compare(heartbeat.payload.wall, of: peer.id, at: moment)
+            setAhead(heartbeat.payload.ahead, of: peer.id)
+            perform(keeper.heard(heartbeat.payload.roster, from: peer.id, at: moment.monotonic), at: moment)
         }
         perform(membership.received(message, from: peer, at: moment), at: moment)
     }

@@ -75,7 +75,7 @@ extension Membership {
         swap(&told, &rumours)
         let heartbeat = MembershipMessage.Heartbeat(
             sequence: sequence, incarnation: incarnation, state: isLeaving ? .left : .alive, lag: health.lag,
-            cargo: cargo, held: held ?? records[index].held, wantsAnswer: wantsAnswer, claims: claims)
+            payload: payload, held: held ?? records[index].held, wantsAnswer: wantsAnswer, claims: claims)
         outbox.append(.send(.heartbeat(heartbeat), to: records[index].id))
     }
 

@@ -20,7 +20,7 @@ package struct Membership: Sendable {
     package internal(set) var roster: Roster
     package var settings: MembershipSettings
     /// Data that the next heartbeats carry for other cores.
-    package var cargo: HeartbeatPayload
+    package var payload: HeartbeatPayload
 
     /// This node's incarnation. It only increases.
     package internal(set) var incarnation: Incarnation
@@ -61,7 +61,7 @@ package struct Membership: Sendable {
         self.own = own
         self.roster = roster
         self.settings = settings
-        cargo = HeartbeatPayload(clock: 0, roster: roster.version, epoch: 0)
+        payload = HeartbeatPayload(clock: 0, roster: roster.version, epoch: 0)
         incarnation = Incarnation(startingAt: own.boot)
         now = moment.monotonic
         lastRoundAt = now

@@ -61,12 +61,12 @@ package enum MembershipCodec {
         writer.append(heartbeat.incarnation.rawValue)
         writer.append(heartbeat.state.rawValue)
         writer.append(UInt32(clamping: heartbeat.lag))
-        writer.append(heartbeat.cargo.clock)
-        write(heartbeat.cargo.roster, to: &writer)
-        writer.append(heartbeat.cargo.epoch)
-        writer.append(heartbeat.cargo.wall)
-        writer.append(UInt8(heartbeat.cargo.ahead.count))
-        for id in heartbeat.cargo.ahead { writer.append(id) }
+        writer.append(heartbeat.payload.clock)
+        write(heartbeat.payload.roster, to: &writer)
+        writer.append(heartbeat.payload.epoch)
+        writer.append(heartbeat.payload.wall)
+        writer.append(UInt8(heartbeat.payload.ahead.count))
+        for id in heartbeat.payload.ahead { writer.append(id) }
         write(heartbeat.held, to: &writer)
         writer.append(heartbeat.wantsAnswer)
         write(heartbeat.claims, to: &writer)
@@ -157,17 +157,17 @@ package enum MembershipCodec {
         let state = try reader.word(MemberState.self)
         guard incarnation > .none, state == .alive || state == .left else { throw .invalid }
         let lag = UInt64(try reader.number(UInt32.self))
-        var cargo = HeartbeatPayload(
+        var payload = HeartbeatPayload(
             clock: try reader.number(), roster: try version(&reader), epoch: try reader.number(),
             wall: try reader.number())
         let count = try reader.number(UInt8.self)
         guard count <= HeartbeatPayload.aheadMax else { throw .invalid }
-        for _ in 0..<count { cargo.ahead.append(try reader.nodeID()) }
+        for _ in 0..<count { payload.ahead.append(try reader.nodeID()) }
         let held = try held(&reader)
         let wantsAnswer = try reader.flag()
         let claims = try claims(&reader, countMax: heartbeatClaimsMax)
         return MembershipMessage.Heartbeat(
-            sequence: sequence, incarnation: incarnation, state: state, lag: lag, cargo: cargo, held: held,
+            sequence: sequence, incarnation: incarnation, state: state, lag: lag, payload: payload, held: held,
             wantsAnswer: wantsAnswer, claims: claims)
     }
 

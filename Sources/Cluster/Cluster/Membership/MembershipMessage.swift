@@ -17,7 +17,7 @@ package enum MembershipMessage: Hashable, Sendable {
         package var state: MemberState
         /// The sender's loop lag, in milliseconds.
         package var lag: UInt64
-        package var cargo: HeartbeatPayload
+        package var payload: HeartbeatPayload
         /// The sender's or a third node's view of the receiver, which the receiver may have to refute.
         package var held: HeldView
         /// The receiver sends a heartbeat back at once.
@@ -26,13 +26,13 @@ package enum MembershipMessage: Hashable, Sendable {
 
         package init(
             sequence: UInt64, incarnation: Incarnation, state: MemberState = .alive, lag: UInt64 = 0,
-            cargo: HeartbeatPayload, held: HeldView, wantsAnswer: Bool = false, claims: [MemberClaim] = []
+            payload: HeartbeatPayload, held: HeldView, wantsAnswer: Bool = false, claims: [MemberClaim] = []
         ) {
             self.sequence = sequence
             self.incarnation = incarnation
             self.state = state
             self.lag = lag
-            self.cargo = cargo
+            self.payload = payload
             self.held = held
             self.wantsAnswer = wantsAnswer
             self.claims = claims

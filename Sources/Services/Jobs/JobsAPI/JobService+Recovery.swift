@@ -24,7 +24,7 @@ extension JobService.Parts {
 
     /// Jobs begin although these nodes have never been up.
     func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
-        guard keeper.plane == nil || keeper.isUnconfirmed else {
+        guard keeper.manifest == nil || keeper.isUnconfirmed else {
             let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }
@@ -42,7 +42,7 @@ extension JobService.Parts {
 
     /// Partitions that have no majority without these nodes go on from the best copy that is left, or from none.
     func recover(_ nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
-        guard keeper.plane != nil else {
+        guard keeper.manifest != nil else {
             let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
             return completion(.failure(Problem(.conflict, detail)))
         }
@@ -125,19 +125,19 @@ extension JobService.Parts {
         _ founders: [JobPartitionID: NodeID], without nodes: [NodeID], _ recovery: JobRecovery, _ time: UInt64,
         _ completion: @escaping RecoveryCompletion
     ) {
-        let before = keeper.plane
+        let before = keeper.manifest
         held.logger.warning(
             "an operator is restarting job partitions",
             metadata: [
                 "partitions": "\(recovery.partitions)", "empty": "\(recovery.empty)", "without": "\(nodes.phrase)",
             ])
         keeper.giveUp(Set(nodes), founders: founders, time: time) { isInForce in
-            guard isInForce, let plane = keeper.plane else {
+            guard isInForce, let manifest = keeper.manifest else {
                 let detail = "The other nodes have not agreed in time, or another such change is under way. Try again."
                 return completion(.failure(Problem(.deadline, detail)))
             }
             // Another node may have been asked for something else at the same time.
-            let isDone = founders.allSatisfy { plane[$0].log != before?[$0].log && plane[$0].founder.id == $1 }
+            let isDone = founders.allSatisfy { manifest[$0].log != before?[$0].log && manifest[$0].founder.id == $1 }
             completion(
                 isDone ? .success(recovery) : .failure(Problem(.conflict, "Another change came first. Try again.")))
         }

@@ -183,7 +183,7 @@ extension JobService.Parts {
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {
             calls.changed([])
-        } else if held.plane?.id == keeper.plane?.id {
+        } else if held.manifest?.id == keeper.manifest?.id {
             calls.changed(held.currentRoutes())
         }
         if !held.isGateOpen, held.isAlone, held.statuses.contains(where: { $0.copy?.hasSteps == true }) {

@@ -62,8 +62,8 @@ package struct SnapshotPart: Hashable, Sendable {
     }
 
     /// The term and vote to store in the receiver's new file, so that it never votes twice in a term.
-    package func promise(from leader: RaftMember, _ core: RaftCore?) -> RaftHardState {
-        if let core, core.promise.term >= term { core.promise } else { RaftHardState(term: term, vote: leader) }
+    package func hardState(from leader: RaftMember, _ core: RaftCore?) -> RaftHardState {
+        if let core, core.hardState.term >= term { core.hardState } else { RaftHardState(term: term, vote: leader) }
     }
 }
 

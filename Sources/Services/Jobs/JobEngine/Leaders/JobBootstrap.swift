@@ -19,7 +19,7 @@ package enum JobBootstrapDirective: Hashable, Sendable {
     /// Keep `record` on the disk, then call `kept`.
     case keep
     case ask(NodeID, JobManifestQuestion)
-    /// `plane` is another one.
+    /// `manifest` is another one.
     case changed
 }
 
@@ -28,18 +28,20 @@ package struct JobBootstrap: Sendable {
     /// The state that a node keeps on disk.
     package struct Record: Hashable, Sendable {
         /// In force.
-        package var plane: JobManifest?
+        package var manifest: JobManifest?
         /// This node has agreed to it; whether all have is not known here.
         package var draft: JobManifest?
 
-        package init(plane: JobManifest? = nil, draft: JobManifest? = nil) { (self.plane, self.draft) = (plane, draft) }
+        package init(manifest: JobManifest? = nil, draft: JobManifest? = nil) {
+            (self.manifest, self.draft) = (manifest, draft)
+        }
 
         /// The partitions of `next` that name this node as their founder, although it does not remember having agreed
         /// to that. It has lost its record, so it may have founded them before and must not do so again (Job rule 3).
         package func forgotten(in next: JobManifest, by own: RaftMember) -> [JobPartitionID] {
             guard draft?.id != next.id else { return [] }
             return JobPartitionID.first(next.partitions.count).filter { id in
-                next[id].founder == own && (plane?.id != next.id || plane?[id] != next[id])
+                next[id].founder == own && (manifest?.id != next.id || manifest?[id] != next[id])
             }
         }
     }
@@ -63,7 +65,7 @@ package struct JobBootstrap: Sendable {
     /// The logs of those of them whose files are made already.
     private var logs: [JobPartitionID: UInt64] = [:]
     /// The records in force at linked nodes.
-    private var planes: [NodeID: JobManifest] = [:]
+    private var manifests: [NodeID: JobManifest] = [:]
     /// Since when this node's record has been outranked and without jobs, in monotonic milliseconds.
     private var worthlessSince: UInt64?
     /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
@@ -84,22 +86,22 @@ package struct JobBootstrap: Sendable {
     ) {
         (self.own, self.partitions, self.seed) = (own, partitions, seed)
         (self.roster, self.record) = (roster, record)
-        isUnconfirmed = record.plane?.partitions.allSatisfy { $0.founder.id == own.id } ?? false
+        isUnconfirmed = record.manifest?.partitions.allSatisfy { $0.founder.id == own.id } ?? false
         self.isRenamed = isRenamed
     }
 
     /// Nil: jobs have not begun.
-    package var plane: JobManifest? { record.plane }
+    package var manifest: JobManifest? { record.manifest }
 
     private var isAlone: Bool { roster.nodes.allSatisfy { $0.id == own.id } }
 
     private var others: [NodeID] { roster.nodes.map(\.id).filter { $0 != own.id && givenUp?.contains($0) != true } }
 
     /// Nodes without which jobs can't begin, and that can't be reached.
-    package var missing: [NodeID] { plane == nil || isUnconfirmed ? others.filter { linked[$0] == nil } : [] }
+    package var missing: [NodeID] { manifest == nil || isUnconfirmed ? others.filter { linked[$0] == nil } : [] }
 
     private var isProposing: Bool {
-        givenUp != nil || plane == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
+        givenUp != nil || manifest == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
     }
 }
 
@@ -115,9 +117,9 @@ extension JobBootstrap {
         self.roster = roster
         self.linked = linked
         // For a node with data, the next `weigh` takes this back before any request is refused.
-        if wasAlone, !isAlone, plane != nil { isUnconfirmed = true }
+        if wasAlone, !isAlone, manifest != nil { isUnconfirmed = true }
         asked = asked.filter { linked[$0] != nil }
-        planes = planes.filter { linked[$0.key] != nil }
+        manifests = manifests.filter { linked[$0.key] != nil }
         // A newly linked peer may have a later record, or a different one.
         let questions = new.map { JobBootstrapDirective.ask($0, .know(above: 0)) }
         return questions + advance(using: &random)
@@ -128,7 +130,7 @@ extension JobBootstrap {
         guard isKept, isProposing else { return learn(using: &random) }
         guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
         guard let draft = record.draft else {
-            record.draft = makeDraft(above: plane?.revision ?? 0, using: &random)
+            record.draft = makeDraft(above: manifest?.revision ?? 0, using: &random)
             agreed = []
             return keep()
         }
@@ -140,7 +142,7 @@ extension JobBootstrap {
 
     private func learn(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
         guard rivals.isEmpty, !isUnconfirmed else { return askAll() }
-        guard plane == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
+        guard manifest == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
     }
 
@@ -149,8 +151,8 @@ extension JobBootstrap {
         return adopt(draft) + tell
     }
 
-    private mutating func adopt(_ plane: JobManifest) -> [JobBootstrapDirective] {
-        (record, isUnconfirmed) = (Record(plane: plane), false)
+    private mutating func adopt(_ manifest: JobManifest) -> [JobBootstrapDirective] {
+        (record, isUnconfirmed) = (Record(manifest: manifest), false)
         (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
         return keep() + [.changed]
     }
@@ -171,12 +173,12 @@ extension JobBootstrap {
             nodes: nodes.map { PlacementNode(id: $0.id, weight: $0.weight, zone: $0.zone) }, replicas: 1,
             partitions: partitions, seed: seed)
         let led = JobPartitionID.first(partitions).map { id -> JobManifest.Partition in
-            if let plane, renewed[id] == nil { return plane[id] }
+            if let manifest, renewed[id] == nil { return manifest[id] }
             let node = renewed[id] ?? placement.replicas(of: id)[0]
             let founder = RaftMember(id: node, uid: linked[node] ?? own.uid)
             return JobManifest.Partition(log: logs[id] ?? random.next(), founder: founder)
         }
-        return JobManifest(id: plane?.id ?? random.next(), revision: revision + 1, partitions: led)
+        return JobManifest(id: manifest?.id ?? random.next(), revision: revision + 1, partitions: led)
     }
 
     /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
@@ -206,12 +208,14 @@ extension JobBootstrap {
     ) -> (JobManifestAnswer, [JobBootstrapDirective]) {
         switch question {
         case .know(let revision):
-            guard let plane, plane.revision > revision else { return (.no, []) }
-            return (.begun(plane), [])
+            guard let manifest, manifest.revision > revision else { return (.no, []) }
+            return (.begun(manifest), [])
         case .begun(let other): return (.agreed, note(other, at: node))
         case .agree(let other, let version):
             guard other.partitions.count == partitions, version == roster.version else { return (.no, []) }
-            if let plane, other.id != plane.id || other.revision <= plane.revision { return (.begun(plane), []) }
+            if let manifest, other.id != manifest.id || other.revision <= manifest.revision {
+                return (.begun(manifest), [])
+            }
             guard other != record.draft else { return (.agreed, isKept ? [] : [.keep]) }
             if let draft = record.draft, draft.revision >= other.revision { return (.promised(draft.revision), []) }
             record.draft = other
@@ -219,10 +223,10 @@ extension JobBootstrap {
         }
     }
 
-    private mutating func note(_ plane: JobManifest, at node: NodeID) -> [JobBootstrapDirective] {
+    private mutating func note(_ manifest: JobManifest, at node: NodeID) -> [JobBootstrapDirective] {
         let hadRivals = !rivals.isEmpty
-        if linked[node] != nil { planes[node] = plane }
-        let directives = take(plane)
+        if linked[node] != nil { manifests[node] = manifest }
+        let directives = take(manifest)
         // Nodes that had no record when they were linked count too.
         return hadRivals || rivals.isEmpty ? directives : directives + askAll()
     }
@@ -230,7 +234,7 @@ extension JobBootstrap {
     /// A record that is in force elsewhere.
     private mutating func take(_ other: JobManifest) -> [JobBootstrapDirective] {
         guard other.partitions.count == partitions else { return [] }
-        guard plane.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
+        guard manifest.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
         return adopt(other)
     }
 
@@ -239,7 +243,7 @@ extension JobBootstrap {
         _ node: NodeID, _ question: JobManifestQuestion, _ answer: JobManifestAnswer?,
         using random: inout some RandomNumberGenerator
     ) -> [JobBootstrapDirective] {
-        if case .begun(let plane) = answer { return note(plane, at: node) }
+        if case .begun(let manifest) = answer { return note(manifest, at: node) }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
         guard draft == record.draft else { return [] }
@@ -260,7 +264,7 @@ extension JobBootstrap {
 // MARK: - Two records
 
 extension JobBootstrap {
-    private var rivals: [NodeID: JobManifest] { planes.filter { plane != nil && $0.value.id != plane?.id } }
+    private var rivals: [NodeID: JobManifest] { manifests.filter { manifest != nil && $0.value.id != manifest?.id } }
 
     private func askAll() -> [JobBootstrapDirective] { linked.keys.sorted().map { .ask($0, .know(above: 0)) } }
 
@@ -274,10 +278,10 @@ extension JobBootstrap {
     {
         let (rivals, since) = (rivals, worthlessSince ?? now)
         (outrankedBy, worthlessSince) = ([], nil)
-        if isAlone || use[own.id] == .used && !isRenamed || planes.count > rivals.count { isUnconfirmed = false }
+        if isAlone || use[own.id] == .used && !isRenamed || manifests.count > rivals.count { isUnconfirmed = false }
         if !isUnconfirmed { isRenamed = false }
         guard !rivals.isEmpty else { return [] }
-        let allies = (planes.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
+        let allies = (manifests.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
         let sides = Dictionary(grouping: rivals.keys.sorted()) { rivals[$0]?.id }.values + [allies]
         let rank = { (side: [NodeID]) in (side.contains { use[$0] == .used } ? 1 : 0, side.count) }
         let best = sides.max { rank($0) == rank($1) ? $0[0] > $1[0] : rank($0) < rank($1) }

@@ -26,11 +26,11 @@ package struct JobManifest: Hashable, Sendable {
 }
 
 extension WireWriter {
-    package mutating func append(_ plane: JobManifest) {
-        append(plane.id)
-        append(plane.revision)
-        append(UInt16(plane.partitions.count))
-        for partition in plane.partitions {
+    package mutating func append(_ manifest: JobManifest) {
+        append(manifest.id)
+        append(manifest.revision)
+        append(UInt16(manifest.partitions.count))
+        for partition in manifest.partitions {
             append(partition.log)
             append(partition.founder)
         }
@@ -71,14 +71,14 @@ package enum JobManifestQuestion: Hashable, Sendable {
         case .know(let revision):
             writer.append(Kind.know.rawValue)
             writer.append(revision)
-        case .agree(let plane, let roster):
+        case .agree(let manifest, let roster):
             writer.append(Kind.agree.rawValue)
             writer.append(UInt32(roster.generation))
             writer.append(roster.hash)
-            writer.append(plane)
-        case .begun(let plane):
+            writer.append(manifest)
+        case .begun(let manifest):
             writer.append(Kind.begun.rawValue)
-            writer.append(plane)
+            writer.append(manifest)
         }
         return writer.bytes
     }
@@ -118,9 +118,9 @@ package enum JobManifestAnswer: Hashable, Sendable {
         switch self {
         case .no: writer.append(Kind.no.rawValue)
         case .agreed: writer.append(Kind.agreed.rawValue)
-        case .begun(let plane):
+        case .begun(let manifest):
             writer.append(Kind.begun.rawValue)
-            writer.append(plane)
+            writer.append(manifest)
         case .promised(let revision):
             writer.append(Kind.promised.rawValue)
             writer.append(revision)

@@ -52,9 +52,10 @@ package struct JobPartitionView: Sendable {
 
     /// - Parameter peers: nodes that aren't among them are unreachable.
     package init(
-        _ id: JobPartitionID, _ plane: JobManifest, homes: [NodeID], favourite: NodeID? = nil, peers: [NodeID: JobPeer]
+        _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil,
+        peers: [NodeID: JobPeer]
     ) {
-        let origin = plane[id]
+        let origin = manifest[id]
         var copies: [RaftMember: JobReport.Copy] = [:]
         for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {
             copies[RaftMember(id: node, uid: uid)] = report.copies[id]
@@ -64,7 +65,7 @@ package struct JobPartitionView: Sendable {
         let latest = leader ?? known.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
         members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
         (self.id, self.homes, self.copies, self.leader) = (id, homes, copies, leader?.key)
-        (revision, self.favourite, self.peers) = (plane.revision, favourite, peers)
+        (revision, self.favourite, self.peers) = (manifest.revision, favourite, peers)
     }
 
     private func report(of node: NodeID) -> JobReport? {

@@ -34,9 +34,9 @@ enum RedoCodec {
         writer.append(write.number)
         writer.append(write.committed.rawValue)
         writer.append(write.isForMachineAlone)
-        writer.append(optional: write.promise) { writer, promise in
-            writer.append(promise.term.rawValue)
-            writer.append(optional: promise.vote) { $0.append($1) }
+        writer.append(optional: write.hardState) { writer, hardState in
+            writer.append(hardState.term.rawValue)
+            writer.append(optional: hardState.vote) { $0.append($1) }
         }
         writer.append(UInt32(write.entries.count))
         for entry in write.entries {
@@ -78,7 +78,7 @@ enum RedoCodec {
             var write = RaftWrite(number: try reader.number(), committed: try reader.logIndex())
             write.isForMachineAlone = try reader.flag()
             if try reader.flag() {
-                write.promise = RaftHardState(
+                write.hardState = RaftHardState(
                     term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
             }
             for _ in 0..<(try reader.number(UInt32.self)) {

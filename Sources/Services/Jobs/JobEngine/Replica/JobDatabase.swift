@@ -61,18 +61,18 @@ package final class JobDatabase {
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
         log.state.log = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
-        try restart(RaftHardState(term: log.state.promise.term))
+        try restart(RaftHardState(term: log.state.hardState.term))
     }
 
     /// Makes a leader's snapshot this node's own copy (Job rule 38).
-    package func adoptSnapshot(promise: RaftHardState) throws(DatabaseFault) {
+    package func adoptSnapshot(hardState: RaftHardState) throws(DatabaseFault) {
         try machine.begin()
-        try restart(promise)
+        try restart(hardState)
     }
 
-    private func restart(_ promise: RaftHardState) throws(DatabaseFault) {
+    private func restart(_ hardState: RaftHardState) throws(DatabaseFault) {
         try log.clear()
-        (log.state.promise, needsSave) = (promise, true)
+        (log.state.hardState, needsSave) = (hardState, true)
         adoptState()
         try commit()
     }
@@ -158,7 +158,7 @@ extension JobDatabase {
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
         results.write = write.number
         if let old = checkpoint { checkpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
-        if let promise = write.promise { log.state.promise = promise }
+        if let hardState = write.hardState { log.state.hardState = hardState }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
         let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
         try log.append(write.entries, isKept: isKept)

@@ -59,7 +59,7 @@ final class JobLog {
         for entry in unapplied {
             if case .members(let next) = entry.content { members.append(RaftMembersRecord(next, since: entry.index)) }
         }
-        return RaftStored(promise: state.promise, log: outline, applied: state.applied.index, members: members)
+        return RaftStored(hardState: state.hardState, log: outline, applied: state.applied.index, members: members)
     }
 
     func save() throws(DatabaseFault) {

@@ -6,7 +6,7 @@ import Reactor
 struct JobLogState: Hashable, Sendable {
     /// Nil: the file belongs to no group yet.
     var log: UInt64?
-    var promise = RaftHardState()
+    var hardState = RaftHardState()
     /// The last entry that was deleted.
     var base = LogPosition.zero
     var applied = LogPosition.zero
@@ -20,8 +20,8 @@ struct JobLogState: Hashable, Sendable {
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 200)
         writer.append(optional: log) { $0.append($1) }
-        writer.append(promise.term.rawValue)
-        writer.append(optional: promise.vote) { $0.append($1) }
+        writer.append(hardState.term.rawValue)
+        writer.append(optional: hardState.vote) { $0.append($1) }
         writer.append(base)
         writer.append(applied)
         writer.append(members.members)
@@ -47,7 +47,7 @@ extension JobLogState {
     private mutating func read(_ bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         log = try reader.optionalNumber()
-        promise = RaftHardState(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
+        hardState = RaftHardState(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
         (base, applied) = (try reader.logPosition(), try reader.logPosition())
         members = RaftMembersRecord(try reader.raftMembers(), since: try reader.logIndex())
         retention = try JobRetention(reading: &reader)

@@ -193,7 +193,7 @@ extension JobReplica {
 
     /// Begins or ends a term as leader.
     private mutating func noteRole(at moment: Moment) {
-        let term = raft.role == .leader && clock.trust != .unknown ? raft.promise.term : nil
+        let term = raft.role == .leader && clock.trust != .unknown ? raft.hardState.term : nil
         guard term != timekeeper?.term else { return }
         while let read = reads.popFirst() { answer(read.ticket, nil) }
         while let last = proposals.last, last.position.index > raft.committed {

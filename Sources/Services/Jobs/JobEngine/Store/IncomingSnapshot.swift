@@ -32,10 +32,10 @@ package final class IncomingSnapshot: @unchecked Sendable {
     }
 
     /// Gives it this node's own vote and puts it in the place of the file, which must be closed (Job rule 38).
-    package func install(promise: RaftHardState) throws(JobStoreFault) {
+    package func install(hardState: RaftHardState) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
-            try copy.adoptSnapshot(promise: promise)
+            try copy.adoptSnapshot(hardState: hardState)
             try copy.database.checkpoint(emptiesLog: true)
         }
         try JobStoreFault.catching { try file.replace(with: file.incoming) }

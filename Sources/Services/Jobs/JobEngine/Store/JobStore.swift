@@ -337,7 +337,7 @@ extension JobStore {
             redo.noteCommit(through: written, allowsRing: statistics.allowsRing)
             if let results { redo.stage(results) }
         case .part(var part):
-            (part.log, part.term) = (replica.raft.logID, replica.raft.promise.term)
+            (part.log, part.term) = (replica.raft.logID, replica.raft.hardState.term)
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
         case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)
         case .vanished(let path): if thread != nil { tell(.vanished(path: path)) }

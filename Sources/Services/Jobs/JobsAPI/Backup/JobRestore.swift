@@ -138,7 +138,7 @@ package final class JobRestore: RestoreSink {
         // The record may come into force even if this node gives up waiting for it.
         isStaging = false
         parts.keeper.giveUp([], founders: founders, logs: logs, time: Self.answerTime) { [self] isInForce in
-            guard isInForce, let plane = parts.keeper.plane, logs.allSatisfy({ plane[$0].log == $1 }) else {
+            guard isInForce, let manifest = parts.keeper.manifest, logs.allSatisfy({ manifest[$0].log == $1 }) else {
                 return completion(Problem(.deadline, "The other nodes have not agreed in time. Run the restore again."))
             }
             held.isRestoring = false

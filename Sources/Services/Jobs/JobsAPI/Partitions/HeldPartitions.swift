@@ -89,7 +89,7 @@ final class HeldPartitions {
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
 
     /// Files follow only a record that is on the disk. Else a crash could leave a file whose log nobody knows.
-    var plane: JobManifest? { folder.keptPlane }
+    var manifest: JobManifest? { folder.keptManifest }
 
     /// Milliseconds since 1970, as most nodes have it.
     var clusterTime: UInt64 { clock.wall(at: Moment(monotonic: loop.monotonicNow, wall: loop.now)) }
@@ -172,12 +172,12 @@ extension HeldPartitions {
         logNews(in: report.notes?.notices ?? [])
         reports = nodes.compactMapValues(\.report)
         isAnyRestoring = reports.values.contains { $0.notes?.isRestoring == true }
-        if let plane {
+        if let manifest {
             let settings = storeSettings
             let favourites = favourites
             groups = all.map {
                 JobPartitionView(
-                    $0.id, plane, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
+                    $0.id, manifest, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
             }
             for (partition, group) in zip(all, groups) {
                 // Until a node has joined, its roster may be an old one.
@@ -218,7 +218,7 @@ extension HeldPartitions {
 
     private var ownReport: JobReport {
         var (report, notes) = (JobReport(), JobReport.Notes())
-        report.revision = plane?.revision ?? 0
+        report.revision = manifest?.revision ?? 0
         // The partitions share a disk: those that are idle have not noticed yet that it hangs.
         let isHung = statuses.contains { $0.copy?.isDiskHung == true }
         report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray && !isHung

@@ -109,7 +109,7 @@ actor QueuePartition: LoopActor {
         case .open(let store):
             let raft = store.raft
             (copy.state, copy.isLeader, copy.isSettled) = (.open, raft.role == .leader, raft.isSettled)
-            (copy.term, copy.last, copy.members) = (raft.promise.term, raft.log.last, raft.members)
+            (copy.term, copy.last, copy.members) = (raft.hardState.term, raft.log.last, raft.members)
             if copy.isLeader { copy.behind = raft.members.all.map(raft.behind) }
         }
         return copy
@@ -178,7 +178,7 @@ extension QueuePartition {
     /// Takes the next step towards the copy that the record calls for. After each change, and once a second.
     func advance() {
         expireDownload()
-        let wanted = host.isStopping ? nil : host.plane?[id]
+        let wanted = host.isStopping ? nil : host.manifest?[id]
         switch state {
         case .busy, .closing: break
         case .open(let store):

@@ -20,7 +20,7 @@ final class JobFolder {
     private let loop: EventLoop
     private var contents: Contents
     /// The record in force, once it is on the disk.
-    private(set) var keptPlane: JobManifest?
+    private(set) var keptManifest: JobManifest?
     private var isWriting = false
     private var waiting: [(HostFile.Fault?) -> Void] = []
 
@@ -35,7 +35,7 @@ final class JobFolder {
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
         do throws(WireFault) {
             contents = try Self.read(bytes.span)
-            keptPlane = contents.record.plane
+            keptManifest = contents.record.manifest
         } catch {
             // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
             let reason =
@@ -71,12 +71,14 @@ final class JobFolder {
     // MARK: The record
 
     func keep(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
-        if let plane = record.plane {
-            for id in contents.record.forgotten(in: plane, by: own) { contents.founded[id.rawValue] = plane[id].log }
+        if let manifest = record.manifest {
+            for id in contents.record.forgotten(in: manifest, by: own) {
+                contents.founded[id.rawValue] = manifest[id].log
+            }
         }
         contents.record = record
         save { [self] failure in
-            if failure == nil { keptPlane = record.plane }
+            if failure == nil { keptManifest = record.manifest }
             completion(failure)
         }
     }
@@ -109,9 +111,9 @@ final class JobFolder {
 
     private static func bytes(of contents: Contents) -> [UInt8] {
         var body = WireWriter(capacity: 1_024)
-        for plane in [contents.record.plane, contents.record.draft] {
-            body.append(plane != nil)
-            if let plane { body.append(plane) }
+        for manifest in [contents.record.manifest, contents.record.draft] {
+            body.append(manifest != nil)
+            if let manifest { body.append(manifest) }
         }
         for logs in [contents.unreplicated, contents.founded] {
             body.append(UInt16(logs.count))
@@ -134,7 +136,7 @@ final class JobFolder {
         let checksum: UInt64 = try reader.number()
         guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
         var contents = Contents()
-        if try reader.flag() { contents.record.plane = try reader.jobManifest() }
+        if try reader.flag() { contents.record.manifest = try reader.jobManifest() }
         if try reader.flag() { contents.record.draft = try reader.jobManifest() }
         contents.unreplicated = try logs(&reader)
         // Format 1 goes on with a list of nodes, which is no longer needed.

@@ -90,7 +90,7 @@ private func cuts(of bytes: [UInt8]) -> [Int] {
     return cuts
 }
 
-struct FuzzHTTPGate: FuzzSubject {
+struct FuzzHTTPHeads: FuzzSubject {
     static let name = "http"
 
     func run(_ bytes: [UInt8]) -> Bool {

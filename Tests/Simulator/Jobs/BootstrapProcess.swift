@@ -4,7 +4,7 @@ import Raft
 import TestSupport
 
 /// A node of a new cluster: the shipping `JobBootstrap`, which agrees with the others on where job partitions begin.
-struct GenesisProcess: SimulatedProcess {
+struct BootstrapProcess: SimulatedProcess {
     typealias Configuration = RaftProcess.Configuration
 
     private(set) var core: JobBootstrap
@@ -35,7 +35,7 @@ struct GenesisProcess: SimulatedProcess {
         patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .max
         let record = start.files["record"].flatMap { try? JobBootstrap.Record($0) } ?? JobBootstrap.Record()
         // A record is saved together with what is founded under it.
-        saved = (record, Set(record.plane?.partitions.map(\.log) ?? []))
+        saved = (record, Set(record.manifest?.partitions.map(\.log) ?? []))
         (self.own, mutant) = (RaftMember(own), start.configuration.mutant)
         core = JobBootstrap(own: own, partitions: 4, seed: PlacementSeed(rawValue: 1), roster: roster, record: record)
     }
@@ -68,11 +68,11 @@ struct GenesisProcess: SimulatedProcess {
     /// The logs that this node founds once its record is saved.
     private mutating func found() -> [UInt64] {
         defer { saved.record = core.record }
-        guard let plane = core.plane else { return [] }
+        guard let manifest = core.manifest else { return [] }
         if mutant != .foundAgain {
-            saved.spent.formUnion(saved.record.forgotten(in: plane, by: own).map { plane[$0].log })
+            saved.spent.formUnion(saved.record.forgotten(in: manifest, by: own).map { manifest[$0].log })
         }
-        return plane.partitions.filter { $0.founder == own && saved.spent.insert($0.log).inserted }.map(\.log)
+        return manifest.partitions.filter { $0.founder == own && saved.spent.insert($0.log).inserted }.map(\.log)
     }
 
     private mutating func note(_ news: RaftLinks.News, calls: inout [SystemCall]) {
@@ -119,9 +119,9 @@ struct GenesisProcess: SimulatedProcess {
 extension JobBootstrap.Record {
     fileprivate var bytes: [UInt8] {
         var writer = WireWriter()
-        for plane in [plane, draft] {
-            writer.append(UInt8(plane == nil ? 0 : 1))
-            if let plane { writer.append(plane) }
+        for manifest in [manifest, draft] {
+            writer.append(UInt8(manifest == nil ? 0 : 1))
+            if let manifest { writer.append(manifest) }
         }
         return writer.bytes
     }
@@ -129,7 +129,7 @@ extension JobBootstrap.Record {
     fileprivate init(_ bytes: [UInt8]) throws(WireFault) {
         var reader = WireReader(bytes.span)
         self.init()
-        if try reader.number(UInt8.self) == 1 { plane = try reader.jobManifest() }
+        if try reader.number(UInt8.self) == 1 { manifest = try reader.jobManifest() }
         if try reader.number(UInt8.self) == 1 { draft = try reader.jobManifest() }
     }
 }

@@ -38,7 +38,7 @@ extension GroupNode {
     }
 }
 
-struct GroupStandbyTests {
+struct DurableStandbyTests {
     private let log = NaiveLog()
     private let primary: GroupNode
     private let standby: GroupNode

@@ -46,7 +46,7 @@ final class JobManifestKeeper {
         timer?.start(after: Self.retryTime, every: Self.retryTime)
     }
 
-    var plane: JobManifest? { core.plane }
+    var manifest: JobManifest? { core.manifest }
     var isUnconfirmed: Bool { core.isUnconfirmed }
     var missing: [NodeID] { core.missing }
     var outrankedBy: [NodeID] { core.outrankedBy }
@@ -104,13 +104,13 @@ final class JobManifestKeeper {
         completion: @escaping (Bool) -> Void
     ) {
         guard change == nil else { return completion(false) }
-        change = Change(before: plane?.revision ?? 0, end: loop.monotonicNow + time, completion: completion)
+        change = Change(before: manifest?.revision ?? 0, end: loop.monotonicNow + time, completion: completion)
         perform(core.giveUp(nodes, founders: founders, logs: logs, using: &random))
     }
 
     private func endChange() {
         guard let change else { return }
-        let isInForce = plane?.revision ?? 0 > change.before
+        let isInForce = manifest?.revision ?? 0 > change.before
         guard isInForce && telling == 0 && core.isKept || loop.monotonicNow >= change.end else { return }
         self.change = nil
         if !isInForce { core.stopGivingUp() }
@@ -132,7 +132,7 @@ final class JobManifestKeeper {
                     endChange()
                 }
             case .changed:
-                if let plane { logger.info("jobs have begun", metadata: ["revision": "\(plane.revision)"]) }
+                if let manifest { logger.info("jobs have begun", metadata: ["revision": "\(manifest.revision)"]) }
             }
         }
     }

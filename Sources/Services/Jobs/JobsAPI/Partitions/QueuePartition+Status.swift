@@ -42,7 +42,7 @@ extension QueuePartition {
         guard let store else { return nil }
         return store.read { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
             OpenCopy(
-                opening: openingCount, term: $0.raft.promise.term, automation: $0.status.automation,
+                opening: openingCount, term: $0.raft.hardState.term, automation: $0.status.automation,
                 failures: $0.status.failures, waitCounts: $0.status.waitCounts, statistics: statistics,
                 hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,

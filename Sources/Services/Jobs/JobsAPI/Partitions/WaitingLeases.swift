@@ -22,7 +22,7 @@ final class WaitingLeases {
     private let partitions: HeldPartitions
     /// As of the last `dismissMisplaced`.
     private var led: Set<JobPartitionID> = []
-    private var desk = LeaseWaiters()
+    private var waiters = LeaseWaiters()
     private var waits: [UInt64: Wait] = [:]
     private var ids: [Asker: UInt64] = [:]
     private var latestID: UInt64 = 0
@@ -44,7 +44,7 @@ final class WaitingLeases {
     }
 
     func wake(_ ready: [ReadyJobs]) {
-        for id in desk.wake(ready) { look(id, in: 0) }
+        for id in waiters.wake(ready) { look(id, in: 0) }
     }
 
     /// Sends back the workers that wait for a partition that this node no longer leads (Job rule 30).
@@ -60,7 +60,7 @@ final class WaitingLeases {
     }
 
     /// Workers that wait for jobs, by queue.
-    var waitingWorkers: [(queue: String, count: Int)] { desk.queues.map { ($0, desk.count(of: $0)) } }
+    var waitingWorkers: [(queue: String, count: Int)] { waiters.queues.map { ($0, waiters.count(of: $0)) } }
 }
 
 // MARK: - Leases
@@ -73,7 +73,7 @@ extension WaitingLeases {
         guard ids[asker] == nil else { return }
         latestID += 1
         let id = latestID
-        let waits = call.waits && !desk.isFull
+        let waits = call.waits && !waiters.isFull
         var call = call
         call.waits = waits
         self.waits[id] = Wait(call: call, asker: asker, completion: completion)
@@ -84,7 +84,7 @@ extension WaitingLeases {
                 queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
                 since: loop.monotonicNow - min(loop.monotonicNow, UInt64(call.waited)), nodes: Int(call.nodes),
                 place: Int(call.place))
-            desk.enter(id, waiter)
+            waiters.enter(id, waiter)
         }
         look(id, in: 0)
     }
@@ -103,7 +103,7 @@ extension WaitingLeases {
     private func remove(_ id: UInt64, with taken: [LeasedJob] = []) -> Wait? {
         guard let wait = waits.removeValue(forKey: id) else { return nil }
         ids[wait.asker] = nil
-        let woken = desk.leave(id, with: taken)
+        let woken = waiters.leave(id, with: taken)
         if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { look(other, in: 0) } } }
         return wait
     }
@@ -136,7 +136,7 @@ extension WaitingLeases {
             remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false: remove(id)?.completion(nil)
         case .leased where isLast && call?.waits == true:
-            if desk.wait(id) { look(id, in: 0) }
+            if waiters.wait(id) { look(id, in: 0) }
         case _ where isLast: remove(id)?.completion(answer)
         default: look(id, in: place + 1)
         }
@@ -174,7 +174,7 @@ extension WaitingLeases {
     private func lookAtGate() {
         isWatchingGate = false
         for queue in gate.reopened(at: loop.monotonicNow, passage(of:)) {
-            for id in desk.wakeAll(of: queue) { look(id, in: 0) }
+            for id in waiters.wakeAll(of: queue) { look(id, in: 0) }
         }
         watchGate()
     }

@@ -76,10 +76,10 @@ extension QueuePartition {
             discardDownload()
             return answer(refusal)
         }
-        let promise = part.promise(from: download.sender, store?.raft)
+        let hardState = part.hardState(from: download.sender, store?.raft)
         close { [self] in
             loop.offload { [snapshot = download.snapshot] in
-                Result { () throws(JobStoreFault) in try snapshot.install(promise: promise) }
+                Result { () throws(JobStoreFault) in try snapshot.install(hardState: hardState) }
             } completion: { [self] result in
                 discardDownload()
                 if case .failure(let fault) = result {
