@@ -147,7 +147,8 @@ extension Blob {
     /// A large block is moved by the kernel, without a copy (mremap).
     private func grow(to capacity: Int, expected: Int) -> Bool {
         guard let budget else { preconditionFailure("a blob without a budget arrives") }
-        let (more, held) = (capacity - room, room + Self.overhead)
+        let more = capacity - room
+        let held = room + Self.overhead
         guard budget.reserveArriving(more, held: held, expected: expected + Self.overhead) else { return false }
         guard let block = unsafe realloc(base, capacity) else {
             budget.noteArrived(more)

@@ -28,6 +28,9 @@ TYPES_WITH_UNCHECKED_EXCLUSIVITY = ["ClientSession", "CommandPool", "EventLoop",
 
 SLEEP = re.compile(r"\b(?:Task|Thread|time|asyncio)\s*\.\s*sleep\b|\b(?:u|nano)?sleep\s*\(")
 PLAIN_TASK = re.compile(r"(?<![\w.])(?<!-> )Task(?:\.detached)? \{")
+TUPLE_ASSIGNMENT = re.compile(
+    r"(?:^|[{;]|\b(?:let|var|in)|\b(?:case\b.*|default):) *\([^=\n]*,[^=\n]*\) =\s+(?:(?:try|await|unsafe) )*\(",
+    re.MULTILINE)
 POLLING_HELPER = "waitUntil"
 IMPORT = re.compile(
     r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:package|public|internal|private|fileprivate)\s+)?"
@@ -131,6 +134,25 @@ def tasks_prefer_a_loop(files: list[File]) -> list[str]:
             for number, line in numbered(file.text) if PLAIN_TASK.search(line)]
 
 
+def each_line_has_one_assignment(files: list[File]) -> list[str]:
+    found = []
+    for file in swift_files(files):
+        text = swift_source.blanked(file.text) if file.path.startswith("Sources/") else ""
+        found += [f"{file.path}:{swift_source.line_of(text, match.start())}: assign each value on a line of its own"
+                  for match in TUPLE_ASSIGNMENT.finditer(text) if continues_as_tuple(text[match.end():])]
+    return found
+
+
+def continues_as_tuple(text: str) -> bool:
+    """Whether the parenthesis that opens before `text` has a comma of its own."""
+    depth = 0
+    for character in text:
+        depth += (character in "([{") - (character in ")]}")
+        if depth < 0 or (character == "," and depth == 0):
+            return character == ","
+    return False
+
+
 def unchecked_sendable_states_its_reason(files: list[File]) -> list[str]:
     found = []
     for file in swift_files(files):
@@ -216,7 +238,7 @@ RULES: list[Rule] = [
     exclusivity_is_unchecked_only_in_listed_types, unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
     only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
-    scripts_are_executable,
+    scripts_are_executable, each_line_has_one_assignment,
 ]
 
 

@@ -24,6 +24,9 @@ NAP = "try await Task.sl" + "eep(for: .milliseconds(1))"
 POLLING = f"func waitUntil(_ what: String) async {{\n    {NAP}\n}}\n"
 
 BREAKS = [
+    (rules.each_line_has_one_assignment, swift("(self.a, b[0]) = (\n    make(1), 2\n)")),
+    (rules.each_line_has_one_assignment, swift("var (a, b): (Int?, Int) = (nil, 0)")),
+    (rules.each_line_has_one_assignment, swift("case .some: (a, b) = try (read(), read())")),
     (rules.files_have_at_most_500_lines, swift("\n" * 501)),
     (rules.functions_have_at_most_70_lines, swift(function(71))),
     (rules.functions_have_at_most_70_lines, swift("let handle: Handler = { exchange in\n" + "\n" * 70 + "}\n")),
@@ -53,6 +56,9 @@ BREAKS = [
 ] + [(rules.nothing_is_left_for_later, swift(f"// {word}: later")) for word in rules.DEBT_WORDS]
 
 KEEPS = [
+    (rules.each_line_has_one_assignment, swift("let (a, b) = pair(1, 2)\nlet (c, d) = (max(a, b)).split(1, 2)")),
+    (rules.each_line_has_one_assignment, swift("var last: (time: Int, count: Int) = (0, 0)")),
+    (rules.each_line_has_one_assignment, swift("(a, b) = (1, 2)", "Tests/NodeTests/A.swift")),
     (rules.files_have_at_most_500_lines, swift("\n" * 500)),
     (rules.functions_have_at_most_70_lines, swift(function(70))),
     (rules.functions_have_at_most_70_lines, swift('let text = "{ \\(word("}")) {"\n// {\n' + "\n" * 80)),

@@ -41,7 +41,10 @@ package struct LogPosition: Hashable, Comparable, Sendable, CustomStringConverti
 
     package static let zero = LogPosition(index: .zero, term: .zero)
 
-    package init(index: LogIndex, term: Term) { (self.index, self.term) = (index, term) }
+    package init(index: LogIndex, term: Term) {
+        self.index = index
+        self.term = term
+    }
 
     package static func < (left: LogPosition, right: LogPosition) -> Bool {
         (left.term, left.index) < (right.term, right.index)

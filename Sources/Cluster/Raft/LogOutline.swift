@@ -11,7 +11,9 @@ package struct LogOutline: Hashable, Sendable {
     ///   - terms: the first kept entry of each term, in order. Empty: none is kept.
     ///   - lastIndex: of the last entry that is kept; nil: `base`.
     package init(base: LogPosition = .zero, terms: [LogPosition] = [], lastIndex: LogIndex? = nil) {
-        (self.base, self.terms, self.lastIndex) = (base, terms, lastIndex ?? base.index)
+        self.base = base
+        self.terms = terms
+        self.lastIndex = lastIndex ?? base.index
         precondition(terms.isEmpty == (self.lastIndex == base.index), "terms \(terms) end at \(self.lastIndex)")
         precondition(terms.first.map { $0.index == base.index.next } ?? true, "a gap after \(base)")
     }

@@ -45,7 +45,8 @@ extension RaftCore {
                 || leadership.place(of: voter).map { leadership.followers[$0].answered > round.number } ?? false
         }
         guard isConfirmed else { return }
-        (leadership.reads.confirmed, leadership.reads.round) = (round.through, nil)
+        leadership.reads.confirmed = round.through
+        leadership.reads.round = nil
         work.reads = RaftReads(through: round.through, index: round.index)
     }
 }

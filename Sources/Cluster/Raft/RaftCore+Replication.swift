@@ -15,8 +15,11 @@ extension RaftCore {
             work.faults.append(.contradiction(at: other, leader: leader))
             return false
         }
-        (role, votes, attempts) = (.follower, [], 0)
-        (following.leader, following.heardAt) = (leader, now)
+        role = .follower
+        votes = []
+        attempts = 0
+        following.leader = leader
+        following.heardAt = now
         following.number = max(following.number, append.number)
         released = max(released, append.released)
         waitForLeader()
@@ -162,7 +165,8 @@ extension RaftCore {
 
     /// False: there is nothing to send, or no room for it.
     private mutating func sendNext(to place: Int, _ released: LogIndex) -> Bool {
-        let (next, phase) = (leadership.followers[place].next, leadership.followers[place].phase)
+        let next = leadership.followers[place].next
+        let phase = leadership.followers[place].phase
         guard leadership.followers[place].hasRoom(settings), phase == .probing || next <= lastToSend else {
             return false
         }

@@ -7,7 +7,9 @@ package struct RaftEntry: Hashable, Sendable {
     package let content: RaftContent
 
     package init(index: LogIndex, term: Term, _ content: RaftContent) {
-        (self.index, self.term, self.content) = (index, term, content)
+        self.index = index
+        self.term = term
+        self.content = content
     }
 
     package var position: LogPosition { LogPosition(index: index, term: term) }

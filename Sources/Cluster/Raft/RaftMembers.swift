@@ -5,7 +5,10 @@ package struct RaftMember: Hashable, Comparable, Sendable, CustomStringConvertib
     package let id: NodeID
     package let uid: NodeUID
 
-    package init(id: NodeID, uid: NodeUID) { (self.id, self.uid) = (id, uid) }
+    package init(id: NodeID, uid: NodeUID) {
+        self.id = id
+        self.uid = uid
+    }
 
     package init(_ peer: PeerIdentity) { self.init(id: peer.id, uid: peer.uid) }
 
@@ -30,7 +33,8 @@ package struct RaftMembers: Hashable, Sendable {
 
     package init(voters: [RaftMember], learners: [RaftMember] = []) {
         precondition(Self.areDistinct(voters + learners), "a member is listed twice")
-        (self.voters, self.learners) = (voters.sorted(), learners.sorted())
+        self.voters = voters.sorted()
+        self.learners = learners.sorted()
     }
 
     /// For so few, comparing is cheaper than hashing.

@@ -127,7 +127,8 @@ extension WireReader {
     fileprivate mutating func raftAppend() throws(WireFault) -> AppendEntries {
         let number: UInt64 = try number()
         let previous = try logPosition()
-        let (committed, released) = (try logIndex(), try logIndex())
+        let committed = try logIndex()
+        let released = try logIndex()
         let count = Int(try self.number(UInt32.self))
         guard count <= RaftMessage.entriesMax else { throw .tooLong }
         var entries: [RaftEntry] = []

@@ -15,7 +15,11 @@ package struct RaftMessage: Hashable, Sendable {
         case timeoutNow
     }
 
-    package init(log: UInt64, term: Term, _ body: Body) { (self.log, self.term, self.body) = (log, term, body) }
+    package init(log: UInt64, term: Term, _ body: Body) {
+        self.log = log
+        self.term = term
+        self.body = body
+    }
 }
 
 /// RequestVote in Raft, figure 2.
@@ -32,7 +36,10 @@ package struct RequestVote: Hashable, Sendable {
     /// Where the candidate's log ends.
     package let last: LogPosition
 
-    package init(_ purpose: Purpose, last: LogPosition) { (self.purpose, self.last) = (purpose, last) }
+    package init(_ purpose: Purpose, last: LogPosition) {
+        self.purpose = purpose
+        self.last = last
+    }
 }
 
 /// The answer to a `RequestVote`.
@@ -40,7 +47,10 @@ package struct RequestVoteResponse: Hashable, Sendable {
     package let isPreVote: Bool
     package let isGranted: Bool
 
-    package init(isPreVote: Bool, isGranted: Bool) { (self.isPreVote, self.isGranted) = (isPreVote, isGranted) }
+    package init(isPreVote: Bool, isGranted: Bool) {
+        self.isPreVote = isPreVote
+        self.isGranted = isGranted
+    }
 }
 
 /// AppendEntries in Raft, figure 2. Without entries it is a heartbeat, or asks where the two logs part.
@@ -57,8 +67,11 @@ package struct AppendEntries: Hashable, Sendable {
     package init(
         number: UInt64, previous: LogPosition, entries: [RaftEntry], committed: LogIndex, released: LogIndex
     ) {
-        (self.number, self.previous, self.entries) = (number, previous, entries)
-        (self.committed, self.released) = (committed, released)
+        self.number = number
+        self.previous = previous
+        self.entries = entries
+        self.committed = committed
+        self.released = released
     }
 }
 
@@ -74,5 +87,8 @@ package struct AppendEntriesResponse: Hashable, Sendable {
     package let number: UInt64
     package let outcome: Outcome
 
-    package init(number: UInt64, _ outcome: Outcome) { (self.number, self.outcome) = (number, outcome) }
+    package init(number: UInt64, _ outcome: Outcome) {
+        self.number = number
+        self.outcome = outcome
+    }
 }

@@ -42,7 +42,10 @@ package struct RaftProgress: Hashable, Sendable {
     }
 
     init(_ member: RaftMember, next: LogIndex, at now: UInt64) {
-        (self.member, self.next, heardAt, movedAt) = (member, next, now, now)
+        self.member = member
+        self.next = next
+        heardAt = now
+        movedAt = now
     }
 
     func isActive(at now: UInt64, _ settings: RaftSettings) -> Bool { now < heardAt + settings.silenceMax }
@@ -103,7 +106,9 @@ package struct RaftProgress: Hashable, Sendable {
     }
 
     private mutating func probe(from next: LogIndex) {
-        (self.next, phase, isWaiting) = (next, .probing, false)
+        self.next = next
+        phase = .probing
+        isWaiting = false
         underWay.removeAll()
         underWayBytes = 0
     }
@@ -112,17 +117,24 @@ package struct RaftProgress: Hashable, Sendable {
 
     /// - Parameter latest: the leader's latest message.
     mutating func heard(_ number: UInt64, at now: UInt64) {
-        (heardAt, answered) = (now, max(answered, number))
+        heardAt = now
+        answered = max(answered, number)
     }
 
     mutating func matches(_ index: LogIndex, latest: UInt64, at now: UInt64) {
-        if index > match { (match, matchedAt, movedAt) = (index, latest, now) }
+        if index > match {
+            match = index
+            matchedAt = latest
+            movedAt = now
+        }
         while let first = underWay.first, first.last <= match {
             underWay.removeFirst()
             underWayBytes -= first.bytes
         }
         switch phase {
-        case .probing where match >= next.previous: (phase, next) = (.replicating, match.next)
+        case .probing where match >= next.previous:
+            phase = .replicating
+            next = match.next
         case .probing, .replicating: next = max(next, match.next)
         case .snapshot: break
         }
@@ -133,7 +145,10 @@ package struct RaftProgress: Hashable, Sendable {
     ///   - last: where the follower's log ends.
     mutating func differs(_ number: UInt64, shared: LogIndex, last: LogIndex) {
         // Answers may overtake each other: only one to a message that was sent after `match` rose tells of a loss.
-        if last < match, number > matchedAt { (hasLostEntries, match) = (true, .zero) }
+        if last < match, number > matchedAt {
+            hasLostEntries = true
+            match = .zero
+        }
         switch phase {
         // A probe may be refused twice. A further step back could pass the log's start, and cost a snapshot.
         case .probing: probe(from: max(min(next, shared.next), match.next))
@@ -144,7 +159,8 @@ package struct RaftProgress: Hashable, Sendable {
 
     /// The follower has no log at all.
     mutating func loseAll() {
-        (hasLostEntries, match) = (true, .zero)
+        hasLostEntries = true
+        match = .zero
         if phase == .replicating { probe(from: next) }
         isWaiting = true
     }

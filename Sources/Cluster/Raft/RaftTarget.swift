@@ -12,7 +12,9 @@ package struct RaftTarget: Hashable, Sendable {
     /// - Parameter nodes: at least one. Two can't outvote each other, so only one of them votes.
     package init(nodes: [NodeID], leader: NodeID? = nil, uids: [NodeID: NodeUID]) {
         precondition(!nodes.isEmpty, "a group without nodes")
-        (self.nodes, self.leader, self.uids) = (nodes.sorted(), leader, uids)
+        self.nodes = nodes.sorted()
+        self.leader = leader
+        self.uids = uids
     }
 
     /// The changes that lead to the target from `group`, the most urgent first. They are ordered so that the group can

@@ -5,7 +5,10 @@ package struct RaftHardState: Hashable, Sendable {
     /// The candidate that it voted for in that term.
     package var vote: RaftMember?
 
-    package init(term: Term = .zero, vote: RaftMember? = nil) { (self.term, self.vote) = (term, vote) }
+    package init(term: Term = .zero, vote: RaftMember? = nil) {
+        self.term = term
+        self.vote = vote
+    }
 }
 
 /// The state that a member loads from its store at startup.
@@ -25,7 +28,10 @@ package struct RaftStored: Sendable {
         hardState: RaftHardState = RaftHardState(), log: LogOutline = LogOutline(), applied: LogIndex = .zero,
         members: [RaftMembersRecord]
     ) {
-        (self.hardState, self.log, self.applied, self.members) = (hardState, log, applied, members)
+        self.hardState = hardState
+        self.log = log
+        self.applied = applied
+        self.members = members
     }
 }
 
@@ -35,7 +41,10 @@ package struct RaftMembersRecord: Hashable, Sendable {
     /// The entry that says so.
     package let since: LogIndex
 
-    package init(_ members: RaftMembers, since: LogIndex) { (self.members, self.since) = (members, since) }
+    package init(_ members: RaftMembers, since: LogIndex) {
+        self.members = members
+        self.since = since
+    }
 }
 
 /// The work that the shell must do after an input to `RaftCore`. The parts are independent and may run in any order: if
@@ -72,14 +81,20 @@ package struct RaftWrite: Hashable, Sendable {
     /// Nobody follows, so applied entries needn't be kept: only `applied`, their term, and the members.
     package var isForMachineAlone = false
 
-    package init(number: UInt64, committed: LogIndex) { (self.number, self.committed) = (number, committed) }
+    package init(number: UInt64, committed: LogIndex) {
+        self.number = number
+        self.committed = committed
+    }
 }
 
 package struct RaftEnvelope: Hashable, Sendable {
     package let to: RaftMember
     package let message: RaftMessage
 
-    package init(to: RaftMember, _ message: RaftMessage) { (self.to, self.message) = (to, message) }
+    package init(to: RaftMember, _ message: RaftMessage) {
+        self.to = to
+        self.message = message
+    }
 }
 
 /// Reads that may be answered once the machine has applied `index`: this node led when they came (Raft §8).
@@ -88,7 +103,10 @@ package struct RaftReads: Hashable, Sendable {
     package let through: UInt64
     package let index: LogIndex
 
-    package init(through: UInt64, index: LogIndex) { (self.through, self.index) = (through, index) }
+    package init(through: UInt64, index: LogIndex) {
+        self.through = through
+        self.index = index
+    }
 }
 
 package struct RaftFetch: Hashable, Sendable {

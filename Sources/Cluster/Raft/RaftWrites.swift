@@ -75,13 +75,17 @@ struct RaftWrites: Hashable, Sendable {
         guard hardState != nil || !entries.isEmpty else { return nil }
         lastNumber += 1
         var write = RaftWrite(number: lastNumber, committed: committed)
-        (write.hardState, write.entries, write.isForMachineAlone) = (hardState, entries, isForMachineAlone)
+        write.hardState = hardState
+        write.entries = entries
+        write.isForMachineAlone = isForMachineAlone
         underWay.append(
             UnderWay(
                 number: lastNumber, last: entries.last?.index ?? underWay.last?.last ?? synced,
                 hasHardState: hardState != nil, committed: committed, isForMachineAlone: isForMachineAlone,
                 messages: messages))
-        (hardState, entries, messages) = (nil, [], [])
+        hardState = nil
+        entries = []
+        messages = []
         return write
     }
 

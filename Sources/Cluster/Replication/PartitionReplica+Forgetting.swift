@@ -54,7 +54,8 @@ extension PartitionReplica {
 
     mutating func dropAll(_ store: inout some ReplicaStore & ~Copyable) {
         store.dropAll()
-        (source, lent) = (nil, [:])
+        source = nil
+        lent = [:]
         isSurrendering = false
         outbox.append(.dropped)
     }

@@ -77,7 +77,8 @@ extension PartitionReplica {
         else { return }
         guard record.isComplete(copy), !hasUnawareCopies else { return keep() }
         let followers = writes.followers
-        (reigning, writes) = (nil, WriteStream())
+        reigning = nil
+        writes = WriteStream()
         highest = highest.next
         let next = PartitionRecord(
             reign: highest, primary: copy, complete: record.complete, missed: record.missed, base: record.base)

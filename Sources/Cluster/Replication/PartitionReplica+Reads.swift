@@ -34,7 +34,8 @@ extension PartitionReplica {
     /// A failover does not wait for the lease of a node that is unreachable or has restarted.
     mutating func forgetUnaware() {
         guard hasUnawareCopies else { return }
-        let (now, view) = (now, view)
+        let now = now
+        let view = view
         reigning?.unaware.removeAll { $0.until <= now || !view.isAlive($0.copy) }
     }
 

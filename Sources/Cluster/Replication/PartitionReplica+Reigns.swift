@@ -32,7 +32,10 @@ extension PartitionReplica {
     /// - Parameter isNew: whether the record's reign is higher than any that this node had heard of.
     private mutating func adopt(_ new: PartitionRecord, isNew: Bool) {
         let isReady = source?.isReady ?? false
-        if record?.primary != new.primary { (source, backlogs) = (nil, [:]) }
+        if record?.primary != new.primary {
+            source = nil
+            backlogs = [:]
+        }
         record = new
         if reigning != nil { stepDown(for: new) }
         countReceiptsOfPrimary()
@@ -45,7 +48,8 @@ extension PartitionReplica {
     private mutating func stepDown(for winner: PartitionRecord) {
         for follower in writes.followers { send(.record(winner), to: follower.copy.node) }
         for write in writes.pending { outbox.append(.refuse(write.token, .reignLost)) }
-        (reigning, writes) = (nil, WriteStream())
+        reigning = nil
+        writes = WriteStream()
     }
 
     /// Continues the reign under a number above all known ones.
@@ -160,9 +164,13 @@ extension PartitionReplica {
     }
 
     private mutating func begin(since: Reign) {
-        (reigning, writes) = (Reigning(since: since), WriteStream())
-        (source, backlogs, structureGrant) = (nil, [:], StructureGrant())
-        (isSurrendering, isReleased) = (false, false)
+        reigning = Reigning(since: since)
+        writes = WriteStream()
+        source = nil
+        backlogs = [:]
+        structureGrant = StructureGrant()
+        isSurrendering = false
+        isReleased = false
     }
 
     private mutating func beginFetching() {

@@ -28,7 +28,8 @@ extension PartitionReplica {
     ) -> UInt64? {
         guard let reign = steadyReign(at: moment), isPrimary, writes.isQuiet, record.isOnePut else { return nil }
         append(record)
-        let (sequence, due) = (writes.sequence, now + settings.acknowledgeTime)
+        let sequence = writes.sequence
+        let due = now + settings.acknowledgeTime
         writes.append(
             PendingWrite(
                 token: token, first: sequence, sequence: sequence, isRepeated: false, demand: .usual, patientUntil: due)
@@ -74,7 +75,8 @@ extension PartitionReplica {
 
     @inline(__always)
     private mutating func steadyReign(at moment: Moment) -> Reign? {
-        (now, wall) = (max(now, moment.monotonic), moment.wall)
+        now = max(now, moment.monotonic)
+        wall = moment.wall
         guard !isReviewDue, !isMistrusted, !wasFull, now < reviewAt else { return nil }
         recent.forget(before: now - min(now, settings.memoryTime))
         return reignIfSteady

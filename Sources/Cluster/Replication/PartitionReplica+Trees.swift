@@ -131,7 +131,9 @@ extension PartitionReplica {
         }
         guard let keyHash = backlog.wanted.last else { return replay(backlog, &store) }
         lastNumber += 1
-        (backlog.pullNumber, backlog.draft, backlog.heardAt) = (lastNumber, store.emptyTree(), now)
+        backlog.pullNumber = lastNumber
+        backlog.draft = store.emptyTree()
+        backlog.heardAt = now
         backlog.namedVersion = backlog.newest(of: keyHash)
         backlogs[id] = backlog
         send(.pull(number: lastNumber, keyHash: keyHash, start: 0), to: id)

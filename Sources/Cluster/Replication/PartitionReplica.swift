@@ -359,7 +359,8 @@ package struct PartitionReplica: Sendable {
         let isAwaited = access != .soon && access != lastGrant.access(at: wall) && isLeaseWanted
         lastGrant = structureGrant
         guard routes != lastRoutes || isAwaited else { return }
-        (lastRoutes, wasFull) = (routes, routes[1] == .full)
+        lastRoutes = routes
+        wasFull = routes[1] == .full
         outbox.append(.routeChanged)
     }
 

@@ -34,8 +34,10 @@ package struct ReadLeases: Sendable {
     package static let askInterval: UInt64 = 50
 
     package init(loop: Int, loopCount: Int, settings: ReplicationSettings) {
-        (self.loop, self.loopCount) = (UInt16(loop), UInt16(loopCount))
-        (time, wait) = (settings.readLeaseTime, settings.readLeaseWait)
+        self.loop = UInt16(loop)
+        self.loopCount = UInt16(loopCount)
+        time = settings.readLeaseTime
+        wait = settings.readLeaseWait
     }
 
     /// Ends all leases that this loop holds. Its grants stay in force.
@@ -96,6 +98,9 @@ package enum ReadLeaseMessage: Hashable, Sendable {
         /// By the asking node's clocks. The other node only returns it.
         package let at: Moment
 
-        package init(loop: UInt16, at moment: Moment) { (self.loop, at) = (loop, moment) }
+        package init(loop: UInt16, at moment: Moment) {
+            self.loop = loop
+            at = moment
+        }
     }
 }

@@ -55,7 +55,8 @@ package struct RecentWrites: Sendable {
 
     package init(countUsual: Int = ReplicationLimits.receiptsUsual, countMax: Int = ReplicationLimits.receiptsMax) {
         precondition((1...1 << 20).contains(countMax))
-        (self.countUsual, self.countMax) = (countUsual, countMax)
+        self.countUsual = countUsual
+        self.countMax = countMax
     }
 
     package var count: Int { heads.count }

@@ -85,7 +85,8 @@ package struct RecordTable: Sendable {
             guard let record = self[partition] else { continue }
             if !told.isEmpty, told.count == RecordMessage.toldMax || bytes + record.lengthMax > RecordMessage.bytesMax {
                 messages.append(.told(told))
-                (told, bytes) = ([], 0)
+                told = []
+                bytes = 0
             }
             told.append(.init(partition: partition, record: record))
             bytes += record.lengthMax

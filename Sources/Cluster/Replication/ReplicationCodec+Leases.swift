@@ -43,7 +43,8 @@ extension ReplicationCodec {
         let ask = ReadLeaseMessage.Ask(
             loop: try reader.number(), at: Moment(monotonic: try reader.number(), wall: try reader.number()))
         guard kind == .grant else { return .ask(ask) }
-        let (loop, loopCount) = (try reader.number(UInt16.self), try reader.number(UInt16.self))
+        let loop = try reader.number(UInt16.self)
+        let loopCount = try reader.number(UInt16.self)
         guard loop < loopCount, loopCount <= PartitionID.count else { throw .invalid }
         return .grant(ask, loop: loop, loopCount: loopCount)
     }

@@ -50,7 +50,9 @@ extension ReplicationCodec {
         case .surrender: body = .surrender
         case .pull: body = .pull(number: try reader.number(), keyHash: try reader.number(), start: try start(&reader))
         case .part:
-            let (number, version, next) = (try reader.number(UInt64.self), try version(&reader), try start(&reader))
+            let number = try reader.number(UInt64.self)
+            let version = try version(&reader)
+            let next = try start(&reader)
             let bytes = try reader.raw(Int(try reader.number(UInt32.self)))
             body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
         case .poll: body = .poll(number: try reader.number(), until: try reader.number())

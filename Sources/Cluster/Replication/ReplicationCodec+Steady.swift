@@ -8,7 +8,10 @@ package struct StreamPosition: Hashable, Sendable {
     let sequence: UInt64
 
     init(partition: PartitionID, reign: Reign, stream: UInt64, _ sequence: UInt64) {
-        (self.partition, self.reign, self.stream, self.sequence) = (partition, reign, stream, sequence)
+        self.partition = partition
+        self.reign = reign
+        self.stream = stream
+        self.sequence = sequence
     }
 }
 

@@ -271,7 +271,8 @@ extension ReplicationCore {
 
     private mutating func beginRound() {
         gate.stalled(now: now)
-        (asked, answers) = ([:], [:])
+        asked = [:]
+        answers = [:]
         askState()
         openGate()
     }

@@ -11,9 +11,11 @@ struct VersionDifference {
     /// that the other side's `ReplicaStore.apply` accepts, or a session would resend them forever.
     mutating func add(mine: [HeldVersion], theirs: [HeldVersion]) {
         let theirs = voidThrough == .zero ? theirs : theirs.filter { $0.version > voidThrough }
-        var (left, right) = (0, 0)
+        var left = 0
+        var right = 0
         while left < mine.count, right < theirs.count {
-            let (here, there) = (mine[left], theirs[right])
+            let here = mine[left]
+            let there = theirs[right]
             if here.keyHash < there.keyHash || here.keyHash == there.keyHash && here.isNewer(than: there) {
                 newerHere.append(here.keyHash)
             } else if there.keyHash < here.keyHash || there.isNewer(than: here) {

@@ -197,7 +197,9 @@ struct Follower: Hashable, Sendable {
     var isPressed: Bool { pressure > Self.pressureMax }
 
     mutating func acknowledge(_ sequence: UInt64, pressure: UInt8) {
-        (acknowledged, self.pressure, pullingSince) = (max(acknowledged, sequence), pressure, nil)
+        acknowledged = max(acknowledged, sequence)
+        self.pressure = pressure
+        pullingSince = nil
     }
 
     /// Whether the follower was late and has not caught up yet. Another node stands in for it meanwhile.

@@ -41,14 +41,17 @@ struct ElementNode: Sendable {
     var isLeaf: Bool { children.isEmpty }
 
     private mutating func measureLeaf() {
-        (byteCount, footprint) = (leaf.count, leaf.capacity + Self.leafOverhead)
+        byteCount = leaf.count
+        footprint = leaf.capacity + Self.leafOverhead
         let first = ElementRun.element(in: leaf.span, at: 0) ?? 0..<0
         let prefix = ElementRun.prefix(of: leaf.span.extracting(first))
         self.prefix = prefix
     }
 
     private mutating func measureChildren() {
-        (count, byteCount, footprint) = (0, 0, 0)
+        count = 0
+        byteCount = 0
+        footprint = 0
         for place in children.indices { tally(place, 1) }
         prefix = children[0].prefix
     }
@@ -71,9 +74,11 @@ struct ElementNode: Sendable {
     @inline(__always)
     private static func child(at index: Int, of count: Int, in children: Span<ElementNode>) -> (place: Int, start: Int)
     {
-        var (place, start) = (0, 0)
+        var place = 0
+        var start = 0
         if index > count / 2 {
-            (place, start) = (children.count, count)
+            place = children.count
+            start = count
             repeat {
                 place &-= 1
                 start &-= children[place].count
@@ -94,10 +99,14 @@ extension ElementNode {
     // `locate` and `firstIndex` descend in a loop, because a recursive call copies the child.
 
     func locate(_ index: Int) -> (leaf: [UInt8], range: Range<Int>) {
-        var (leaf, level, count, index) = (leaf, children, count, index)
+        var leaf = leaf
+        var level = children
+        var count = count
+        var index = index
         while !level.isEmpty {
             let (place, start) = Self.child(at: index, of: count, in: level.span)
-            (count, index) = (level[place].count, index - start)
+            count = level[place].count
+            index -= start
             if level[place].isLeaf {
                 leaf = level[place].leaf
                 break
@@ -142,7 +151,8 @@ extension ElementNode {
 
     func firstIndex(notBelow probe: Span<UInt8>, prefix: UInt64) -> Int {
         guard !isLeaf else { return firstIndexInLeaf(notBelow: probe, prefix: prefix) }
-        var (level, before) = (children, 0)
+        var level = children
+        var before = 0
         while true {
             let (place, start) = Self.child(below: probe, prefix: prefix, in: level.span)
             before += start
@@ -154,7 +164,9 @@ extension ElementNode {
     /// Shows the elements from the first that is not below `probe` to the end of its leaf, until `body` returns false.
     /// Returns the position of that element, or the one behind the leaf, and whether `body` stopped.
     func scan(from probe: Span<UInt8>, prefix: UInt64, _ body: (Span<UInt8>) -> Bool) -> (index: Int, isStopped: Bool) {
-        var (leaf, level, before) = (leaf, children, 0)
+        var leaf = leaf
+        var level = children
+        var before = 0
         while !level.isEmpty {
             let (place, start) = Self.child(below: probe, prefix: prefix, in: level.span)
             before += start
@@ -173,7 +185,9 @@ extension ElementNode {
     private static func scan(
         _ bytes: Span<UInt8>, from probe: Span<UInt8>, prefix: UInt64, _ body: (Span<UInt8>) -> Bool
     ) -> (index: Int, offset: Int) {
-        var (index, offset, isBelow) = (0, 0, true)
+        var index = 0
+        var offset = 0
+        var isBelow = true
         while let range = ElementRun.element(in: bytes, at: offset) {
             let element = bytes.extracting(range)
             if isBelow {
@@ -181,7 +195,8 @@ extension ElementNode {
                 isBelow = first == prefix ? ElementRun.isBelow(element, probe) : first < prefix
             }
             guard isBelow || body(element) else { break }
-            (index, offset) = (index &+ 1, range.upperBound)
+            index = index &+ 1
+            offset = range.upperBound
         }
         return (index, offset)
     }
@@ -191,7 +206,8 @@ extension ElementNode {
     private static func child(below probe: Span<UInt8>, prefix: UInt64, in children: Span<ElementNode>) -> (
         place: Int, start: Int
     ) {
-        var (low, high) = (0, children.count)
+        var low = 0
+        var high = children.count
         while high - low > 1 {
             let middle = (low + high) / 2
             let first = children[middle].prefix
@@ -294,7 +310,8 @@ extension ElementNode {
         }
         let (first, start) = child(at: range.lowerBound)
         var place = first
-        var (offset, left) = (range.lowerBound - start, range.count)
+        var offset = range.lowerBound - start
+        var left = range.count
         while left > 0 {
             let taken = min(left, children[place].count - offset)
             tally(place, -1)
@@ -305,7 +322,8 @@ extension ElementNode {
                 tally(place, 1)
                 place += 1
             }
-            (offset, left) = (0, left - taken)
+            offset = 0
+            left -= taken
         }
         mergeIfSparse(first)
         if first > 0 { mergeIfSparse(first - 1) }
@@ -361,7 +379,8 @@ extension ElementNode {
             return ElementNode(children: Array(children[..<half])).pieces
                 + ElementNode(children: Array(children[half...])).pieces
         }
-        let (bytes, half) = (leaf.span, count / 2)
+        let bytes = leaf.span
+        let half = count / 2
         let middle = ElementRun.skip(half, in: bytes)
         return ElementNode(leaf: bytes.extracting(..<middle), count: half).pieces
             + ElementNode(leaf: bytes.extracting(middle...), count: count - half).pieces

@@ -27,7 +27,8 @@ package enum ElementRun {
     /// Reads a number below 2^42 and moves `offset` behind it. Nil if there is none.
     @inline(__always)
     static func number(in bytes: Span<UInt8>, at offset: inout Int) -> Int? {
-        var (number, shift) = (0, 0)
+        var number = 0
+        var shift = 0
         while offset < bytes.count, shift < 42 {
             let byte = bytes[offset]
             offset &+= 1
@@ -59,8 +60,12 @@ package enum ElementRun {
 
     /// The number of well-formed elements, and where they end.
     static func measure(_ bytes: Span<UInt8>) -> (count: Int, end: Int) {
-        var (count, end) = (0, 0)
-        while let range = element(in: bytes, at: end) { (count, end) = (count &+ 1, range.upperBound) }
+        var count = 0
+        var end = 0
+        while let range = element(in: bytes, at: end) {
+            count = count &+ 1
+            end = range.upperBound
+        }
         return (count, end)
     }
 
@@ -69,10 +74,12 @@ package enum ElementRun {
         let length = length(of: element.count)
         if length != range.count { bytes.replaceSubrange(range, with: repeatElement(0, count: length)) }
         unsafe bytes.withUnsafeMutableBufferPointer { target in
-            var (rest, offset) = (element.count, range.lowerBound)
+            var rest = element.count
+            var offset = range.lowerBound
             while rest >= 0x80 {
                 unsafe target[offset] = UInt8(truncatingIfNeeded: rest) | 0x80
-                (rest, offset) = (rest >> 7, offset + 1)
+                rest = rest >> 7
+                offset += 1
             }
             unsafe target[offset] = UInt8(rest)
             unsafe element.withUnsafeBufferPointer { source in

@@ -34,7 +34,10 @@ package struct Elements: Sendable {
     }
 
     private mutating func measure() {
-        (count, isEmpty, byteCount, footprint) = (root.count, root.count == 0, root.byteCount, root.footprint)
+        count = root.count
+        isEmpty = root.count == 0
+        byteCount = root.byteCount
+        footprint = root.footprint
     }
 
     private mutating func finishSplice(at index: Int) {
@@ -89,7 +92,8 @@ package struct Elements: Sendable {
     /// Elements from `start` on as an `ElementRun` of at most `bytesMax` bytes, or one longer element. `end` is the
     /// position behind them.
     package func part(from start: Int, bytesMax: Int) -> (run: [UInt8], end: Int) {
-        var (run, end) = ([UInt8](), start)
+        var run = [UInt8]()
+        var end = start
         run.reserveCapacity(min(bytesMax, byteCount))
         forEach(in: start..<count) { element in
             guard end == start || ElementRun.length(of: element.count) <= bytesMax - run.count else { return false }
@@ -243,7 +247,8 @@ package struct Journal: Hashable, Sendable {
             var element: Range<Int>?
             if word & 1 == 1 {
                 guard word <= 3, let range = ElementRun.element(in: bytes, at: offset) else { return false }
-                (element, offset) = (range, range.upperBound)
+                element = range
+                offset = range.upperBound
             }
             guard body(index, word >> 1, element) else { return false }
         }

@@ -12,7 +12,8 @@ package struct AdminFile {
 
     /// The id of this server's node, whose URL `tribe init` puts first.
     package static var ownNode: String? {
-        let (nodes, first) = (nodes, AdminFile()?.urls.first)
+        let nodes = nodes
+        let first = AdminFile()?.urls.first
         return nodes.count == 1 ? nodes[0].id : nodes.first { $0.url == first }?.id
     }
 
@@ -22,7 +23,8 @@ package struct AdminFile {
             let settings = try? JSONDocument(bytes)
         else { return [] }
         let scheme = settings.root.member("tls")?.member("cert")?.string == nil ? "http" : "https"
-        var (nodes, elements) = ([(id: String, url: String)](), settings.root.member("nodes")?.elements)
+        var nodes = [(id: String, url: String)]()
+        var elements = settings.root.member("nodes")?.elements
         while let node = elements?.next() {
             guard let id = node.member("id")?.string, let host = node.member("host")?.string?.lowercased(),
                 let port = node.member("http")?.integer(as: Int.self)

@@ -63,12 +63,15 @@ private struct AlertCells {
 
     init(_ alert: JSONValue) {
         func text(_ name: String) -> String { Terminal.plain(alert.member(name)?.string ?? "-") }
-        var (pairs, members) = ([String](), alert.member("labels")?.members)
+        var pairs = [String]()
+        var members = alert.member("labels")?.members
         while let member = members?.next() {
             pairs.append(Terminal.plain("\(member.name.string ?? "")=\(member.value.string ?? "")"))
         }
         rule = Terminal.coloured(text("rule"), text("severity") == "critical" ? .red : .yellow)
-        (since, endedAt, summary) = (text("since"), text("endedAt"), text("summary"))
+        since = text("since")
+        endedAt = text("endedAt")
+        summary = text("summary")
         labels = pairs.isEmpty ? "-" : pairs.joined(separator: " ")
     }
 }
@@ -166,7 +169,8 @@ private struct TestAlerts: ParsableCommand {
             let answer = try options.client().request("POST", AlertsCommand.path + "/test")
             guard let document = try? JSONDocument(answer.body), var targets = document.root.member("targets")?.elements
             else { throw CommandFailure(kind: .negative, message: "the answer cannot be read") }
-            var (lines, isWell) = ("", targets.count > 0)
+            var lines = ""
+            var isWell = targets.count > 0
             while let target = targets.next() {
                 let failure = target.member("failure")?.string
                 isWell = isWell && failure == nil

@@ -121,7 +121,8 @@ struct BreakerReport {
             calls = window.member("calls")?.integer(as: Int.self) ?? 0
             failures = window.member("failures")?.integer(as: Int.self) ?? 0
         } else {
-            (calls, failures) = (0, 0)
+            calls = 0
+            failures = 0
         }
         var settings: [(String, String)] = []
         if var members = value.member("settings")?.members {

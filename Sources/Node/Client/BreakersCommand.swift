@@ -59,7 +59,8 @@ extension BreakersCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                var (rows, cursor) = ([[String]](), String?.none)
+                var rows = [[String]]()
+                var cursor: String?
                 repeat {
                     let query = cursor.map { "&cursor=\($0)" } ?? ""
                     let answer = try client.request("GET", "/v1/breakers?limit=1000\(query)")

@@ -23,7 +23,9 @@ struct JobPartitionsReport {
     }
 
     private mutating func add(_ group: JSONValue) {
-        var (voters, learners, behind): ([String], [String], [String]) = ([], [], [])
+        var voters: [String] = []
+        var learners: [String] = []
+        var behind: [String] = []
         guard var copies = group.member("copies")?.elements else { return }
         while let copy = copies.next() {
             let node = copy.member("node")?.string ?? "?"

@@ -81,7 +81,9 @@ extension NodeClient {
         _ path: String, _ parameters: [String], extras: [String] = [], max: Int = .max, pageMax: Int = 1_000,
         _ body: (JSONValue) -> Void
     ) throws -> String? {
-        var (left, cursor, missing): (Int, String?, String?) = (max, nil, nil)
+        var left: Int = max
+        var cursor: String?
+        var missing: String?
         repeat {
             let query = parameters + ["limit=\(min(left, pageMax))"] + (cursor.map { ["cursor=\($0)"] } ?? [])
             var answer = try ask("GET", path + "?" + (query + extras).joined(separator: "&"))

@@ -19,7 +19,8 @@ final class NodeAddresses: Sendable {
     func choose(isReady: (String) throws(CommandFailure) -> Bool) throws(CommandFailure) -> String {
         let known = all.count == 1 ? 0 : chosen.load(ordering: .relaxed)
         guard known < 0 else { return all[known] }
-        var (place, failures): (Int?, [String]) = (nil, [])
+        var place: Int?
+        var failures: [String] = []
         for (index, url) in all.enumerated() {
             do {
                 let isReady = try isReady(url)

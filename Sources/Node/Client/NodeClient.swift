@@ -31,7 +31,9 @@ package struct NodeClient {
                 return try perform(probe).status == 200
             }
             var request = HTTPTransfer.Request(method, base + path)
-            (request.headers, request.body, request.timeout) = (headers, body, timeout + wait)
+            request.headers = headers
+            request.body = body
+            request.timeout = timeout + wait
             if let token { request.headers.append((Self.tokenField, "Bearer \(token)")) }
             do {
                 let response = try perform(request, sink: sink)

@@ -73,7 +73,8 @@ package struct StatusCommand: ParsableCommand {
             }
         }
         guard isMet else {
-            let (nodes, time) = (client.addresses.all.joined(separator: ", "), DurationText.render(.milliseconds(wait)))
+            let nodes = client.addresses.all.joined(separator: ", ")
+            let time = DurationText.render(.milliseconds(wait))
             let subject = condition == .all ? "the cluster of \(nodes)" : nodes
             throw CommandFailure(
                 kind: .unreachable, message: "\(subject) was not ready in time (\(time)): \(latest ?? "")")

@@ -59,7 +59,8 @@ package enum Terminal {
     /// `label` and behind it the text, broken between words so that it fits.
     static func wrapped(_ text: String, label: String) -> String {
         let indent = String(repeating: " ", count: label.count)
-        var (lines, line) = ([String](), label)
+        var lines = [String]()
+        var line = label
         for word in text.split(separator: " ") {
             if line.count > label.count, line.count + 1 + word.count > columns {
                 lines.append(line)

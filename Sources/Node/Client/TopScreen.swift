@@ -36,7 +36,9 @@ struct TopScreen {
 
     /// Escape sequences for colours take no space.
     private static func cut(_ line: String, to columns: Int) -> String {
-        var (result, width, isEscape) = ("", 0, false)
+        var result = ""
+        var width = 0
+        var isEscape = false
         for character in line {
             if character == "\u{1B}" { isEscape = true }
             if isEscape || width < columns { result.append(character) }

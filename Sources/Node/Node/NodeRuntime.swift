@@ -41,7 +41,8 @@ final class NodeRuntime: Sendable {
         let identity = dataDirectory?.identity ?? .random(id: settings.nodeID)
         let kept = try dataDirectory?.keptMembers(file: Roster(of: settings, own: identity.peer.id))
         // Before anything runs that would have to be taken apart again: a port may be taken.
-        let (claim, respClaim) = try (addresses.claim(addresses.http), addresses.claim(addresses.resp))
+        let claim = try addresses.claim(addresses.http)
+        let respClaim = try addresses.claim(addresses.resp)
         let peerClaim = try addresses.peer.map(addresses.claim)
         for fault in [claim, respClaim, peerClaim].compactMap({ $0?.ipv6Fault }) {
             // Many servers have no IPv6 at all.
@@ -133,7 +134,8 @@ final class NodeRuntime: Sendable {
     /// `limits` with so many connections as there are descriptors for, and a warning if a tenth is missing.
     static func fit(_ limits: HTTPServerLimits, _ descriptors: DescriptorShares, logger: Logger?) -> HTTPServerLimits {
         var limits = limits
-        let (asked, room) = (limits.connections, descriptors.connections)
+        let asked = limits.connections
+        let room = descriptors.connections
         limits.turnedAway = descriptors.turnedAway
         limits.connections = min(asked, room)
         if room < asked - asked / 10 {

@@ -130,7 +130,8 @@ extension SettingsKeeper {
             return completion(ReloadReport(change, generation: max(settings.generation, clusterGeneration)))
         }
         let former = settings
-        (settings, contents) = (change.settings, change.contents)
+        settings = change.settings
+        contents = change.contents
         putInForce(change.applied, former: former)
         fresh.files?.adopt(node, tls)
         if let watch, watch.paths != fresh.reading.stamps.map(\.path) { startWatch(since: fresh.reading.stamps) }

@@ -157,7 +157,9 @@ private final class TransferReceiver {
     private static let headerBytesMax = 256 << 10
 
     init(_ request: HTTPTransfer.Request, sink: HTTPTransfer.Sink?) {
-        (bodyMax, objection, self.sink) = (request.bodyMax, request.objection, sink)
+        bodyMax = request.bodyMax
+        objection = request.objection
+        self.sink = sink
     }
 
     func maySend() -> Bool {
@@ -167,7 +169,8 @@ private final class TransferReceiver {
 
     func mayDial(_ address: SocketAddress) -> Bool {
         let reason = objection?(address)
-        (refusal, hasDialled) = (refusal ?? reason, hasDialled || reason == nil)
+        refusal = refusal ?? reason
+        hasDialled = hasDialled || reason == nil
         return reason == nil
     }
 

@@ -88,7 +88,10 @@ package final class RedisClient: @unchecked Sendable {
         guard let box = waiter else { return }
         timer?.stop()
         box.result = fault.map { .failure($0) } ?? .success(replies)
-        (waiter, replies, expectedCount, receivedBytes) = (nil, [], 0, 0)
+        waiter = nil
+        replies = []
+        expectedCount = 0
+        receivedBytes = 0
         box.done.signal()
     }
 
@@ -97,7 +100,8 @@ package final class RedisClient: @unchecked Sendable {
         fault = Fault(description: reason)
         connection?.close()
         timer?.close()
-        (connection, timer) = (nil, nil)
+        connection = nil
+        timer = nil
         wake()
     }
 }

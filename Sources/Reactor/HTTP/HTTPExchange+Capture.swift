@@ -19,7 +19,9 @@ package struct CapturedAnswer: Hashable, Sendable {
         guard end + 4 <= bytes.count, number(at: end, size: 4) == bytes.count - end - 4,
             end == 6 || end >= 8 && bytes[end - 2] == 0x0D && bytes[end - 1] == 0x0A
         else { return nil }
-        (self.bytes, self.status, fields) = (bytes, status, 6..<end)
+        self.bytes = bytes
+        self.status = status
+        fields = 6..<end
     }
 
     /// The value of a field, spelled as this server writes it.

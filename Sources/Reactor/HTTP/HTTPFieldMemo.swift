@@ -22,8 +22,11 @@ final class HTTPFieldMemo {
         lines: [UInt8], fields: [HTTPRequestHead.Field], firsts: InlineArray<64, UInt8>, counts: InlineArray<64, UInt8>,
         keepAlive: Bool
     ) {
-        (self.lines, self.fields, self.keepAlive) = (lines, fields, keepAlive)
-        (self.firsts, self.counts) = (firsts, counts)
+        self.lines = lines
+        self.fields = fields
+        self.keepAlive = keepAlive
+        self.firsts = firsts
+        self.counts = counts
     }
 
     /// Takes constant time, because a proxy sends the tokens of different clients over one connection.

@@ -73,7 +73,8 @@ extension Span<UInt8> {
 
     /// `range` without the spaces and tabs at its ends.
     func trimmingBlanks(_ range: Range<Int>) -> Range<Int> {
-        var (start, end) = (range.lowerBound, range.upperBound)
+        var start = range.lowerBound
+        var end = range.upperBound
         while start < end && (self[start] == .space || self[start] == .tab) { start += 1 }
         while start < end && (self[end - 1] == .space || self[end - 1] == .tab) { end -= 1 }
         return start..<end

@@ -54,7 +54,10 @@ package struct HTTPRequestDecoder: ~Copyable {
     }
 
     /// Frees the memo of an idle connection.
-    package mutating func forgetFields() { (memo, memoMisses) = (nil, 0) }
+    package mutating func forgetFields() {
+        memo = nil
+        memoMisses = 0
+    }
 
     /// Whether the fields of the last request are remembered.
     package var remembersFields: Bool { memo != nil }
@@ -101,7 +104,8 @@ package struct HTTPRequestDecoder: ~Copyable {
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         let bytes = input.extracting(droppingFirst: start)
         if gate.length == 0, let memo, let length = try readRepeatedHead(bytes, memo, into: head) {
-            (phase, memoMisses) = (.idle, 0)
+            phase = .idle
+            memoMisses = 0
             return (.head, start + length)
         }
         guard try gate.advance(over: bytes) else { return (.incomplete, start) }

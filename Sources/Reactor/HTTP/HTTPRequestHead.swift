@@ -230,10 +230,13 @@ extension HTTPRequestHead {
 
     /// Replaces all steps after `load`, for a head whose field lines match `memo`. `gate` has read its request line.
     func recall(_ memo: HTTPFieldMemo, behind gate: HTTPHeadValidator) {
-        let (known, fields, start) = (memo.fields, unsafe fields, UInt16(gate.length))
+        let known = memo.fields
+        let fields = unsafe fields
+        let start = UInt16(gate.length)
         precondition(known.count == fieldCount, "\(known.count) fields in room for \(fieldCount)")
         for position in known.indices { unsafe fields[position] = known[position].moved(by: start) }
-        (firsts, counts) = (memo.firsts, memo.counts)
+        firsts = memo.firsts
+        counts = memo.counts
         place(gate, keepAlive: memo.keepAlive)
     }
 

@@ -141,7 +141,8 @@ struct RouteTrie: Sendable {
     }
 
     private func isLabel(of child: Int, _ path: Span<UInt8>, _ start: Int) -> Bool {
-        let (label, count) = (nodes[child].labelStart, nodes[child].labelCount)
+        let label = nodes[child].labelStart
+        let count = nodes[child].labelCount
         return labels.span.extracting(label..<label + count).isEqual(to: path.extracting(start..<start + count))
     }
 }

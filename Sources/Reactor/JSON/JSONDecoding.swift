@@ -155,7 +155,8 @@ package enum EditDistance {
     /// How many bytes must be inserted, removed, replaced, or swapped with their neighbour to turn one text into the
     /// other (optimal string alignment).
     package static func between(_ left: String, _ right: String) -> Int {
-        let (left, right) = (Array(left.utf8), Array(right.utf8))
+        let left = Array(left.utf8)
+        let right = Array(right.utf8)
         var before: [Int] = []
         var previous = Array(0...right.count)
         for row in left.indices {
@@ -168,7 +169,8 @@ package enum EditDistance {
                 }
                 current.append(distance)
             }
-            (before, previous) = (previous, current)
+            before = previous
+            previous = current
         }
         return previous[right.count]
     }

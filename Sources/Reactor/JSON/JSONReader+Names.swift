@@ -89,7 +89,8 @@ struct JSONNames: Sendable {
     }
 
     private func areEqual(_ left: Int, _ right: Int, from offset: Int, _ source: Span<UInt8>) -> Bool {
-        let (left, right) = (names[left], names[right])
+        let left = names[left]
+        let right = names[right]
         guard left.length == right.length else { return false }
         return stride(from: offset, to: Int(left.length), by: 8)
             .allSatisfy { word(of: left, at: $0, source) == word(of: right, at: $0, source) }

@@ -194,7 +194,8 @@ extension EventLoop {
     private func flushConnections() {
         while !(endings.isEmpty && unflushed.isEmpty) {
             // Swap the arrays back to reuse their memory, unless new items were queued in the meantime.
-            var (calls, connections): ([() -> Void], [TCPConnection]) = ([], [])
+            var calls: [() -> Void] = []
+            var connections: [TCPConnection] = []
             swap(&calls, &endings)
             for call in calls { call() }
             calls.removeAll(keepingCapacity: true)

@@ -101,7 +101,8 @@ package final class LoopBarrier: @unchecked Sendable {
         CurrentLoop.set(runner)
         for loop in loops { loop.deputy.store(0, ordering: .relaxed) }
         let hasMore = locked {
-            (presentCount, isCalled) = (0, !jobs.isEmpty)
+            presentCount = 0
+            isCalled = !jobs.isEmpty
             endedCount += 1
             return isCalled
         }

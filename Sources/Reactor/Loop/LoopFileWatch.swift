@@ -14,7 +14,10 @@ package final class LoopFileWatch {
     /// Checks the files every `interval` milliseconds in libuv's thread pool, and calls `action` on each change. Take
     /// the stamps before you read the files. The watch lives until `close`.
     package init(loop: EventLoop, since stamps: [FileStamp], interval: UInt64, action: @escaping () -> Void) {
-        (self.loop, self.stamps, self.interval, self.action) = (loop, stamps, interval, action)
+        self.loop = loop
+        self.stamps = stamps
+        self.interval = interval
+        self.action = action
         timer = LoopTimer(loop: loop) { self.poll() }
         timer?.start(after: interval)
     }

@@ -18,7 +18,9 @@ package struct ScriptWords {
     let prefixBytes: Int
 
     package init(keys: Range<Int>, values: Range<Int>, prefixBytes: Int) {
-        (self.keys, self.values, self.prefixBytes) = (keys, values, prefixBytes)
+        self.keys = keys
+        self.values = values
+        self.prefixBytes = prefixBytes
     }
 
     /// All words after the keys are values.
@@ -129,19 +131,24 @@ private final class LuaCallbacks {
     }
 
     private func call(_ found: UnsafeBufferPointer<tribe_lua_word>) {
-        var (words, answer) = (ArgumentList(), LuaAnswer())
+        var words = ArgumentList()
+        var answer = LuaAnswer()
         swap(&words, &self.words)
         swap(&answer, &self.answer)
         words.removeAll()
         answer.bytes.removeAll(keepingCapacity: true)
         for index in 0..<found.count {
-            let (start, count) = unsafe (found[index].start!, found[index].count)
+            let start = unsafe found[index].start!
+            let count = unsafe found[index].count
             let bytes = unsafe Span(_unsafeStart: start, count: count)
             words.append(bytes)
         }
         host.call(words.arguments, answer: &answer)
         unsafe answer.bytes.span.withWord { unsafe tribe_lua_answer(state, $0) }
-        if words.footprint + answer.bytes.capacity <= Self.bufferKeptMax { (self.words, self.answer) = (words, answer) }
+        if words.footprint + answer.bytes.capacity <= Self.bufferKeptMax {
+            self.words = words
+            self.answer = answer
+        }
     }
 }
 

@@ -33,7 +33,8 @@ final class ChildPipe {
     }
 
     private init(loop: EventLoop, own: Int32, childsEnd: Int32) {
-        (self.loop, self.childsEnd) = (loop, childsEnd)
+        self.loop = loop
+        self.childsEnd = childsEnd
         unsafe handle = .allocate(capacity: 1)
         UV.must(unsafe uv_pipe_init(loop.uv, handle, 0), "uv_pipe_init")
         UV.must(unsafe uv_pipe_open(handle, own), "uv_pipe_open")
@@ -63,7 +64,8 @@ final class ChildPipe {
 
     /// Reads until every process has closed the other end.
     func read(onLine: @escaping (String) -> Void, onEnd: @escaping () -> Void) {
-        (self.onLine, self.onEnd) = (onLine, onEnd)
+        self.onLine = onLine
+        self.onEnd = onEnd
         let status = unsafe uv_read_start(
             stream,
             { handle, _, buffer in
@@ -94,7 +96,8 @@ final class ChildPipe {
 
     func close() {
         guard isOpen else { return }
-        (isOpen, onLine) = (false, { _ in })
+        isOpen = false
+        onLine = { _ in }
         unsafe uv_close(tribe_handle_of_pipe(handle)) { handle in
             let pipe = unsafe UnsafeMutableRawPointer(handle!).assumingMemoryBound(to: uv_pipe_t.self)
             unsafe Unmanaged<ChildPipe>.fromOpaque(pipe.pointee.data).release()

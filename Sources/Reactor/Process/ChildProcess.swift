@@ -59,7 +59,8 @@ package final class ChildProcess {
             for pipe in pipes { pipe.close() }
         }
         try UV.check(status, "cannot start \(program)")
-        (self.input, outputs) = (pipes[0], [pipes[1], pipes[2]])
+        self.input = pipes[0]
+        outputs = [pipes[1], pipes[2]]
         pipes[0].writeAndClose(input)
         for (pipe, source) in zip(outputs, [Source.output, .errors]) {
             pipe.read(onLine: { onLine(source, $0) }, onEnd: { [weak self] in self?.endIfSilent() })

@@ -12,7 +12,8 @@ package struct ControlGroup: Sendable {
 
     /// `membership` is the text of `/proc/self/cgroup`. `read` returns a file's text, or nil if the file is missing.
     package init(membership: String, read: (String) -> String?) {
-        var (memory, cores): ([Int], [Int]) = ([], [])
+        var memory: [Int] = []
+        var cores: [Int] = []
         for line in membership.split(separator: "\n") {
             // `0::/path` for the one hierarchy of version 2; `4:memory:/path` for each of version 1.
             let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)

@@ -50,7 +50,8 @@ package enum HostFile {
     /// The path at the end of a chain of symbolic links. No file needs to be there yet.
     package static func resolvingLinks(_ start: String) throws(Fault) -> String {
         let linksMax = 40
-        var (path, bytes) = (start, [UInt8](repeating: 0, count: Int(PATH_MAX)))
+        var path = start
+        var bytes = [UInt8](repeating: 0, count: Int(PATH_MAX))
         for _ in 0..<linksMax {
             let count = unsafe readlink(path, &bytes, Int(PATH_MAX))
             guard count > 0 else { return path }
@@ -75,7 +76,10 @@ package enum HostFile {
         package let path: String
         package let reason: String
 
-        package init(path: String, reason: String) { (self.path, self.reason) = (path, reason) }
+        package init(path: String, reason: String) {
+            self.path = path
+            self.reason = reason
+        }
 
         package var description: String { "\(path): \(reason)" }
     }

@@ -11,7 +11,8 @@ package final class Lifeline {
     package init() throws(UVError) {
         var pair: [Int32] = [-1, -1]
         try UV.check(unsafe uv_pipe(&pair, 0, 0), "cannot make a pipe")
-        (childsEnd, ownEnd) = (pair[0], pair[1])
+        childsEnd = pair[0]
+        ownEnd = pair[1]
     }
 
     deinit {

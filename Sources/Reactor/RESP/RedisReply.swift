@@ -9,7 +9,8 @@ package enum RedisReply: Equatable, Sendable {
 
     /// Nil unless `bytes` are exactly one whole reply.
     package init?(_ bytes: [UInt8]) {
-        var (decoder, replies) = (RedisReplyDecoder(), [RedisReply]())
+        var decoder = RedisReplyDecoder()
+        var replies = [RedisReply]()
         guard decoder.read(bytes.span, into: &replies), decoder.isBetweenReplies, replies.count == 1 else { return nil }
         self = replies[0]
     }
@@ -43,7 +44,8 @@ struct RedisReplyDecoder {
                 guard partial.count == count + 2 else { break }
                 guard removeLineEnd() else { return false }
                 complete(.bytes(partial), into: &replies)
-                (partial, bulkCount) = ([], nil)
+                partial = []
+                bulkCount = nil
             } else {
                 partial.append(bytes[place])
                 place += 1

@@ -21,7 +21,10 @@ package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
     package let kind: Kind
     package let description: String
 
-    package init(_ kind: Kind, _ description: String) { (self.kind, self.description) = (kind, description) }
+    package init(_ kind: Kind, _ description: String) {
+        self.kind = kind
+        self.description = description
+    }
 
     /// - Parameter code: an extended result code.
     init(code: Int32, _ operation: String, of connection: OpaquePointer?) {

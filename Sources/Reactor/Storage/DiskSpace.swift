@@ -7,7 +7,10 @@ package struct DiskSpace: Equatable, Sendable {
     /// Used plus free, without the reserve for root, so that the share in use is that of `df`.
     package let total: Int
 
-    package init(free: Int, total: Int) { (self.free, self.total) = (free, total) }
+    package init(free: Int, total: Int) {
+        self.free = free
+        self.total = total
+    }
 
     /// Measures the file system that holds `path`. Returns nil on failure.
     package init?(at path: String) {

@@ -31,7 +31,8 @@ package final class SyncedFile: Sendable {
         // Some file systems, such as tmpfs, cannot bypass the page cache.
         if opened < 0 { opened = unsafe open(path, flags) }
         guard opened >= 0 else { throw HostFile.fault(path) }
-        (self.path, descriptor) = (path, opened)
+        self.path = path
+        descriptor = opened
     }
 
     deinit { close(descriptor) }

@@ -14,7 +14,8 @@ package struct IPNetwork: Hashable, Sendable {
         guard let length = parts.count == 1 ? width : Int(parts[1]), parts.count == 1 || "\(length)" == parts[1],
             0...width ~= length
         else { return nil }
-        (bits, self.length) = (address.bits, length + 128 - width)
+        bits = address.bits
+        self.length = length + 128 - width
     }
 
     package func contains(_ address: UInt128) -> Bool { (address ^ bits).leadingZeroBitCount >= length }

@@ -101,7 +101,8 @@ extension OutputBuffer {
 
     /// Appends a header field line, with one capacity check instead of four.
     func append(field name: StaticString, _ value: Span<UInt8>) {
-        let (nameCount, valueCount) = (name.utf8CodeUnitCount, value.count)
+        let nameCount = name.utf8CodeUnitCount
+        let valueCount = value.count
         let end = unsafe extend(by: nameCount + valueCount + 4)
         unsafe end.update(from: name.utf8Start, count: nameCount)
         unsafe end[nameCount] = UInt8(ascii: ":")
@@ -342,7 +343,8 @@ extension OutputBuffer {
         precondition(count <= remaining, "sent \(count) of \(remaining) bytes")
         sent += count
         while passed.splices < splices.count {
-            let (place, next) = (passed.splices, splices[passed.splices])
+            let place = passed.splices
+            let next = splices[passed.splices]
             let end = passed.bytes + next.position - (place > 0 ? splices[place - 1].position : 0) + next.range.count
             guard end <= sent else { return }
             passed = (place + 1, end)

@@ -46,18 +46,25 @@ struct OutputPace {
     /// Records a check at which output is pending. Returns true if the peer has been too slow for too long.
     mutating func isTooSlow(now: UInt64, taken: UInt64, limits: OutputLimits) -> Bool {
         guard let start = windowStart else {
-            (windowStart, ahead, slowWindows) = (now, 0, 0)
-            (takenLatest, movedAt) = (taken, now)
+            windowStart = now
+            ahead = 0
+            slowWindows = 0
+            takenLatest = taken
+            movedAt = now
             return false
         }
-        if taken != takenLatest { (takenLatest, movedAt) = (taken, now) }
+        if taken != takenLatest {
+            takenLatest = taken
+            movedAt = now
+        }
         if now > movedAt + limits.stillTime { return true }
         guard now >= start + Self.window else { return false }
         let due = limits.rateMin * Int(min(now - start, Self.elapsedMax)) / 1_000
         let surplus = ahead + Int(taken) - Int(takenAtStart) - due
         ahead = min(max(surplus, 0), Self.aheadMax)
         slowWindows = surplus < 0 ? slowWindows + 1 : 0
-        (windowStart, takenAtStart) = (now, taken)
+        windowStart = now
+        takenAtStart = taken
         return slowWindows >= Self.slowWindowsMax
     }
 }

@@ -52,12 +52,15 @@ package final class PortClaim: Sendable {
         } catch {
             ipv6Fault = error
         }
-        (self.others, isIPv6Only) = (others, false)
+        self.others = others
+        isIPv6Only = false
         (self.address, descriptor) = try Self.take(address, attempts: Self.attemptsMax)
     }
 
     private init(ipv6Port: UInt16) throws {
-        (others, isIPv6Only, ipv6Fault) = ([], true, nil)
+        others = []
+        isIPv6Only = true
+        ipv6Fault = nil
         (address, descriptor) = try Self.take(SocketAddress(host: "::", port: ipv6Port), isIPv6Only: true, attempts: 1)
     }
 

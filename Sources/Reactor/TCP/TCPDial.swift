@@ -18,8 +18,10 @@ package final class TCPDial {
         completion: @escaping (Result<TCPConnection, UVError>) -> Void
     ) {
         loop.assertInLoop()
-        (self.loop, self.completion) = (loop, completion)
-        (untried, deadline) = (addresses[...], loop.monotonicNow + time)
+        self.loop = loop
+        self.completion = completion
+        untried = addresses[...]
+        deadline = loop.monotonicNow + time
         tryNext()
     }
 

@@ -36,7 +36,8 @@ package final class TCPListener {
     }
 
     private func listen(on claim: PortClaim) throws {
-        let (address, flags) = (claim.address, PortClaim.bindFlags(isIPv6Only: claim.isIPv6Only))
+        let address = claim.address
+        let flags = PortClaim.bindFlags(isIPv6Only: claim.isIPv6Only)
         let handle = UnsafeMutablePointer<uv_tcp_t>.allocate(capacity: 1)
         do {
             try UV.check(

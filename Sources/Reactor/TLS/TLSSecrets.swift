@@ -61,7 +61,8 @@ package struct TLSSecrets: Sendable {
     func find(_ identity: Span<UInt8>) -> (name: String, number: String, key: [UInt8])? {
         let text = String(decoding: Array(span: identity), as: UTF8.self)
         guard let slash = text.lastIndex(of: "/"), slash > text.startIndex else { return nil }
-        let (name, number) = (String(text[..<slash]), text[text.index(after: slash)...])
+        let name = String(text[..<slash])
+        let number = text[text.index(after: slash)...]
         guard let entry = entries.first(where: { $0.number == number }) else { return nil }
         return (name, entry.number, Self.key(of: name, with: entry.secret))
     }

@@ -16,7 +16,10 @@ package enum Cardinality {
     /// Corrects for empty registers. Infinite when all are, which makes the estimate 0.
     private static func sigma(_ share: Double) -> Double {
         guard share < 1 else { return .infinity }
-        var (power, weight, sum, previous) = (share, 1.0, share, -1.0)
+        var power = share
+        var weight = 1.0
+        var sum = share
+        var previous = -1.0
         while sum != previous {
             power *= power
             previous = sum
@@ -29,7 +32,10 @@ package enum Cardinality {
     /// Corrects for saturated registers.
     private static func tau(_ share: Double) -> Double {
         guard share > 0, share < 1 else { return 0 }
-        var (root, weight, sum, previous) = (share, 1.0, 1 - share, -1.0)
+        var root = share
+        var weight = 1.0
+        var sum = 1 - share
+        var previous = -1.0
         while sum != previous {
             root = root.squareRoot()
             previous = sum

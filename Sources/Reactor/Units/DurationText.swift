@@ -34,12 +34,14 @@ package enum DurationText {
 
     /// Go's spelling, which QStash and other schedulers use: `1h30m3s`.
     package static func milliseconds(ofSum text: String) -> UInt64? {
-        var (rest, total): (Substring, UInt64) = (text[...], 0)
+        var rest: Substring = text[...]
+        var total: UInt64 = 0
         repeat {
             let length = rest.prefix { !$0.isLetter }.count
             let part = String(rest.prefix(length + rest.dropFirst(length).prefix(while: \.isLetter).count))
             guard let time = try? parse(part.utf8.span).milliseconds else { return nil }
-            (rest, total) = (rest.dropFirst(part.count), total + UInt64(time))
+            rest = rest.dropFirst(part.count)
+            total = total + UInt64(time)
         } while !rest.isEmpty && total <= longest.milliseconds
         return total <= longest.milliseconds ? total : nil
     }
@@ -47,10 +49,13 @@ package enum DurationText {
     /// Parses the digits after a decimal point at `start`, if there is one. Digits after the ninth are cut off.
     private static func fraction(_ text: Span<UInt8>, from start: Int) throws(Fault) -> (billionths: Int64, end: Int) {
         guard start < text.count, text[start] == UInt8(ascii: ".") else { return (0, start) }
-        var (billionths, weight, end): (Int64, Int64, Int) = (0, 100_000_000, start + 1)
+        var billionths: Int64 = 0
+        var weight: Int64 = 100_000_000
+        var end: Int = start + 1
         while end < text.count, let digit = decimalDigit(text[end]) {
             billionths += Int64(digit) * weight
-            (weight, end) = (weight / 10, end + 1)
+            weight = weight / 10
+            end += 1
         }
         guard end > start + 1 else { throw .malformed }
         return (billionths, end)
@@ -60,7 +65,8 @@ package enum DurationText {
     package static func approximate(milliseconds: UInt64) -> String {
         let time = Int64(clamping: milliseconds)
         guard let place = units.dropLast().firstIndex(where: { time >= $0.milliseconds }) else { return "\(time)ms" }
-        let (large, small) = (units[place], units[place + 1])
+        let large = units[place]
+        let small = units[place + 1]
         let rest = small.name == "ms" ? 0 : time % large.milliseconds / small.milliseconds
         return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }

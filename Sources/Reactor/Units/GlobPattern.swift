@@ -58,7 +58,8 @@ package struct GlobPattern: Sendable {
     }
 
     package func matches(_ text: Span<UInt8>) -> Bool {
-        var (attempt, work) = (Attempt(), Int.max)
+        var attempt = Attempt()
+        var work = Int.max
         return matches(text, &attempt, work: &work) ?? false
     }
 
@@ -108,7 +109,8 @@ private struct ByteSet: Sendable {
     mutating func insert(_ byte: UInt8) { bits[Int(byte >> 6)] |= 1 << UInt64(byte & 63) }
 
     mutating func insert(_ range: ClosedRange<UInt8>) {
-        let (first, last) = (Int(range.lowerBound >> 6), Int(range.upperBound >> 6))
+        let first = Int(range.lowerBound >> 6)
+        let last = Int(range.upperBound >> 6)
         for word in first...last {
             let low = word == first ? UInt64(range.lowerBound & 63) : 0
             let high = word == last ? UInt64(range.upperBound & 63) : 63
@@ -197,8 +199,10 @@ private struct Reader: ~Escapable {
 
     /// Inserts the range between two bytes, compared as signed numbers.
     private func insertRange(_ one: UInt8, _ other: UInt8, into set: inout ByteSet) {
-        let (one, other) = (Int8(bitPattern: folded(one)), Int8(bitPattern: folded(other)))
-        let (first, last) = (min(one, other), max(one, other))
+        let one = Int8(bitPattern: folded(one))
+        let other = Int8(bitPattern: folded(other))
+        let first = min(one, other)
+        let last = max(one, other)
         if first < 0, last >= 0 {
             set.insert(UInt8(bitPattern: first)...UInt8.max)
             set.insert(0...UInt8(last))

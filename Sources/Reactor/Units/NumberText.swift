@@ -15,7 +15,8 @@ package enum NumberText {
     /// Bytes in the largest fitting unit of 1024: `895.18K`.
     package static func bytes(_ count: Int) -> String {
         guard count >= 1_024 else { return "\(count)B" }
-        var (value, unit) = (Double(count), 0)
+        var value = Double(count)
+        var unit = 0
         while value >= 1_024, unit < 5 {
             value /= 1_024
             unit += 1

@@ -46,7 +46,8 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
         self.loop = loop
         self.observer = observer
         core = ClusterCore(own: own, file: file, kept: kept, settings: settings, at: Self.moment, using: &random)
-        (core.departureTime, core.formerCompany) = (Self.departureTime, formerCompany)
+        core.departureTime = Self.departureTime
+        core.formerCompany = formerCompany
     }
 
     /// Starts the core. `links` must pass its events to `linkInput`.
@@ -160,7 +161,8 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
             events.append(event)
             hasChanged = true
         case .roster:
-            (hasNewRoster, hasChanged) = (true, true)
+            hasNewRoster = true
+            hasChanged = true
         case .placement, .joined, .links, .clocks: hasChanged = true
         case .departuresEnded: if core.keeper.pending == nil { observer?.forgetDepartures() }
         case .message(let peer, _, let type, let payload):
@@ -204,8 +206,11 @@ package final class ClusterShell: PeerRequests, @unchecked Sendable {
 
     private func tellObserver() {
         guard hasChanged else { return }
-        let (events, rosterChanged) = (events, hasNewRoster)
-        (self.events, hasNewRoster, hasChanged) = ([], false, false)
+        let events = events
+        let rosterChanged = hasNewRoster
+        self.events = []
+        hasNewRoster = false
+        hasChanged = false
         observer?.changed(snapshot, events, rosterChanged: rosterChanged)
         tellWaiters()
     }

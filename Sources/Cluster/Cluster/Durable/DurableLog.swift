@@ -56,7 +56,10 @@ package struct DurableAppend: Hashable, Sendable {
     package var seals: UInt64?
     package var size = DurableSize()
 
-    package init(epoch: UInt64, number: UInt64) { (self.epoch, self.number) = (epoch, number) }
+    package init(epoch: UInt64, number: UInt64) {
+        self.epoch = epoch
+        self.number = number
+    }
 }
 
 /// A group's keys, and the memory that they take at its primary.
@@ -64,7 +67,10 @@ package struct DurableSize: Hashable, Sendable {
     package var keys: Int
     package var bytes: Int
 
-    package init(keys: Int = 0, bytes: Int = 0) { (self.keys, self.bytes) = (keys, bytes) }
+    package init(keys: Int = 0, bytes: Int = 0) {
+        self.keys = keys
+        self.bytes = bytes
+    }
 }
 
 /// The contents of a group are the base chunks `start...sealed`, followed by the tail from `start` on.
@@ -90,7 +96,9 @@ package struct DurableChunk: Hashable, Sendable {
     package static let bytesMax = 512 << 10
 
     package init(number: UInt64, epoch: UInt64, bytes: [UInt8]) {
-        (self.number, self.epoch, self.bytes) = (number, epoch, bytes)
+        self.number = number
+        self.epoch = epoch
+        self.bytes = bytes
     }
 }
 
@@ -104,5 +112,8 @@ package struct DurableLogAnswer: Hashable, Sendable {
 
     package static let chunksMax = 4_096
 
-    package init(_ state: DurableLogState, chunks: [DurableChunk] = []) { (self.state, self.chunks) = (state, chunks) }
+    package init(_ state: DurableLogState, chunks: [DurableChunk] = []) {
+        self.state = state
+        self.chunks = chunks
+    }
 }

@@ -25,7 +25,8 @@ package struct DurableSwitch: Sendable {
     package private(set) var goal: DurableMode
 
     package init(isWanted: Bool, saved: DurableMode, isFirstStart: Bool) {
-        (self.isWanted, self.saved) = (isWanted, saved)
+        self.isWanted = isWanted
+        self.saved = saved
         goal = saved >= .switched ? saved : isWanted && (isFirstStart || saved == .willing) ? .willing : .off
     }
 

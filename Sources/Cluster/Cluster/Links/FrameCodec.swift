@@ -126,7 +126,10 @@ package struct FrameDecoder: Sendable {
         joinedType = frame.type
         joined += frame.payload
         guard isLast else { return nil }
-        defer { (joined, joinedType) = ([], nil) }
+        defer {
+            joined = []
+            joinedType = nil
+        }
         return Frame(type: frame.type, stream: frame.stream, payload: joined)
     }
 

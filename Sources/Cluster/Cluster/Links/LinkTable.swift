@@ -117,7 +117,8 @@ package struct LinkTable: Sendable {
     }
 
     func place(of id: NodeID) -> Int? {
-        var (low, high) = (0, peers.count)
+        var low = 0
+        var high = peers.count
         while low < high {
             let middle = (low + high) / 2
             if peers[middle].node.id < id { low = middle + 1 } else { high = middle }

@@ -35,7 +35,8 @@ package struct MemberClaim: Hashable, Sendable {
     /// Whether this claim is newer: the higher incarnation wins, then the worse state. Two processes with the same
     /// incarnation (which takes a wiped directory and a coincidence) are ordered too, so that all nodes converge.
     package func supersedes(_ other: MemberClaim) -> Bool {
-        let (left, right) = (identity, other.identity)
+        let left = identity
+        let right = other.identity
         if incarnation != other.incarnation { return incarnation > other.incarnation }
         if left.boot != right.boot { return left.boot > right.boot }
         if left.uid != right.uid { return left.uid > right.uid }

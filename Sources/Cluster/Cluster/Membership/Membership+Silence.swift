@@ -67,7 +67,8 @@ extension Membership {
     package static func unreachableWait(
         confirmers: Int, of confirmersMax: Int, _ settings: MembershipSettings
     ) -> UInt64 {
-        let (shortest, longest) = (settings.unreachableMin, settings.unreachableMax)
+        let shortest = settings.unreachableMin
+        let longest = settings.unreachableMax
         let saved = (longest - shortest) * perMille(confirmers, of: confirmersMax) / 1_000
         return min(longest - saved + settings.heartbeat, longest)
     }

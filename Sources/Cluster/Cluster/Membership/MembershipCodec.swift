@@ -173,7 +173,8 @@ package enum MembershipCodec {
 
     private static func relay(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.RelayedProbe {
         let step = try reader.word(MembershipMessage.RelayedProbe.Step.self)
-        let (origin, target) = (try reader.nodeID(), try reader.nodeID())
+        let origin = try reader.nodeID()
+        let target = try reader.nodeID()
         let askedAt = try reader.number(UInt64.self)
         let held = try held(&reader)
         let claim = try reader.flag() ? try claim(&reader) : nil
@@ -187,7 +188,8 @@ package enum MembershipCodec {
 
     private static func rosterPart(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.RosterMessage {
         let version = try version(&reader)
-        let (part, count) = (Int(try reader.number(UInt16.self)), Int(try reader.number(UInt16.self)))
+        let part = Int(try reader.number(UInt16.self))
+        let count = Int(try reader.number(UInt16.self))
         guard part < count, count <= MembershipMessage.RosterMessage.partsMax else { throw .invalid }
         guard reader.remaining <= MembershipMessage.RosterMessage.partBytes else { throw .tooLong }
         return .part(version, part: part, of: count, text: try reader.raw(reader.remaining))

@@ -24,7 +24,8 @@ struct Rumours: Sendable {
     /// Takes the claims for one message, up to `bytesMax` in total. `claim` looks up a member's current claim.
     mutating func take(bytesMax: Int, claim: (NodeID) -> MemberClaim?) -> [MemberClaim] {
         var claims: [MemberClaim] = []
-        var (taken, bytes) = (0, 0)
+        var taken = 0
+        var bytes = 0
         var again: [NodeID] = []
         for id in queue {
             let told = claim(id)

@@ -21,7 +21,8 @@ struct PlacementCaps {
         while !settled {
             settled = true
             // Use the sums from the start of the round, so that the order of nodes does not matter.
-            let (roundHeld, roundRest) = (held, rest)
+            let roundHeld = held
+            let roundRest = rest
             for place in nodes.indices where !isFull[place] && roundHeld * weights[place] >= count * roundRest {
                 isFull[place] = true
                 held -= count

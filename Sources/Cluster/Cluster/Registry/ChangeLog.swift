@@ -66,7 +66,8 @@ package struct ChangeLog: Sendable {
     /// message.
     package func page(before place: Place?, limit: Int) -> Page {
         let end = place.map { place in records.lastIndex { $0.place < place }.map { $0 + 1 } ?? 0 } ?? records.count
-        var (chosen, bytes): ([RegistryRecord], Int) = ([], 0)
+        var chosen: [RegistryRecord] = []
+        var bytes = 0
         for record in records[..<end].reversed() {
             bytes += record.wireSize
             guard chosen.count < limit, bytes <= RegistryMessage.recordBytesMax else {

@@ -16,7 +16,8 @@ extension Registry {
 
     /// The versions of the keys that follow `after` (all keys if nil), as many as fit in a message.
     package func range(after: String?) -> RegistryRange {
-        var (versions, bytes): ([RegistryRange.Item], Int) = ([], 0)
+        var versions: [RegistryRange.Item] = []
+        var bytes = 0
         for record in records(after: after) {
             bytes += record.key.utf8.count + RegistryRange.Item.sizeMax
             guard bytes <= RegistryMessage.recordBytesMax else {
@@ -31,7 +32,8 @@ extension Registry {
     package func news(for range: RegistryRange) -> RegistryNews {
         var known: [String: RegistryVersion] = [:]
         for item in range.items { known[item.key] = item.version }
-        var (news, bytes): ([RegistryRecord], Int) = ([], 0)
+        var news: [RegistryRecord] = []
+        var bytes = 0
         for record in records(after: range.after) {
             if let through = range.through, through.utf8.lexicographicallyPrecedes(record.key.utf8) { break }
             if let version = known[record.key], version >= record.version { continue }

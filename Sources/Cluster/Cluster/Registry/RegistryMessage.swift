@@ -56,7 +56,8 @@ package enum RegistryMessage: Hashable, Sendable {
         case .take: self = .take(try reader.registryRecords())
         case .digest: self = .digest
         case .compare:
-            let (after, through) = (try reader.optionalKey(), try reader.optionalKey())
+            let after = try reader.optionalKey()
+            let through = try reader.optionalKey()
             var items: [RegistryRange.Item] = []
             for _ in 0..<(try reader.number(UInt16.self)) {
                 let key = try reader.countedText(max: RegistryLimits.keyBytes)

@@ -22,7 +22,8 @@ package struct RegistryView: Sendable {
 extension [RegistryRecord] {
     /// The index of the first record whose key is not below `key`.
     func registryPlace(of key: String) -> Int {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             if self[middle].key.utf8.lexicographicallyPrecedes(key.utf8) { low = middle + 1 } else { high = middle }

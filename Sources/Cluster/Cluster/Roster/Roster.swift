@@ -47,7 +47,8 @@ package struct Roster: Hashable, Sendable {
 
     /// The index of `id` in `nodes`.
     package func index(of id: NodeID) -> Int? {
-        var (low, high) = (0, nodes.count)
+        var low = 0
+        var high = nodes.count
         while low < high {
             let middle = (low + high) / 2
             if nodes[middle].id < id { low = middle + 1 } else { high = middle }

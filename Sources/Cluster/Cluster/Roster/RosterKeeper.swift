@@ -211,7 +211,8 @@ package struct RosterKeeper: Sendable {
     }
 
     private mutating func send(_ version: RosterVersion, part: Int, to peer: NodeID) {
-        let (size, count) = (MembershipMessage.RosterMessage.partBytes, partCount)
+        let size = MembershipMessage.RosterMessage.partBytes
+        let count = partCount
         guard version == current.version, pending?.version != version, part < count else { return }
         let bytes = Array(text[part * size..<min((part + 1) * size, text.count)])
         outbox.append(.send(.part(version, part: part, of: count, text: bytes), to: peer))

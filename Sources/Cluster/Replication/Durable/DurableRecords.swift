@@ -30,9 +30,11 @@ package struct DurableRecordWriter: Sendable {
     package mutating func take(max: Int) -> [UInt8] {
         let count = min(max, untaken)
         let chunk = Array(writer.bytes[skipped..<skipped + count])
-        (skipped, taken) = (skipped + count, taken + count)
+        skipped += count
+        taken += count
         if untaken == 0 {
-            (writer, skipped) = (WireWriter(), 0)
+            writer = WireWriter()
+            skipped = 0
         } else if skipped > untaken {
             writer.removeFirst(skipped)
             skipped = 0
@@ -55,7 +57,8 @@ package struct DurableRecordReader: Sendable {
     package mutating func add(_ chunk: DurableChunk) {
         bytes.removeFirst(chunk.epoch == epoch ? place : bytes.count)
         bytes += chunk.bytes
-        (place, epoch) = (0, chunk.epoch)
+        place = 0
+        epoch = chunk.epoch
     }
 
     /// Returns nil if the next record has not fully arrived.

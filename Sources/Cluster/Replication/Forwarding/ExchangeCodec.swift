@@ -116,7 +116,8 @@ package enum ExchangeCodec {
         switch kind {
         case .request: return (.request(try head(&reader), try reader.word()), try content(&reader).count)
         case .done:
-            let (holding, wanted) = (try reader.number(UInt8.self), try reader.number(UInt8.self))
+            let holding = try reader.number(UInt8.self)
+            let wanted = try reader.number(UInt8.self)
             return (.done(holding: holding, wanted: wanted, isPartial: try reader.flag()), try content(&reader).count)
         case .reroute: return (.reroute, 0)
         case .refused: return (.refused(try reader.word()), 0)

@@ -76,8 +76,12 @@ extension Forwarder {
             _ number: ForwardNumber, _ head: RequestHead, _ work: any Work, _ traits: WorkTraits,
             origin: (NodeID, ForwardNumber)?, deadline: UInt64
         ) {
-            (self.number, self.head, self.work, self.traits) = (number, head, work, traits)
-            (self.origin, self.deadline) = (origin, deadline)
+            self.number = number
+            self.head = head
+            self.work = work
+            self.traits = traits
+            self.origin = origin
+            self.deadline = deadline
         }
 
         var isOwn: Bool { head.hops == 0 }

@@ -98,7 +98,8 @@ extension Forwarder {
     ///   - time: how long the client waits, in milliseconds.
     package func submit(_ partition: PartitionID, isRead: Bool, acks: UInt8? = nil, time: UInt64, _ work: any Work) {
         call {
-            let (traits, time) = (work.traits, max(time, Limits.timeMin))
+            let traits = work.traits
+            let time = max(time, Limits.timeMin)
             guard !replicas.isOutside else { return endings.append((work, .outside)) }
             guard !traits.isChange || !replicas.isStale else { return endings.append((work, .stale)) }
             let number = slots.nextNumber()
@@ -113,7 +114,8 @@ extension Forwarder {
     package func received(_ messages: [ExchangeMessage], in payload: Span<UInt8>, from peer: NodeID) {
         call {
             for message in messages {
-                let (number, content) = (message.number, payload.extracting(message.content))
+                let number = message.number
+                let content = payload.extracting(message.content)
                 switch message.body {
                 case .request(let head, let kind): take(number, head, kind, content, from: peer)
                 case .done(let holding, let wanted, let isPartial):
@@ -225,7 +227,8 @@ extension Forwarder {
 
     /// Returns the frames of this turn.
     package func takeOutput() -> [PeerMessage] {
-        (willFlush, bytesRead) = (false, 0)
+        willFlush = false
+        bytesRead = 0
         return outbox.take()
     }
 
@@ -236,7 +239,8 @@ extension Forwarder {
         guard !isInCall else { return body() }
         isInCall = true
         let moment = host.moment
-        (now, wall) = (max(now, moment.monotonic), moment.wall)
+        now = max(now, moment.monotonic)
+        wall = moment.wall
         body()
         if nextRetryAt <= now || !endings.isEmpty { drain() }
         isInCall = false

@@ -35,7 +35,9 @@ package struct PlainRead {
     package let countsMiss: Bool
 
     package init(_ kind: ForwardedWork.Kind, keyStart: Int, countsMiss: Bool = true) {
-        (self.kind, self.keyStart, self.countsMiss) = (kind, keyStart, countsMiss)
+        self.kind = kind
+        self.keyStart = keyStart
+        self.countsMiss = countsMiss
     }
 }
 

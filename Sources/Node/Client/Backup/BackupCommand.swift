@@ -89,9 +89,11 @@ package struct BackupCommand: ParsableCommand {
             throw CommandFailure(kind: .usage, message: "\(file) is not a plain file: name one that can be replaced")
         }
         let verdict = isPiped ? "the output is no whole backup" : "no backup was written"
-        let (client, progress) = (try options.client(), ProgressLine())
+        let client = try options.client()
+        let progress = ProgressLine()
         defer { progress.end() }
-        var (reader, failure): (BackupReader, (any Error)?) = (BackupReader(), nil)
+        var reader: BackupReader = BackupReader()
+        var failure: (any Error)?
         do {
             let draft = isPiped ? nil : try makeDraft()
             let answer = try client.ask(

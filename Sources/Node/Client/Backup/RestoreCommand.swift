@@ -42,7 +42,9 @@ package struct RestoreCommand: ParsableCommand {
         let mayPass: Bool
 
         init(_ answer: HTTPTransfer.Response, at offset: Int) {
-            (status, self.offset, failure) = (answer.status, offset, NodeClient.failure(answer))
+            status = answer.status
+            self.offset = offset
+            failure = NodeClient.failure(answer)
             var code: ProblemCode?
             if let problem = try? JSONDocument(answer.body) {
                 code = ProblemCode(rawValue: problem.root.member("code")?.string ?? "")
@@ -55,7 +57,8 @@ package struct RestoreCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
-            let (backup, client) = (try BackupFile(file), try options.client())
+            let backup = try BackupFile(file)
+            let client = try options.client()
             _ = try backup.check()
             let last = try upload(backup, client)
             guard let document = try? JSONDocument(last), document.root.member("done")?.boolean == true else {

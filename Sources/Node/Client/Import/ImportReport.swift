@@ -15,7 +15,10 @@ struct ImportReport {
     static let namedMax = 1_000
     private static let nameBytesMax = 256
 
-    init(source: String, target: String) { (self.source, self.target) = (source, target) }
+    init(source: String, target: String) {
+        self.source = source
+        self.target = target
+    }
 
     private var equalCount: Int { equalCounts.values.reduce(0, +) }
 

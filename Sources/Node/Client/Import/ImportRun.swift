@@ -21,7 +21,8 @@ final class ImportRun {
     private static let barWidth = 24
 
     init(from source: ImportServer, to target: ImportServer) {
-        (self.source, self.target) = (source, target)
+        self.source = source
+        self.target = target
         report = ImportReport(source: source.url.description, target: target.url.description)
     }
 
@@ -174,7 +175,8 @@ extension ImportRun {
         for (original, copy) in zip(batch, copies) where !ended.contains(original.key) {
             if let reason = difference(original, copy) { differs(original, reason) } else { alike.append(original) }
         }
-        var (ours, theirs) = (alike.compactMap(\.walk), alike.compactMap(\.walk))
+        var ours = alike.compactMap(\.walk)
+        var theirs = alike.compactMap(\.walk)
         while try advance(&ours, on: source) != nil { _ = try advance(&theirs, on: target) }
         while try advance(&theirs, on: target) != nil {}
         for (index, original) in alike.enumerated() {

@@ -28,7 +28,8 @@ struct ImportServer {
 
     /// `trusted`: a PEM file to use instead of the system's certificates. `timeout` is in milliseconds.
     init(_ role: String, _ url: RedisURL, trusted: String?, loop: EventLoop, timeout: Int) throws(CommandFailure) {
-        (self.role, self.url) = (role, url)
+        self.role = role
+        self.url = url
         do {
             var tls: TLSContext?
             if !url.checksCertificate {
@@ -70,13 +71,16 @@ struct ImportServer {
     /// `time` is when the reply came, in monotonic milliseconds.
     func read(_ commands: [Words]) throws(CommandFailure) -> [(reply: RedisReply, time: Int)] {
         var answers = [(reply: RedisReply, time: Int)](repeating: (.null, 0), count: commands.count)
-        var (open, window) = (Array(commands.indices), commands.count)
+        var open = Array(commands.indices)
+        var window = commands.count
         while !open.isEmpty {
             let sent = Array(open.prefix(window))
-            let (replies, now) = (try send(sent.map { commands[$0] }), HostProcess.monotonicMilliseconds)
+            let replies = try send(sent.map { commands[$0] })
+            let now = HostProcess.monotonicMilliseconds
             for (index, reply) in zip(sent, replies) { answers[index] = (reply, now) }
             let refused = sent.filter { answers[$0].reply.rateLimitWait != nil }
-            (open, window) = (refused + open.dropFirst(sent.count), 2 * (sent.count - refused.count) + 1)
+            open = refused + open.dropFirst(sent.count)
+            window = 2 * (sent.count - refused.count) + 1
             guard let wait = replies.lazy.compactMap(\.rateLimitWait).first else { continue }
             usleep(UInt32(min(max(wait, Self.pauses.lowerBound), Self.pauses.upperBound)) * 1_000)
         }

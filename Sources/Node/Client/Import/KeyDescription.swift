@@ -24,7 +24,8 @@ struct KeyDescription {
         let answers = try server.read(keys.flatMap { key in names.map { words($0, key) } })
         return keys.enumerated().map { index, key in
             let first = names.count * index
-            let (type, (life, time)) = (answers[first].reply, answers[first + 1])
+            let type = answers[first].reply
+            let (life, time) = answers[first + 1]
             let left = life.number ?? -1
             return KeyDescription(
                 key: key, type: life.errorText == nil ? type : life,
@@ -35,7 +36,8 @@ struct KeyDescription {
 
     /// Leaves out the keys that have expired or were deleted since SCAN named them.
     static func batches(_ keys: [KeyDescription]) -> [[KeyDescription]] {
-        var (batches, room) = ([[KeyDescription]](), 0)
+        var batches = [[KeyDescription]]()
+        var room = 0
         for key in keys where !key.isAbsent {
             let bytes = min(max(1, key.bytes ?? bytesAssumed), batchBytesMax)
             if bytes > room {

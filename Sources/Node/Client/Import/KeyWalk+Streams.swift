@@ -51,7 +51,10 @@ extension KeyWalk {
         var writes: [Words] = []
         for entry in entries {
             guard let parts = entry.allWords, parts.count == 4 else { return nil }
-            let (id, consumer, idle, deliveries) = (parts[0], parts[1], parts[2], parts[3])
+            let id = parts[0]
+            let consumer = parts[1]
+            let idle = parts[2]
+            let deliveries = parts[3]
             note([group, id, consumer, deliveries], salt: 5)
             writes.append(
                 words("XCLAIM", key, group, consumer, 0, id, "IDLE", idle, "RETRYCOUNT", deliveries, "FORCE", "JUSTID"))

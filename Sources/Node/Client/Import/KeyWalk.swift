@@ -42,7 +42,9 @@ struct KeyWalk {
 
     /// `bytes`: the size of the whole key, if the server knows it.
     init(key: [UInt8], kind: Kind, deadline: Int?, bytes: Int?) {
-        (self.key, self.kind, self.deadline) = (key, kind, deadline)
+        self.key = key
+        self.kind = kind
+        self.deadline = deadline
         pageCount = (bytes ?? .max) <= Self.pageBytes ? Self.pageCountMax : 8
         steps =
             switch kind {
@@ -153,7 +155,8 @@ struct KeyWalk {
         let lacksDeadlines = reply.errorText?.lowercased().contains("unknown command") == true
         let times = lacksDeadlines ? Array(repeating: -1, count: pairs.count / 2) : reply.items?.compactMap(\.number)
         guard let times, times.count == pairs.count / 2 else { return nil }
-        var (live, deadlines): (Words, [Words]) = ([], [])
+        var live: Words = []
+        var deadlines: [Words] = []
         for (index, time) in times.enumerated() where time != -2 {
             let pair = Array(pairs[2 * index...2 * index + 1])
             live += pair

@@ -46,14 +46,16 @@ struct RedisURL: CustomStringConvertible {
                 throw CommandFailure(
                     kind: .usage, message: "the only option of \(name) is ?ssl_cert_reqs=none, with rediss://")
             }
-            (checksCertificate, rest) = (value, rest[..<mark])
+            checksCertificate = value
+            rest = rest[..<mark]
         }
         let path = rest.drop { $0 != "/" }.dropFirst()
         database = UInt16(path).map(Int.init)
         guard path.isEmpty || database != nil, let (host, port) = Self.hostAndPort(rest.prefix { $0 != "/" }) else {
             throw malformed
         }
-        (self.host, self.port) = (host, port)
+        self.host = host
+        self.port = port
     }
 
     private static func percentDecoded(_ text: Substring) -> [UInt8]? {

@@ -39,7 +39,8 @@ struct JobOutcome: Sendable, Equatable {
 
     init(_ end: ChildProcess.End, _ errors: ErrorOutput, discardCode: Int?) {
         guard end != .exited(code: 0) else {
-            (name, word) = ("completed", "complete")
+            name = "completed"
+            word = "complete"
             return
         }
         name = discardCode.map { end == .exited(code: $0) } ?? false ? "discarded" : "failed"
@@ -50,7 +51,9 @@ struct JobOutcome: Sendable, Equatable {
 
     /// The command was stopped after `milliseconds`, so its exit code says nothing.
     init(timeout milliseconds: UInt64, _ errors: ErrorOutput) {
-        (name, word, kind) = ("failed", "fail", "timeout")
+        name = "failed"
+        word = "fail"
+        kind = "timeout"
         message = "the command did not end within \(DurationText.render(.milliseconds(milliseconds))) (--timeout)"
         detail = errors.lines.joined(separator: "\n")
     }

@@ -46,8 +46,10 @@ final class JobWorker: @unchecked Sendable {
 
     private func lease() {
         guard !isStopping, !isLeasing, runs.count < plan.concurrency else { return }
-        (isLeasing, wasBusy) = (true, !runs.isEmpty)
-        let (plan, room) = (plan, plan.concurrency - runs.count)
+        isLeasing = true
+        wasBusy = !runs.isEmpty
+        let plan = plan
+        let room = plan.concurrency - runs.count
         loop.offload { [wasHeldBack] in
             plan.leaseJobs(max: room, wasHeldBack: wasHeldBack)
         } completion: { [self] result in
@@ -130,7 +132,9 @@ final class JobWorker: @unchecked Sendable {
 
     private func extend(_ run: JobRun) {
         guard !run.isLost else { return }
-        let (plan, job, asked) = (plan, run.job, loop.monotonicNow)
+        let plan = plan
+        let job = run.job
+        let asked = loop.monotonicNow
         loop.offload {
             plan.report("extend", job) { $0.member("lease", "\(plan.lease)ms") }
         } completion: { [self] status in
@@ -151,7 +155,9 @@ final class JobWorker: @unchecked Sendable {
         loop.assertInLoop()
         run.heartbeat?.close()
         run.timeout?.close()
-        (run.heartbeat, run.timeout, run.command) = (nil, nil, nil)
+        run.heartbeat = nil
+        run.timeout = nil
+        run.command = nil
         guard !run.isLost else { return finish(run, "lost") }
         var outcome = JobOutcome(how, run.errors, discardCode: plan.discardCode)
         if run.isTimedOut, let time = plan.timeout { outcome = JobOutcome(timeout: time, run.errors) }
@@ -160,7 +166,8 @@ final class JobWorker: @unchecked Sendable {
 
     /// Insists for as long as the lease lasts: a job that is done but not noted as such would be done again.
     private func settle(_ run: JobRun, _ outcome: JobOutcome, until deadline: UInt64) {
-        let (plan, job) = (plan, run.job)
+        let plan = plan
+        let job = run.job
         loop.offload {
             plan.report(outcome.word, job, outcome.write)
         } completion: { [self] status in
@@ -233,5 +240,8 @@ private final class JobRun {
     var isTimedOut = false
     var errors = ErrorOutput()
 
-    init(_ job: WorkerJob, now: UInt64) { (self.job, extendedAt) = (job, now) }
+    init(_ job: WorkerJob, now: UInt64) {
+        self.job = job
+        extendedAt = now
+    }
 }

@@ -34,7 +34,9 @@ final class ShellCommand {
         _ command: String, for job: WorkerJob, loop: EventLoop, onLine: @escaping (ChildProcess.Source, String) -> Void,
         onEnd: @escaping (ChildProcess.End) -> Void
     ) throws(UVError) {
-        (self.loop, self.onEnd, lifeline) = (loop, onEnd, try Lifeline())
+        self.loop = loop
+        self.onEnd = onEnd
+        lifeline = try Lifeline()
         var random = SystemRandom()
         child = try ChildProcess(
             loop: loop, program: "/bin/sh", arguments: ["-c", Self.script, "sh", command, "\(random.next())"],
@@ -65,7 +67,9 @@ final class ShellCommand {
     private func finish(_ end: ChildProcess.End) {
         grace?.close()
         let onEnd = onEnd
-        (grace, child, self.onEnd) = (nil, nil, nil)
+        grace = nil
+        child = nil
+        self.onEnd = nil
         onEnd?(end)
     }
 }

@@ -113,7 +113,9 @@ struct WorkerPlan: Sendable {
     var printsJSON = false
 
     init(command: String, client: NodeClient, lease: UInt64) {
-        (self.command, self.client, self.lease) = (command, client, lease)
+        self.command = command
+        self.client = client
+        self.lease = lease
     }
 
     /// How long a request for jobs waits for one, in seconds.

@@ -23,7 +23,10 @@ actor BackupService: NodeService {
     private static let pieceTime: UInt64 = 3_600_000
     private static let flags = [("true", true), ("false", false)]
 
-    init(_ start: ServiceStart) { (loop, interval) = (start.group.loops[0], start.settings.alerts.backupInterval) }
+    init(_ start: ServiceStart) {
+        loop = start.group.loops[0]
+        interval = start.settings.alerts.backupInterval
+    }
 
     func drain() { restore?.cancel() }
 
@@ -32,7 +35,8 @@ actor BackupService: NodeService {
         var query = QueryFields(head.query)
         let hasCache = query.word("cache", of: flags) ?? false
         guard query.finish(exchange), exchange.admitsToWholeCluster() else { return }
-        let (node, settings) = (service.node, service.node.settings)
+        let node = service.node
+        let settings = service.node.settings
         let header = BackupHeader(
             cluster: settings.cluster, version: TribeVersion.text, time: exchange.loop.now,
             jobPartitions: settings.jobPartitions, hasCache: hasCache)
@@ -51,7 +55,8 @@ actor BackupService: NodeService {
         let caller = exchange.caller as? Token
         // The backup may revoke this very token, which would close the request without an answer.
         exchange.caller = nil
-        let (node, bytes) = (service.node, [UInt8](span: body))
+        let node = service.node
+        let bytes = [UInt8](span: body)
         of(node).tellLater { backups in
             backups.take(bytes, at: offset, isPaused: isPaused, from: caller, node) { result in
                 exchange.loop.executeHereOrThere {

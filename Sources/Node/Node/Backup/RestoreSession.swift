@@ -22,7 +22,9 @@ final class RestoreSession {
     /// - Parameter first: it may refuse the header before the others see it, and gets the end after them. So a restore
     ///   that is refused changes nothing, and one that is cut short can be run again.
     init(first: any RestoreSink, others: [any RestoreSink], _ node: NodeContext) {
-        (self.first, self.others, loop) = (first, others, node.group.loops[0])
+        self.first = first
+        self.others = others
+        loop = node.group.loops[0]
         timer = LoopTimer(loop: loop) { [unowned self] in close() }
     }
 

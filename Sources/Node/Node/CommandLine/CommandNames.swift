@@ -11,7 +11,8 @@ struct UnknownCommand: Equatable {
 
     /// Looks at the words up to the first that belongs to a command. Nil: they are all commands.
     static func find(in words: [String]) -> UnknownCommand? {
-        var (command, path): (any ParsableCommand.Type, String) = (TribeCommand.self, "tribe")
+        var command: any ParsableCommand.Type = TribeCommand.self
+        var path: String = "tribe"
         for word in words {
             let subcommands = command.configuration.subcommands
             guard !subcommands.isEmpty, !word.hasPrefix("-"), word != "help" else { return nil }

@@ -56,7 +56,8 @@ struct ConfigCommand: ParsableCommand {
             if json {
                 HostProcess.writeToStandardOutput(ConfigCommand.document(of: reading))
             } else if reading.faults.isEmpty {
-                let (count, generation) = (reading.settings.roster.count, reading.settings.generation)
+                let count = reading.settings.roster.count
+                let generation = reading.settings.generation
                 HostProcess.writeToStandardOutput(
                     "\(file): nothing is wrong; \(count) node\(count == 1 ? "" : "s"), generation \(generation)\n")
             } else {

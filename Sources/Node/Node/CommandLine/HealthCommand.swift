@@ -71,7 +71,9 @@ struct RunningNode: Equatable {
         // A name that is loopback here stands for all addresses, this one among them.
         let loopback = address.ownName?.address ?? ["0.0.0.0": "127.0.0.1", "::": "[::1]"][address.http.host]
         let host = loopback.map { "\($0):\(address.http.port)" } ?? address.http.description
-        (id, cluster, addresses) = (settings.nodeID, settings.cluster, address.all.map(\.description))
+        id = settings.nodeID
+        cluster = settings.cluster
+        addresses = address.all.map(\.description)
         url = "\(settings.tls.files == nil ? "http" : "https")://\(host)"
     }
 }

@@ -53,7 +53,8 @@ struct ReloadCommand: ParsableCommand {
     private static func summary(_ document: JSONDocument) -> String {
         let root = document.root
         let generation = root.member("generation")?.sourceText ?? "?"
-        let (applied, waiting) = (names(root.member("applied")), names(root.member("needsRestart")))
+        let applied = names(root.member("applied"))
+        let waiting = names(root.member("needsRestart"))
         guard !applied.isEmpty || !waiting.isEmpty else { return "Generation \(generation) is already in force.\n" }
         var text = "Generation \(generation) is in force."
         if !applied.isEmpty { text += " Applied: \(applied.joined(separator: ", "))." }

@@ -16,7 +16,8 @@ enum AuditHandlers {
         guard text == nil || place != nil else {
             return exchange.respond(.badCursor, "The cursor does not come from this list.")
         }
-        let (home, first) = (service.loop, service.node.group.loops[0])
+        let home = service.loop
+        let first = service.node.group.loops[0]
         first.executeHereOrThere {
             guard let peers = LoopParts.of(first).nodeCluster.registry.peers else { return }
             peers.gatherChanges(before: place, limit: limit) { page, missing in

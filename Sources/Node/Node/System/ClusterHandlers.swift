@@ -13,10 +13,12 @@ enum ClusterHandlers {
 
     /// The records are on the first loop.
     static let partitions: APIRoute.Handler = { service, exchange, _ in
-        let (home, first) = (service.loop, service.node.group.loops[0])
+        let home = service.loop
+        let first = service.node.group.loops[0]
         first.executeHereOrThere {
             let cluster = LoopParts.of(first).nodeCluster
-            let (view, states) = (cluster.view, cluster.replication?.partitions)
+            let view = cluster.view
+            let states = cluster.replication?.partitions
             let jobs = cluster.node.services.section("jobPartitions", on: first)
             home.executeHereOrThere {
                 guard exchange.isAnswerable else { return }
@@ -48,14 +50,16 @@ enum ClusterHandlers {
     static let undrain: APIRoute.Handler = { service, exchange, _ in drain(service, exchange, false) }
 
     private static func drain(_ service: APIService, _ exchange: HTTPExchange, _ isLeaving: Bool) {
-        let (home, first) = (service.loop, service.node.group.loops[0])
+        let home = service.loop
+        let first = service.node.group.loops[0]
         guard let match = exchange.match else { preconditionFailure("a node's route without a match") }
         let head = exchange.head
         let name = String(copying: head.path.extracting(match.parameters[0]))
         guard let id = NodeID(name), LoopParts.of(home).cluster.view.snapshot.roster[id] != nil else {
             return exchange.respond(.notFound, "The roster has no such node.")
         }
-        let (node, author) = (service.node, exchange.authorName)
+        let node = service.node
+        let author = exchange.authorName
         first.executeHereOrThere {
             LoopParts.of(first).nodeCluster.drain(id, isLeaving) { answer in
                 if answer == .done { node.audit("nodes/\(id)", by: author) { $0.member("draining", isLeaving) } }

@@ -14,7 +14,8 @@ enum SystemHandlers {
     static let readyz: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
         let view = LoopParts.of(service.loop).cluster.view
-        var (readiness, isVerbose) = (NodeReadiness(service.node, view), false)
+        var readiness = NodeReadiness(service.node, view)
+        var isVerbose = false
         for parameter in Set(String(decoding: [UInt8](span: head.query), as: UTF8.self).split(separator: "&")) {
             if parameter == "verbose" || parameter.hasPrefix("verbose=") {
                 isVerbose = true

@@ -63,7 +63,8 @@ struct TokenBook {
 
     /// Two nodes may have given one name to two tokens. A revocation that a full disk has refused can be repeated.
     func revoking(_ name: String) throws(Problem) -> Change {
-        let (named, live) = (known.filter { $0.name == name }, valid.filter { $0.name == name })
+        let named = known.filter { $0.name == name }
+        let live = valid.filter { $0.name == name }
         guard !named.isEmpty else { throw Problem(.notFound, "No token has this name: see `tribe token list`.") }
         guard valid.contains(where: { $0.name != name && $0.managesTokens }) else {
             throw Problem(

@@ -20,12 +20,18 @@ actor TokenService: NodeService {
         APIRoute(Route(.delete, "/v1/tokens/{name}", .revokeToken, .anywhere(revoke))),
     ]
 
-    init(_ start: ServiceStart) { (loop, logger) = (start.group.loops[0], start.logger) }
+    init(_ start: ServiceStart) {
+        loop = start.group.loops[0]
+        logger = start.logger
+    }
 
     func start(_ node: NodeContext, _ cluster: NodeCluster) { self.cluster = cluster }
 
     /// The loops have these already.
-    func begin(with file: [TokenEntry]?) { (self.file, book) = (file, file.map { TokenBook(file: $0, []) }) }
+    func begin(with file: [TokenEntry]?) {
+        self.file = file
+        book = file.map { TokenBook(file: $0, []) }
+    }
 
     func adopt(file: [TokenEntry]?) {
         self.file = file
@@ -94,7 +100,8 @@ extension TokenService {
         _ work: @escaping @Sendable (TokenService, _ caller: Token?) async throws -> [UInt8]
     ) {
         guard exchange.admitsToWholeCluster() else { return }
-        let (tokens, caller) = (of(service.node), exchange.caller as? Token)
+        let tokens = of(service.node)
+        let caller = exchange.caller as? Token
         // Otherwise a token that revokes itself would have this request closed without an answer.
         exchange.caller = nil
         exchange.perform {
@@ -132,7 +139,8 @@ extension TokenService {
         guard let cluster else { preconditionFailure("a request before the start") }
         // Nothing suspends between the plan and its first key, so two requests cannot revoke the last two admins.
         if let refusal = refusal(of: caller) { throw refusal }
-        let (change, author) = (try plan(try requireBook()), caller?.name ?? "anonymous")
+        let change = try plan(try requireBook())
+        let author = caller?.name ?? "anonymous"
         var pending: Set<NodeID> = []
         for key in change.keys {
             let outcome = await withCheckedContinuation { waiter in

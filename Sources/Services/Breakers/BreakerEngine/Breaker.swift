@@ -35,13 +35,18 @@ package struct Breaker: Sendable {
     private mutating func begin(_ state: BreakerState, at moment: Moment) {
         verdict.state = state
         verdict.epoch = max(verdict.epoch + 1, moment.wall << 16)
-        (verdict.until, verdict.lacksProbes) = (0, false)
-        (reporters, streak, retryAt) = ([:], FailureStreak(), 0)
+        verdict.until = 0
+        verdict.lacksProbes = false
+        reporters = [:]
+        streak = FailureStreak()
+        retryAt = 0
     }
 
     private mutating func close(at moment: Moment) {
         begin(.closed, at: moment)
-        (verdict.openings, verdict.counts, verdict.reason) = (0, CallCounts(), "")
+        verdict.openings = 0
+        verdict.counts = CallCounts()
+        verdict.reason = ""
     }
 
     private mutating func open(
@@ -61,7 +66,10 @@ package struct Breaker: Sendable {
         using random: inout some RandomNumberGenerator
     ) {
         guard held.epoch > verdict.epoch else { return }
-        (verdict, reporters, streak, retryAt) = (held, [:], FailureStreak(), 0)
+        verdict = held
+        reporters = [:]
+        streak = FailureStreak()
+        retryAt = 0
         // Only the earlier owner knew which probes were out.
         if held.state == .halfOpen { open(settings, at: moment, using: &random) }
     }
@@ -108,7 +116,8 @@ package struct Breaker: Sendable {
             // An operator's trial must not open the breaker later.
             if mode != nil { streak = FailureStreak() }
             guard mode == nil, let reason = reasonToOpen(settings) else { return }
-            (verdict.reason, verdict.openings) = (reason, 1)
+            verdict.reason = reason
+            verdict.openings = 1
             open(settings, at: moment, using: &random)
         case .open:
             guard moment.monotonic >= verdict.until else { return }

@@ -36,13 +36,15 @@ extension BreakerCore {
         var entry = entries[name]!
         let isNews = entry.held.epoch != entry.told?.epoch || entry.held.lacksProbes != entry.told?.lacksProbes
         guard entry.held != entry.told, isNews || moment.monotonic >= entry.toldAt + Self.countsTime else { return }
-        (entry.told, entry.toldAt) = (entry.held, moment.monotonic)
+        entry.told = entry.held
+        entry.toldAt = moment.monotonic
         entry.untold = Set(members.keys.filter { $0 != own.id })
         entries[name] = entry
     }
 
     private mutating func update(_ name: String, at moment: Moment, using random: inout some RandomNumberGenerator) {
-        let (settings, mode) = (entries[name]!.settings, entries[name]!.override?.state)
+        let settings = entries[name]!.settings
+        let mode = entries[name]!.override?.state
         entries[name]!.owned!.decide(settings, mode: mode, at: moment, using: &random)
         hold(name, entries[name]!.owned!.verdict, at: moment.monotonic)
     }
@@ -57,7 +59,8 @@ extension BreakerCore {
             record.append(report, now: now)
             if writer.bytes.count + record.bytes.count > BreakerMessage.pageMax, !told.isEmpty {
                 ask(.reports(told), of: owner, writer.bytes)
-                (writer, told) = (BreakerMessage.reportsHead(now: now), [])
+                writer = BreakerMessage.reportsHead(now: now)
+                told = []
             }
             writer.append(raw: record.bytes)
             told.append((report.name, entries[report.name]!.change))
@@ -72,7 +75,8 @@ extension BreakerCore {
         for name in names {
             if writer.bytes.count + BreakerMessage.verdictMax > BreakerMessage.pageMax {
                 ask(.verdicts(told, to: member), of: member, writer.bytes)
-                (writer, told) = (BreakerMessage.verdictsHead, [])
+                writer = BreakerMessage.verdictsHead
+                told = []
             }
             writer.append(name, entries[name]!.held, now: now)
             told.append(name)
@@ -157,7 +161,8 @@ extension BreakerCore {
         guard find(name, at: moment.monotonic) else { return answer }
         guard var breaker = entries[name]!.owned else {
             // The two do not agree yet who is there.
-            (answer.verdict, answer.needsWhole) = (entries[name]!.held, true)
+            answer.verdict = entries[name]!.held
+            answer.needsWhole = true
             return answer
         }
         let settings = entries[name]!.settings

@@ -58,7 +58,10 @@ package struct BreakerCore: Sendable {
     static let interestTime: UInt64 = 300_000
 
     package init(own: PeerIdentity, order: PlacementOrder, seed: PlacementSeed, countMax: Int) {
-        (self.own, self.order, self.seed, self.countMax) = (own, order, seed, countMax)
+        self.own = own
+        self.order = order
+        self.seed = seed
+        self.countMax = countMax
         members = [own.id: own]
         setOwners()
     }
@@ -76,7 +79,8 @@ package struct BreakerCore: Sendable {
         let present = Dictionary(uniqueKeysWithValues: members.map { ($0.id, $0) })
         guard present != self.members || order != self.order else { return [] }
         let newcomers = members.filter { self.members[$0.id] != $0 }.map(\.id)
-        (self.members, self.order) = (present, order)
+        self.members = present
+        self.order = order
         let before = owners
         setOwners()
         for name in entries.keys.sorted() {
@@ -108,7 +112,8 @@ package struct BreakerCore: Sendable {
             entry.owned?.keep(Set(members.values), entry.settings, at: moment, using: &random)
             entry.untold = entry.untold.union(newcomers).intersection(members.keys).subtracting([own.id])
         } else {
-            (entry.owned, entry.untold) = (nil, [])
+            entry.owned = nil
+            entry.untold = []
         }
         if hasNewOwner { entry.tellAnew() }
         busy.insert(name)

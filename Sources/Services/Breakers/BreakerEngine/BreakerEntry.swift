@@ -12,7 +12,10 @@ package struct BreakerStatus: Hashable, Sendable {
         name: String, verdict: BreakerVerdict = BreakerVerdict(), settings: BreakerSettings = BreakerSettings(),
         override: BreakerOverride? = nil
     ) {
-        (self.name, self.verdict, self.settings, self.override) = (name, verdict, settings, override)
+        self.name = name
+        self.verdict = verdict
+        self.settings = settings
+        self.override = override
     }
 
     package var state: BreakerState { override?.state ?? verdict.state }
@@ -65,7 +68,9 @@ struct BreakerEntry: Sendable {
     static let probeTime: UInt64 = 30_000
 
     init(partition: PartitionID, settings: BreakerSettings, usedAt: UInt64) {
-        (self.partition, self.settings, self.usedAt) = (partition, settings, usedAt)
+        self.partition = partition
+        self.settings = settings
+        self.usedAt = usedAt
     }
 
     var hasNews: Bool { change > confirmed || need != .none }
@@ -78,7 +83,8 @@ struct BreakerEntry: Sendable {
     }
 
     mutating func take(_ news: BreakerNews, at now: UInt64) {
-        (usedAt, calledAt) = (now, now)
+        usedAt = now
+        calledAt = now
         guard news.epoch == held.epoch else { return }
         switch held.state {
         case .closed:
@@ -112,8 +118,14 @@ struct BreakerEntry: Sendable {
     mutating func hold(_ verdict: BreakerVerdict) -> Bool {
         guard verdict.epoch >= held.epoch, verdict != held else { return false }
         if verdict.epoch != held.epoch {
-            (window, probes, taken, settled, need) = (CallWindow(), [], [:], [], .none)
-            (retryAt, errorClass, confirmed) = (0, "", change)
+            window = CallWindow()
+            probes = []
+            taken = [:]
+            settled = []
+            need = .none
+            retryAt = 0
+            errorClass = ""
+            confirmed = change
         }
         held = verdict
         return true

@@ -41,14 +41,18 @@ package struct SettledProbe: Hashable, Sendable {
     package let number: UInt32
     package let outcome: CallOutcome
 
-    package init(number: UInt32, outcome: CallOutcome) { (self.number, self.outcome) = (number, outcome) }
+    package init(number: UInt32, outcome: CallOutcome) {
+        self.number = number
+        self.outcome = outcome
+    }
 }
 
 extension String {
     /// Its beginning: whole characters of at most `max` bytes together.
     func prefix(utf8 max: Int) -> String {
         guard utf8.count > max else { return self }
-        var (text, length) = ("", 0)
+        var text = ""
+        var length = 0
         for character in self {
             length += character.utf8.count
             guard length <= max else { break }

@@ -75,7 +75,11 @@ package struct BreakerOverride: Hashable, Sendable {
     package let reason: String
 
     package init(state: BreakerState, version: UInt64, until: UInt64? = nil, author: String = "", reason: String = "") {
-        (self.state, self.version, self.until, self.author, self.reason) = (state, version, until, author, reason)
+        self.state = state
+        self.version = version
+        self.until = until
+        self.author = author
+        self.reason = reason
     }
 }
 
@@ -93,7 +97,9 @@ package struct BreakerRules: Sendable {
     package init(
         settings: [String: BreakerSettings] = [:], overrides: [String: BreakerOverride] = [:], resetAt: UInt64 = 0
     ) {
-        (self.settings, self.overrides, self.resetAt) = (settings, overrides, resetAt)
+        self.settings = settings
+        self.overrides = overrides
+        self.resetAt = resetAt
         prefixes = settings.filter { $0.key.hasSuffix("*") }.map { (String($0.key.dropLast()), $0.value) }
             .sorted { $0.prefix.utf8.count > $1.prefix.utf8.count }
     }

@@ -9,7 +9,9 @@ package struct CallCounts: Hashable, Sendable {
 
     /// `successes`: nil means all calls that have not failed.
     package init(calls: UInt32 = 0, failures: UInt32 = 0, slow: UInt32 = 0, successes: UInt32? = nil) {
-        (self.calls, self.failures, self.slow) = (calls, failures, slow)
+        self.calls = calls
+        self.failures = failures
+        self.slow = slow
         self.successes = successes ?? calls - min(failures, calls)
     }
 

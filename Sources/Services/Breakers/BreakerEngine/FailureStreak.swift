@@ -28,7 +28,8 @@ struct FailureStreak: Sendable {
 
     /// `lead`: by how many milliseconds the clock of `node` is ahead of the owner's.
     mutating func take(_ second: CallWindow.Second, of node: NodeID, lead: Int64) {
-        let (counts, time) = (second.total, Int64(min(second.number, 1 << 40)) * 1_000 - lead)
+        let counts = second.total
+        let time = Int64(min(second.number, 1 << 40)) * 1_000 - lead
         let known = steps.firstIndex { $0.node == node && $0.second == second.number }
         if counts.successes > 0 {
             if let known { steps.remove(at: known) }

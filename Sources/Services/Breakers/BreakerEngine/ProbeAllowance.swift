@@ -6,7 +6,10 @@ package final class ProbeAllowance: Sendable {
     private let probes: [UInt32]
     private let takenCount = Atomic<Int>(0)
 
-    package init(epoch: UInt64, _ probes: [UInt32]) { (self.epoch, self.probes) = (epoch, probes) }
+    package init(epoch: UInt64, _ probes: [UInt32]) {
+        self.epoch = epoch
+        self.probes = probes
+    }
 
     /// The next probe; nil: there is none left.
     package func take() -> UInt32? {

@@ -133,7 +133,10 @@ package actor BreakerRegistry: NodeService {
             guard let allowance = probes.removeValue(forKey: name) else { return }
             core?.giveBack(allowance.withdraw(), of: name, epoch: allowance.epoch)
         case .forget(let names):
-            for name in names { (probes[name], openings[name]) = (nil, nil) }
+            for name in names {
+                probes[name] = nil
+                openings[name] = nil
+            }
             forEachLoop { $0.forget(names) }
         }
     }

@@ -29,7 +29,10 @@ struct CallToken: Equatable, Sendable {
         return probe.map { "\(epoch)-\($0)" } ?? epoch
     }
 
-    init(epoch: UInt64, probe: UInt32? = nil) { (self.epoch, self.probe) = (epoch, probe) }
+    init(epoch: UInt64, probe: UInt32? = nil) {
+        self.epoch = epoch
+        self.probe = probe
+    }
 
     /// Nil: `text` is no token.
     init?(_ text: String) {

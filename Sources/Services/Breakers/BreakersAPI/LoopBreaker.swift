@@ -18,7 +18,8 @@ final class LoopBreaker {
     private var hasEarlierEpoch = false
 
     init(_ status: BreakerStatus, now: UInt64) {
-        (self.status, heldSince) = (status, now)
+        self.status = status
+        heldSince = now
         news = BreakerNews(epoch: status.verdict.epoch)
         permission = Self.permission(status, CallToken(epoch: status.verdict.epoch))
     }
@@ -26,7 +27,9 @@ final class LoopBreaker {
     func adopt(_ status: BreakerStatus, now: UInt64) {
         let epoch = status.verdict.epoch
         if epoch != self.status.verdict.epoch {
-            (news, heldSince, hasEarlierEpoch) = (BreakerNews(epoch: epoch), now, self.status.verdict.epoch != 0)
+            news = BreakerNews(epoch: epoch)
+            heldSince = now
+            hasEarlierEpoch = self.status.verdict.epoch != 0
         }
         if epoch != self.status.verdict.epoch || status.state != self.status.state
             || status.settings.slowCallDuration != self.status.settings.slowCallDuration
@@ -41,7 +44,10 @@ final class LoopBreaker {
 
     /// Returns the news for the first loop, and resets it.
     func takeNews() -> BreakerNews {
-        defer { (news, isChanged) = (BreakerNews(epoch: status.verdict.epoch), false) }
+        defer {
+            news = BreakerNews(epoch: status.verdict.epoch)
+            isChanged = false
+        }
         return news
     }
 

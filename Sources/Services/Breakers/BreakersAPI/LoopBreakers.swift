@@ -19,7 +19,9 @@ final class LoopBreakers: LoopPart {
 
     /// `start`: names this start of the node.
     init(_ loop: EventLoop, registry: BreakerRegistry, countMax: Int, start: UInt64) {
-        (self.loop, self.registry, self.countMax) = (loop, registry, countMax)
+        self.loop = loop
+        self.registry = registry
+        self.countMax = countMax
         events = EventStreams(loop: loop, start: start)
     }
 

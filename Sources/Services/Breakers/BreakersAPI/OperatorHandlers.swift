@@ -87,7 +87,8 @@ enum OperatorHandlers {
             return action == nil ? nil : (name: name, reason: reason)
         }
         guard let (name, reason) = read else { return }
-        let (node, loop) = (service.node, service.loop)
+        let node = service.node
+        let loop = service.loop
         change(name ?? BreakerRecords.all, to: .closed, reason, service, exchange) {
             answerStates(node, loop, exchange)
         }

@@ -17,7 +17,9 @@ package final class LoopCache: LoopPart {
     package var coordinator: Coordinator
 
     init(_ parts: LoopParts, replication: NodeReplication) {
-        (api, node, loop) = (parts.api, parts.node, parts.loop)
+        api = parts.api
+        node = parts.node
+        loop = parts.loop
         cache = node.cache
         shard = cache.shards[loop.index]
         keyspace = shard.lendKeyspace()

@@ -33,7 +33,10 @@ package struct ClusterClock: Hashable, Sendable {
     /// - Parameter now: monotonic milliseconds.
     package init(startingAt now: UInt64) { self.init(.unknown, startedAt: now) }
 
-    private init(_ trust: Trust, startedAt: UInt64) { (self.trust, self.startedAt) = (trust, startedAt) }
+    private init(_ trust: Trust, startedAt: UInt64) {
+        self.trust = trust
+        self.startedAt = startedAt
+    }
 
     /// Most nodes agree, and this one is among them. Late messages alone cannot bring that about.
     var isCertain: Bool { trust == .agreed && wasOwnRight == true }
@@ -50,7 +53,9 @@ package struct ClusterClock: Hashable, Sendable {
     ///   - nodes: in the roster.
     package mutating func compare(with others: [Int64], nodes: Int, at moment: Moment) {
         guard nodes > 1 else {
-            (trust, origin, wasOwnRight) = (.sole, nil, true)
+            trust = .sole
+            origin = nil
+            wasOwnRight = true
             return
         }
         let own = Int64(moment.wall) - Int64(moment.monotonic)
@@ -66,6 +71,7 @@ package struct ClusterClock: Hashable, Sendable {
         }
         let lowest = agreed ?? all[0]
         wasOwnRight = abs(own - lowest) <= Self.tolerance
-        (trust, origin) = (agreed == nil ? .disputed : .agreed, wasOwnRight == true ? own : lowest)
+        trust = agreed == nil ? .disputed : .agreed
+        origin = wasOwnRight == true ? own : lowest
     }
 }

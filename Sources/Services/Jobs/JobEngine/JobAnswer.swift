@@ -94,7 +94,10 @@ package struct Enqueued: Hashable, Sendable {
     /// On how many disks it is. The leader adds this; it is not among the bytes of an answer.
     package var copies = 1
 
-    package init(id: JobID, isDuplicate: Bool = false) { (self.id, self.isDuplicate) = (id, isDuplicate) }
+    package init(id: JobID, isDuplicate: Bool = false) {
+        self.id = id
+        self.isDuplicate = isDuplicate
+    }
 }
 
 package struct LeasedJob: Hashable, Sendable {
@@ -118,9 +121,17 @@ package struct LeasedJob: Hashable, Sendable {
         id: JobID, queue: String, type: String, payload: [UInt8], attempt: UInt32, attemptsMax: UInt32,
         token: JobToken, expiresAt: UInt64, enqueuedAt: UInt64, priority: UInt8, tags: [String]
     ) {
-        (self.id, self.queue, self.type, self.payload) = (id, queue, type, payload)
-        (self.attempt, self.attemptsMax, self.token) = (attempt, attemptsMax, token)
-        (self.expiresAt, self.enqueuedAt, self.priority, self.tags) = (expiresAt, enqueuedAt, priority, tags)
+        self.id = id
+        self.queue = queue
+        self.type = type
+        self.payload = payload
+        self.attempt = attempt
+        self.attemptsMax = attemptsMax
+        self.token = token
+        self.expiresAt = expiresAt
+        self.enqueuedAt = enqueuedAt
+        self.priority = priority
+        self.tags = tags
     }
 }
 
@@ -152,9 +163,16 @@ package struct JobSummary: Hashable, Sendable {
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,
         attemptsMax: UInt32, enqueuedAt: UInt64, stateAt: UInt64, tags: [String]
     ) {
-        (self.id, self.queue, self.type, self.state) = (id, queue, type, state)
-        (self.priority, self.attempt, self.attemptsMax) = (priority, attempt, attemptsMax)
-        (self.enqueuedAt, self.stateAt, self.tags) = (enqueuedAt, stateAt, tags)
+        self.id = id
+        self.queue = queue
+        self.type = type
+        self.state = state
+        self.priority = priority
+        self.attempt = attempt
+        self.attemptsMax = attemptsMax
+        self.enqueuedAt = enqueuedAt
+        self.stateAt = stateAt
+        self.tags = tags
     }
 }
 
@@ -172,8 +190,11 @@ package struct JobDetails: Hashable, Sendable {
         summary: JobSummary, payload: [UInt8], progress: [UInt8]? = nil, result: [UInt8]? = nil,
         attempts: [JobAttempt] = []
     ) {
-        (self.summary, self.payload, self.progress) = (summary, payload, progress)
-        (self.result, self.attempts) = (result, attempts)
+        self.summary = summary
+        self.payload = payload
+        self.progress = progress
+        self.result = result
+        self.attempts = attempts
     }
 }
 
@@ -200,8 +221,12 @@ package struct JobAttempt: Hashable, Sendable {
         number: UInt32, worker: String, startedAt: UInt64, endedAt: UInt64? = nil, ending: Ending = .running,
         error: JobError? = nil
     ) {
-        (self.number, self.worker, self.startedAt) = (number, worker, startedAt)
-        (self.endedAt, self.ending, self.error) = (endedAt, ending, error)
+        self.number = number
+        self.worker = worker
+        self.startedAt = startedAt
+        self.endedAt = endedAt
+        self.ending = ending
+        self.error = error
     }
 }
 
@@ -223,7 +248,9 @@ package struct QueueFigures: Hashable, Sendable {
     package var setup: QueueSetup?
 
     package init(name: String, retention: JobRetention, counts: [Int]) {
-        (self.name, self.retention, self.counts) = (name, retention, counts)
+        self.name = name
+        self.retention = retention
+        self.counts = counts
     }
 
     package func count(of state: JobState) -> Int { counts[Int(state.rawValue)] }

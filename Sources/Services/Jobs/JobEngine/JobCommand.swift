@@ -65,7 +65,9 @@ package struct EnqueueRequest: Hashable, Sendable {
     @Boxed package var rules: QueueRules?
 
     package init(queue: String, jobs: [NewJob], idempotency: IdempotencyKey? = nil) {
-        (self.queue, self.jobs, self.idempotency) = (queue, jobs, idempotency)
+        self.queue = queue
+        self.jobs = jobs
+        self.idempotency = idempotency
     }
 }
 
@@ -77,7 +79,9 @@ package struct IdempotencyKey: Hashable, Sendable {
     package var keptFor: UInt64 = 24 * 3_600_000
 
     package init(key: String, body: UInt64, keptFor: UInt64 = 24 * 3_600_000) {
-        (self.key, self.body, self.keptFor) = (key, body, keptFor)
+        self.key = key
+        self.body = body
+        self.keptFor = keptFor
     }
 }
 
@@ -104,7 +108,10 @@ package struct NewJob: Hashable, Sendable {
         case at(UInt64)
     }
 
-    package init(type: String, payload: [UInt8]) { (self.type, self.payload) = (type, payload) }
+    package init(type: String, payload: [UInt8]) {
+        self.type = type
+        self.payload = payload
+    }
 }
 
 /// How long a failed job waits for its next attempt.
@@ -136,7 +143,10 @@ package struct UniqueKey: Hashable, Sendable {
     package var key: String
     package var until: Until
 
-    package init(key: String, until: Until) { (self.key, self.until) = (key, until) }
+    package init(key: String, until: Until) {
+        self.key = key
+        self.until = until
+    }
 }
 
 package struct LeaseRequest: Hashable, Sendable {
@@ -170,7 +180,9 @@ package struct Settlement: Hashable, Sendable {
     package var outcome: Outcome
 
     package init(id: JobID, token: JobToken, outcome: Outcome) {
-        (self.id, self.token, self.outcome) = (id, token, outcome)
+        self.id = id
+        self.token = token
+        self.outcome = outcome
     }
 }
 
@@ -180,7 +192,9 @@ package struct JobError: Hashable, Sendable {
     package var detail: String
 
     package init(kind: String = "", message: String = "", detail: String = "") {
-        (self.kind, self.message, self.detail) = (kind, message, detail)
+        self.kind = kind
+        self.message = message
+        self.detail = detail
     }
 }
 
@@ -199,7 +213,9 @@ package struct JobRetention: Hashable, Sendable {
     package var bytes: Int
 
     package init(count: Int = 100_000, age: UInt64 = 7 * 86_400_000, bytes: Int = 1 << 30) {
-        (self.count, self.age, self.bytes) = (count, age, bytes)
+        self.count = count
+        self.age = age
+        self.bytes = bytes
     }
 }
 
@@ -240,5 +256,8 @@ package struct JobPosition: Hashable, Sendable {
     package var rank: UInt64
     package var id: JobID
 
-    package init(rank: UInt64, id: JobID) { (self.rank, self.id) = (rank, id) }
+    package init(rank: UInt64, id: JobID) {
+        self.rank = rank
+        self.id = id
+    }
 }

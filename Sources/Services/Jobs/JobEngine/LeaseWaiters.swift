@@ -23,8 +23,12 @@ package struct LeaseWaiters: Sendable {
         package init(
             queues: [String], types: [String] = [], max: Int = 1, since: UInt64, nodes: Int = 1, place: Int = 0
         ) {
-            (self.queues, self.types, self.max) = (queues, types, max)
-            (self.since, self.nodes, self.place) = (since, nodes, place)
+            self.queues = queues
+            self.types = types
+            self.max = max
+            self.since = since
+            self.nodes = nodes
+            self.place = place
         }
     }
 
@@ -143,7 +147,8 @@ extension LeaseWaiters {
     }
 
     private static func place(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
-        var (low, high) = (0, line.count)
+        var low = 0
+        var high = line.count
         while low < high {
             let middle = (low + high) / 2
             if line[middle] < ticket { low = middle + 1 } else { high = middle }

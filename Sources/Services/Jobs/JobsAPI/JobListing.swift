@@ -89,7 +89,9 @@ struct JobListing: Sendable {
 
     /// Asks job by job, which leaders of every release can answer.
     private func previews(of ids: [JobID]) async -> [JobID: String] {
-        var (previews, rest, bytes): ([JobID: String], _, _) = ([:], ids[...], 0)
+        var previews: [JobID: String] = [:]
+        var rest: _ = ids[...]
+        var bytes: _ = 0
         while !rest.isEmpty, bytes < Self.previewBytesMax, call.exchange.isAnswerable {
             let queries = rest.prefix(Self.previewBatch).map { (JobQuery.job($0), $0.home) }
             rest = rest.dropFirst(queries.count)

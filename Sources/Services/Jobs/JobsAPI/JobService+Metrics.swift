@@ -32,7 +32,8 @@ extension JobService {
     private func collectFigures(completion: @escaping ([QueueFigures], _ from: [JobPartitionID]) -> Void) {
         let led = parts?.held.all.map(\.status).filter(\.isLeader) ?? []
         let current = led.filter { $0.copy?.hasCaughtUp == true }
-        var (queues, missing): ([QueueFigures], Int) = ([], current.count)
+        var queues: [QueueFigures] = []
+        var missing: Int = current.count
         // Those without a file have had no job yet.
         var answered = led.filter { $0.copy == nil }.map(\.id)
         guard missing > 0 else { return completion([], answered) }
@@ -60,7 +61,8 @@ extension JobService {
     /// come in a second family of the same name.
     private func families(of queues: [QueueFigures]) -> [MetricFamily] {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
-        let (named, others) = (ranked.prefix(Self.queuesMax), ranked.dropFirst(Self.queuesMax))
+        let named = ranked.prefix(Self.queuesMax)
+        let others = ranked.dropFirst(Self.queuesMax)
         let rows = named.map { Row(name: $0.name, queues: [$0]) }
         var families = Self.sizes(rows, .highest, now: loop.now) + totals(rows, .highest) + failing(rows)
         if !others.isEmpty {
@@ -179,7 +181,8 @@ extension JobService {
             merging: .highest)
         guard begin.dataDirectory != nil else { return family }
         let node = LoopParts.of(loop).node
-        let (bytes, reserve) = (node.durableBytes.load(ordering: .relaxed), parts?.held.settings.jobs.diskReserve ?? 0)
+        let bytes = node.durableBytes.load(ordering: .relaxed)
+        let reserve = parts?.held.settings.jobs.diskReserve ?? 0
         let hasRoom = statistics.allSatisfy { $0.hasRoom(forGroupsOf: bytes, reserve: reserve) }
         family.add(hasRoom ? 0 : 1, ("member", node.identity.peer.id.text))
         return family

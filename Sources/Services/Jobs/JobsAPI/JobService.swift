@@ -117,7 +117,8 @@ package actor JobService: NodeService {
     package var needing: Int {
         // The others take no copies of jobs that are not the cluster's.
         guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
-        let (own, isStopping) = (parts.held.own, parts.cluster.node.isDraining)
+        let own = parts.held.own
+        let isStopping = parts.cluster.node.isDraining
         return parts.held.groups.count { $0.needs(own) || !isStopping && $0.dependsOn(own) }
     }
 
@@ -178,7 +179,8 @@ extension JobService.Parts {
         // A node of an earlier release does not say whether it has had jobs.
         let use = held.reports.mapValues { $0.notes?.use ?? .used }
         keeper.weigh(use, holders: Set(held.groups.flatMap(\.members.all).map(\.id)))
-        (held.outrankedBy, calls.outrankedBy) = (keeper.outrankedBy, keeper.outrankedBy)
+        held.outrankedBy = keeper.outrankedBy
+        calls.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {

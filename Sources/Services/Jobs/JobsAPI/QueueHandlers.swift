@@ -50,7 +50,8 @@ enum QueueHandlers {
         _ queue: String, _ rules: RulesChange, _ call: JobExchange,
         _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
     ) {
-        let (partition, author) = (call.jobs.partition(of: queue), call.exchange.authorName)
+        let partition = call.jobs.partition(of: queue)
+        let author = call.exchange.authorName
         call.perform {
             if let url = rules.values.target?.url, let reason = await call.jobs.objection(to: [url]) {
                 throw Problem(member: "/push/url", reason)

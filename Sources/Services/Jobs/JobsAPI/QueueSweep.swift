@@ -31,13 +31,18 @@ extension JobExchange {
     func countDead(in queue: String, _ asked: RedriveBody) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
-            var (filter, count, position): (_, _, JobPosition?) = (JobFilter(), 0, nil)
-            (filter.queue, filter.state, filter.type) = (queue, .dead, asked.type)
+            var filter: _ = JobFilter()
+            var count: _ = 0
+            var position: JobPosition?
+            filter.queue = queue
+            filter.state = .dead
+            filter.type = asked.type
             repeat {
                 let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
                 guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue))
                 else { throw Problem.unexpectedAnswer }
-                (count, position) = (min(count + found.count, asked.max), next)
+                count = min(count + found.count, asked.max)
+                position = next
             } while position != nil && count < asked.max && exchange.isAnswerable && exchange.loop.monotonicNow < end
             answer { json in
                 json.member("jobs", count)

@@ -40,7 +40,8 @@ extension JobPlan {
     static func read(_ fields: inout JSONFields, mayFollow: Bool) -> JobPlan? {
         var plan = JobPlan()
         plan.limit = fields.optional("limit", limitShape)
-        let (completed, dead) = (fields.optional("onComplete", followUp), fields.optional("onDead", followUp))
+        let completed = fields.optional("onComplete", followUp)
+        let dead = fields.optional("onDead", followUp)
         guard completed != nil || dead != nil else { return plan.limit == nil ? nil : plan }
         plan.followUps = [completed.map { FollowUp(on: .completed, $0) }, dead.map { FollowUp(on: .dead, $0) }]
             .compactMap(\.self)
@@ -89,7 +90,8 @@ extension JobPlan? {
 extension RulesChange {
     /// No fault quotes the URL or a header's value.
     private static let target = JSONShape<PushTarget>.object { fields in
-        let (text, headers) = (fields.required("url", .string), fields.optional("headers", headers) ?? [])
+        let text = fields.required("url", .string)
+        let headers = fields.optional("headers", headers) ?? []
         guard let text else { return nil }
         guard let url = HTTPURL(text) else {
             fields.fault("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)

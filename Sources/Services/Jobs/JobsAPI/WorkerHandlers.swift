@@ -21,7 +21,8 @@ enum WorkerHandlers {
         let lease = exchange.readJSON(body, isOptional: queue != nil) { LeaseBody.read(&$0, queue: queue) }
         guard let lease, call.admits(lease.request.queues) else { return }
         call.allow(wait: lease.wait)
-        let (workers, address) = (WorkerService.of(call.node), exchange.peerAddress)
+        let workers = WorkerService.of(call.node)
+        let address = exchange.peerAddress
         workers.note(lease.request, from: address, jobs: 0, on: exchange.loop)
         let ticket = call.jobs.lease(lease.request, wait: lease.wait, on: exchange.loop, time: call.time) { reply in
             guard exchange.isAnswerable else { return giveBack(reply, call) }

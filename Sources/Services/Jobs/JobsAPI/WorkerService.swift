@@ -28,7 +28,8 @@ package actor WorkerService: NodeService {
     // MARK: Listing workers
 
     private static let list: APIRoute.Handler = { service, exchange, _ in
-        let (call, workers) = (JobExchange(service, exchange), WorkerService.of(service.node))
+        let call = JobExchange(service, exchange)
+        let workers = WorkerService.of(service.node)
         guard !call.isBound else {
             return exchange.respond(.forbidden, "This lists workers of all queues; the token is limited to some.")
         }

@@ -7,7 +7,8 @@ struct ApplicationFamilies {
     private let series: [SeriesFigures]
 
     init(_ figures: ApplicationFigures, _ series: [SeriesFigures]) {
-        (self.figures, self.series) = (figures, series)
+        self.figures = figures
+        self.series = series
     }
 
     var all: [MetricFamily] {

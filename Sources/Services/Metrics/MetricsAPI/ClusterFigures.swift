@@ -40,7 +40,8 @@ struct ClusterFigures: Sendable {
 
     /// Counts different job partitions: while leaders change, one may be reported twice and another not at all.
     static func jobPartitions(reportedIn nodes: [[MetricFamily]]) -> Int {
-        var (named, unnamed): (Set<String>, Int) = ([], 0)
+        var named: Set<String> = []
+        var unnamed = 0
         for families in nodes {
             if let reported = families.first(where: { $0.name == "tribe_jobs_partition_reported" }) {
                 named.formUnion(reported.samples.map(\.firstLabel))

@@ -15,7 +15,8 @@ final class DiskWatch {
     private static let interval: UInt64 = 5_000
 
     init(loop: EventLoop, path: String?) {
-        (self.loop, self.path) = (loop, path)
+        self.loop = loop
+        self.path = path
         space = path == nil ? DiskSpace(free: 0, total: 0) : nil
     }
 
@@ -30,7 +31,8 @@ final class DiskWatch {
         loop.offload {
             DiskSpace(at: path)
         } completion: { [self] found in
-            (space, isAsking) = (found, false)
+            space = found
+            isAsking = false
         }
     }
 }

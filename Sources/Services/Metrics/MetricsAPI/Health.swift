@@ -21,7 +21,9 @@ struct Health: Equatable, Sendable {
         var subject: String?
 
         init(_ text: String, rule: String? = nil, subject: String? = nil) {
-            (self.text, self.rule, self.subject) = (text, rule, subject)
+            self.text = text
+            self.rule = rule
+            self.subject = subject
         }
 
         func isReported(by alert: Alert) -> Bool {
@@ -142,7 +144,8 @@ extension Health {
     private static func errors(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "errors")
         // One failure among a handful of requests means little.
-        let (requests, rate) = (figures.application.requests, figures.application.errorRate)
+        let requests = figures.application.requests
+        let rate = figures.application.errorRate
         guard requests.count >= 20, rate > 0.05 else { return check }
         let issue = Issue("\(percent(rate)) of all requests fail", rule: "errors")
         if rate > 0.5 { check.fail(60, issue) } else { check.warn(20, issue) }
@@ -153,7 +156,8 @@ extension Health {
         var check = Check(name: "responseTime")
         let milliseconds = figures.application.requests.average / 1_000
         // At night a cron route that takes its time may be the only request, or outweigh the few others.
-        let (count, median) = (figures.application.requests.count, figures.application.durations.percentile(0.5))
+        let count = figures.application.requests.count
+        let median = figures.application.durations.percentile(0.5)
         guard milliseconds > 1_000, count >= 100 || count >= 3 && median > 1e6 else { return check }
         let seconds = (milliseconds / 100).rounded() / 10
         let issue = Issue("requests take \(seconds) s on average", rule: "slow-responses")

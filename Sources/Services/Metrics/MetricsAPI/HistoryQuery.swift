@@ -52,7 +52,8 @@ struct HistoryQuery {
             return
         }
         guard let selection = HistorySelection(value) else { return fault(.series, "One of \(Self.expectedSeries)") }
-        (self.selection, series) = (selection, value)
+        self.selection = selection
+        series = value
     }
 
     private mutating func readStep(_ value: [UInt8]) {

@@ -27,7 +27,8 @@ enum MemberDocuments {
     static func fetch(_ request: Request, _ node: NodeContext) async -> MemberAnswers<[UInt8]> {
         await node.askMembers { cluster, id in
             let deadline = EventLoop.nanoseconds / 1_000_000 + ClusterFigures.answerTime
-            var (document, position) = ([UInt8](), Position())
+            var document = [UInt8]()
+            var position = Position()
             while case let now = EventLoop.nanoseconds / 1_000_000, now < deadline {
                 let answer = await cluster.ask(id, .metrics, position.bytes(request), time: deadline - now)
                 guard let page = answer.flatMap({ Page($0) }) else { break }
@@ -69,7 +70,9 @@ extension MemberDocuments {
             guard let document = try? reader.number(UInt32.self), let total = try? reader.number(UInt32.self),
                 let content = try? reader.raw(reader.remaining)
             else { return nil }
-            (self.document, self.total, self.content) = (document, Int(total), content)
+            self.document = document
+            self.total = Int(total)
+            self.content = content
         }
     }
 }

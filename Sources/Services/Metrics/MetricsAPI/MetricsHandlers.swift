@@ -22,7 +22,8 @@ enum MetricsHandlers {
     }
 
     static let summary: APIRoute.Handler = { service, exchange, _ in
-        let (node, home) = (service.node, service.loop)
+        let node = service.node
+        let home = service.loop
         home.run {
             let figures = await Metrics.of(node).figures(.users)
             guard exchange.isAnswerable else { return }
@@ -42,7 +43,8 @@ enum MetricsHandlers {
         guard head.query.isEmpty || isOfCluster else {
             return exchange.respond(invalid: [Problem.Fault(parameter: "?", "Known: scope=cluster.")])
         }
-        let (node, home) = (service.node, service.loop)
+        let node = service.node
+        let home = service.loop
         exchange.perform {
             let readings = await LoopReading.gather(node)
             let families =

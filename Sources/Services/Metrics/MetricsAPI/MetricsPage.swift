@@ -130,7 +130,8 @@ struct MetricsPage {
 
     /// The families that services report for each loop, with the node's own samples in them.
     private var ownFamilies: [MetricFamily] {
-        var (dropped, conditions) = (MetricFamily.droppedClients, MetricFamily.conditions)
+        var dropped = MetricFamily.droppedClients
+        var conditions = MetricFamily.conditions
         dropped.add(readings.reduce(0) { $0 + $1.loop.slowReaders }, ("reason", "slow"))
         for condition in ClusterCondition.allCases {
             let holds = cluster.snapshot.conditions.contains { $0.0 == condition }

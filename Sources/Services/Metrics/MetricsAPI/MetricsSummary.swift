@@ -9,7 +9,10 @@ struct MetricsSummary {
     /// JSON of the circuit breakers; nil: there are none.
     let breakers: [UInt8]?
 
-    init(_ figures: ClusterFigures, breakers: [UInt8]?) { (self.figures, self.breakers) = (figures, breakers) }
+    init(_ figures: ClusterFigures, breakers: [UInt8]?) {
+        self.figures = figures
+        self.breakers = breakers
+    }
 
     func write(to json: inout JSONWriter) {
         json.object { json in

@@ -35,7 +35,10 @@ package struct SeriesKey: Hashable, Comparable, Sendable {
         package let name: String
         package let value: String
 
-        package init(name: String, value: String) { (self.name, self.value) = (name, value) }
+        package init(name: String, value: String) {
+            self.name = name
+            self.value = value
+        }
 
         package static func < (left: Label, right: Label) -> Bool {
             (left.name, left.value) < (right.name, right.value)
@@ -49,7 +52,9 @@ package struct SeriesKey: Hashable, Comparable, Sendable {
     package let labels: [Label]
 
     package init(_ kind: Kind, _ name: String, labels: [Label] = []) {
-        (self.kind, self.name, self.labels) = (kind, name, labels.sorted())
+        self.kind = kind
+        self.name = name
+        self.labels = labels.sorted()
     }
 
     /// Where events go once there are as many series as there may be.

@@ -46,7 +46,8 @@ package struct DurationHistogram: Equatable, Sendable {
     }
 
     private static func middle(of bucket: Int) -> Double {
-        let (doubling, step) = (bucket / Int(steps), bucket % Int(steps))
+        let doubling = bucket / Int(steps)
+        let step = bucket % Int(steps)
         return (Double(steps) + Double(step) + 0.5) * Double(UInt64(1) << doubling) * Double(shortest) / Double(steps)
     }
 }

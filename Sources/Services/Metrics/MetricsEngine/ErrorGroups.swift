@@ -18,7 +18,10 @@ package struct ErrorGroup: Hashable, Sendable {
     mutating func add(_ other: ErrorGroup) {
         count &+= other.count
         first = min(first, other.first)
-        if other.last > last { (last, example) = (other.last, other.example) }
+        if other.last > last {
+            last = other.last
+            example = other.example
+        }
     }
 }
 

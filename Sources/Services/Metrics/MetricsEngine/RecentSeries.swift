@@ -22,7 +22,10 @@ package struct RecentSeries: Equatable, Sendable {
             sum += more
             durations = sum
         }
-        if other.time >= time { (value, time) = (other.value, other.time) }
+        if other.time >= time {
+            value = other.value
+            time = other.time
+        }
     }
 }
 

@@ -7,7 +7,9 @@ package struct Tally: Hashable, Sendable {
     package var sum: Double
 
     package init(count: UInt64 = 0, errors: UInt64 = 0, sum: Double = 0) {
-        (self.count, self.errors, self.sum) = (count, errors, sum)
+        self.count = count
+        self.errors = errors
+        self.sum = sum
     }
 
     /// Zero without any values.

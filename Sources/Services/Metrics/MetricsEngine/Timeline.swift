@@ -10,7 +10,9 @@ package struct Timeline: Sendable {
         package let merging: Merging
 
         package init(_ line: String, _ value: Double, _ merging: Merging = .average) {
-            (self.line, self.value, self.merging) = (line, value, merging)
+            self.line = line
+            self.value = value
+            self.merging = merging
         }
     }
 
@@ -30,10 +32,16 @@ package struct Timeline: Sendable {
             package let line: String
             package let value: Double
 
-            package init(line: String, value: Double) { (self.line, self.value) = (line, value) }
+            package init(line: String, value: Double) {
+                self.line = line
+                self.value = value
+            }
         }
 
-        package init(number: UInt64, values: [Value]) { (self.number, self.values) = (number, values) }
+        package init(number: UInt64, values: [Value]) {
+            self.number = number
+            self.values = values
+        }
     }
 
     package static let linesMax = 125

@@ -23,7 +23,9 @@ package final class TimelineFile: Sendable {
         package let line: String?
 
         package init(first: UInt64, step: UInt64, line: String? = nil) {
-            (self.first, self.step, self.line) = (first, step, line)
+            self.first = first
+            self.step = step
+            self.line = line
         }
     }
 
@@ -85,7 +87,8 @@ private final class TimelineTable: @unchecked Sendable {
     private static let precision = 1e4
 
     init(_ path: String, failed: @escaping @Sendable (DatabaseFault) -> Void) {
-        (self.path, self.failed) = (path, failed)
+        self.path = path
+        self.failed = failed
     }
 
     func keep(_ minute: Timeline.Minute) {

@@ -23,7 +23,8 @@ final class FieldSweeper {
         let keys = unfinished + executor.keyspace.takeDueHashes(countMax: Self.keysMax - unfinished.count)
         isSweeping = !keys.isEmpty && !isStopped
         guard isSweeping else { return }
-        let (command, loop) = (CommandTable.hashSweep, executor.loop)
+        let command = CommandTable.hashSweep
+        let loop = executor.loop
         let sweeper = LoopBound(self, on: loop)
         executor.runEach(command, keys.map { command.call([$0]).list }) { replies in
             let left = zip(keys, replies).filter { if case .integer(1) = $1 { true } else { false } }.map(\.0)

@@ -88,7 +88,8 @@ package actor RedisService: NodeService {
     /// To this node's own subscribers, since every node speaks for itself as a Sentinel.
     private func announceMaster() {
         for (name, text) in announcer.announce(name: cluster.node.settings.cluster) {
-            let (channel, payload) = (Array(name.utf8), Array(text.utf8))
+            let channel = Array(name.utf8)
+            let payload = Array(text.utf8)
             guard let message = PublishedMessage(channel: channel.span, payload: payload.span, budget: pubsub.backlog)
             else { continue }
             PubSubHub.of(loop).deliverUncounted(message)

@@ -34,14 +34,17 @@ package struct ListeningAddresses {
             self.http = try SocketAddress(host: listen, port: UInt16(own.http))
             self.resp = try SocketAddress(host: listen, port: UInt16(own.resp))
             self.peer = try SocketAddress(host: listen, port: UInt16(own.peer))
-            (ownName, name) = (nil, own.host.contains(":") ? "[\(own.host)]" : own.host)
+            ownName = nil
+            name = own.host.contains(":") ? "[\(own.host)]" : own.host
             includesIPv6 = listen == Self.everyAddress && Self.mayOpenIPv6(settings)
             return
         }
         name = settings.ownNode.map(\.host).flatMap { SocketAddress.isNumeric(host: $0) ? nil : $0 }
         guard let own = settings.ownNode else {
-            (http, resp) = try (SocketAddress.resolve(settings.http)[0], SocketAddress.resolve(settings.resp)[0])
-            (peer, ownName) = (nil, nil)
+            http = try SocketAddress.resolve(settings.http)[0]
+            resp = try SocketAddress.resolve(settings.resp)[0]
+            peer = nil
+            ownName = nil
             return
         }
         let all = try SocketAddress.resolve(own.peerAddress)
@@ -55,7 +58,8 @@ package struct ListeningAddresses {
         ownName = hidden.map { (own.host, $0.host) }
         includesIPv6 = hidden != nil && Self.mayOpenIPv6(settings)
         guard hidden == nil, !local.isEmpty else { return }
-        (otherHosts, foreignHosts) = (Array(local.dropFirst()), all.map(\.host).filter { !local.contains($0) })
+        otherHosts = Array(local.dropFirst())
+        foreignHosts = all.map(\.host).filter { !local.contains($0) }
     }
 
     /// An insecure node relies on a firewall, which may cover only IPv4. So it opens IPv6 only if the roster uses that.

@@ -15,7 +15,8 @@ extension NodeContext {
             let table = entries.map { TokenTable($0, former: former) }
             // Now, so that another table that is published meanwhile takes the place of this one.
             access.adopt(table)
-            var (gone, changed): ([Token], [Token]) = ([], [])
+            var gone: [Token] = []
+            var changed: [Token] = []
             for token in former?.tokens ?? [] {
                 guard let present = table?.token(known: token.digest) else {
                     token.revoke()
@@ -24,7 +25,8 @@ extension NodeContext {
                 }
                 if present !== token { changed.append(token) }
             }
-            let (names, superseded) = (gone.map(\.name), changed)
+            let names = gone.map(\.name)
+            let superseded = changed
             first.run { [group] in
                 _ = await group.gather { LoopParts.of($0).adopt(table) }
                 for token in superseded { token.revoke() }

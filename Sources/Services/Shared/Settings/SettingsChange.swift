@@ -82,7 +82,8 @@ package struct SettingsChange: Sendable {
                     hint: "Write \(value) again"))
         }
         checkOpenness(reading, current, sources)
-        let (old, new) = (current.generation, reading.settings.generation)
+        let old = current.generation
+        let new = reading.settings.generation
         guard sources.file != nil, new <= old else { return }
         let place = reading.place(of: reading.table["generation"], sources)
         if reading.contents != contents, changed.contains(where: { ["cluster", "nodes", "replicas"].contains($0.key) })

@@ -37,7 +37,10 @@ package struct MetricFamily: Sendable {
     }
 
     package init(_ name: String, _ kind: PrometheusText.Kind, _ help: String, merging: Merging = .sum) {
-        (self.name, self.kind, self.help, self.merging) = (name, kind, help, merging)
+        self.name = name
+        self.kind = kind
+        self.help = help
+        self.merging = merging
     }
 
     /// A family of one sample without labels.

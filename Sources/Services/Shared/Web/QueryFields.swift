@@ -21,7 +21,8 @@ package struct QueryFields {
                 fault("?", "At most \(Self.countMax) parameters.")
                 break
             }
-            var (name, value): ([UInt8], [UInt8]) = ([], [])
+            var name: [UInt8] = []
+            var value: [UInt8] = []
             do throws(PercentFault) {
                 try PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &name)
                 if let range = pair.value {

@@ -83,7 +83,8 @@ struct DemoCommand: ParsableCommand {
 
     private func makePlan() throws -> DemoPlan {
         if let ownFile { return try plan(of: ownFile) }
-        let (http, resp) = (http ?? Self.httpDefault, resp ?? Self.respDefault)
+        let http = http ?? Self.httpDefault
+        let resp = resp ?? Self.respDefault
         guard let plan = DemoPlan(count: count ?? 3, http: http, resp: resp, peer: peer ?? Self.peerDefault) else {
             throw CommandFailure(
                 kind: .usage, message: "--http, --resp, --peer: the ports overlap, or leave the range 1 to 65535")

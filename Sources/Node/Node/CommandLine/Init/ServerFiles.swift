@@ -43,7 +43,8 @@ struct ServerFiles {
     /// Draws new secrets.
     init(cluster: String, hosts: [String], listen: String?, slackURL: String?) {
         var random = SystemRandom()
-        let (app, admin) = (TokenOptions.makeToken(using: &random), TokenOptions.makeToken(using: &random))
+        let app = TokenOptions.makeToken(using: &random)
+        let admin = TokenOptions.makeToken(using: &random)
         let redis = TokenOptions.makeToken(using: &random)
         let roles: [RoleName] = [.read, .write, .jobs, .scripts]
         let entries = [

@@ -136,7 +136,8 @@ struct ServerFolder {
     }
 
     private func stopPackagedNode() throws {
-        let (loop, end) = (try EventLoop(index: 0), ExitSignal())
+        let loop = try EventLoop(index: 0)
+        let end = ExitSignal()
         let command = "systemctl disable --now tribe@n1"
         try loop.wait {
             let script = "! command -v systemctl >/dev/null || " + command

@@ -58,7 +58,8 @@ struct TagInvalidations {
     /// `missed`: who has not confirmed.
     mutating func told(missed: [NodeID]) -> [Directive] {
         let finished = Directive.finish(underWay.map(\.number), pending: silent.union(missed).sorted())
-        (underWay, silent) = ([], [])
+        underWay = []
+        silent = []
         return [finished] + next()
     }
 

@@ -36,7 +36,8 @@ final class ExchangePort: @unchecked Sendable {
     func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
         first.assertInLoop()
         late.heard(peer)
-        let (messages, count) = (try ExchangeCodec.decode(payload.span), group.loops.count)
+        let messages = try ExchangeCodec.decode(payload.span)
+        let count = group.loops.count
         for loop in group.loops {
             let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
             guard !own.isEmpty else { continue }

@@ -197,7 +197,10 @@ final class ForwardedExchange: Work, AnswerReceiver {
     }
 
     func run(as number: ForwardNumber) {
-        let (shard, node, bytes, body) = (coordinator.shard, coordinator.node, bytes, body)
+        let shard = coordinator.shard
+        let node = coordinator.node
+        let bytes = bytes
+        let body = body
         if let put {
             let outcome = shard.assumeIsolated { put.run(bytes.span.extracting(body), in: bytes.span, on: $0) }
             return coordinator.forwarder.ran(number, outcome)
@@ -258,7 +261,8 @@ enum ForwardedHead {
 
     /// HEAD is asked as GET: whoever has the client leaves out the body.
     static func write(of exchange: HTTPExchange, on loop: EventLoop, to writer: inout WireWriter) {
-        let (head, output) = (exchange.head, loop.takeOutput())
+        let head = exchange.head
+        let output = loop.takeOutput()
         defer { loop.giveBack(output) }
         output.append(method(head.method))
         // Never an absolute target: it names the host that the client has asked.

@@ -40,8 +40,10 @@ struct PlainPut {
 
     /// `count`: the bytes of the whole request.
     init(_ reader: inout WireReader) throws(WireFault) {
-        let (ttl, stale) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
-        (self.ttl, self.stale) = (ttl > 0 ? ttl : nil, stale > 0 ? stale : nil)
+        let ttl = try reader.number(UInt64.self)
+        let stale = try reader.number(UInt64.self)
+        self.ttl = ttl > 0 ? ttl : nil
+        self.stale = stale > 0 ? stale : nil
         contentType = try reader.placeOfData()
         value = try reader.placeOfData()
         guard max(ttl, stale) <= CacheQuery.ttlMax, contentType.count <= CacheMetadata.contentTypeMax else {

@@ -36,7 +36,8 @@ extension CacheService {
         var down = MetricFamily("tribe_group_down", .gauge, "1 while this node fails to serve a durable database.")
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in DatabaseID.allDurable {
-            let (report, number) = (groups[database], "\(database.shown.number)")
+            let report = groups[database]
+            let number = "\(database.shown.number)"
             let size = report.isServedHere ? report.size : DurableSize()
             keys.add(size.keys, ("database", number))
             bytes.add(size.bytes, ("database", number))

@@ -22,9 +22,10 @@ final class DurableSwitchKeeper {
     private static let interval: UInt64 = 1_000
 
     init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {
-        (self.cluster, directory, logger, self.whenComplete) = (
-            cluster, start.dataDirectory, start.logger, whenComplete
-        )
+        self.cluster = cluster
+        directory = start.dataDirectory
+        logger = start.logger
+        self.whenComplete = whenComplete
         core = DurableSwitch(
             isWanted: start.settings.wantsDurableGroups && directory != nil, saved: directory?.groupMode ?? .off,
             isFirstStart: directory?.formerBoot == nil)
@@ -67,7 +68,10 @@ final class DurableSwitchKeeper {
     }
 
     /// It may come back with other settings, or as another release.
-    func lost(_ peer: NodeID) { (core.peers[peer], told[peer]) = (nil, nil) }
+    func lost(_ peer: NodeID) {
+        core.peers[peer] = nil
+        told[peer] = nil
+    }
 
     func review() {
         guard !isComplete else { return }
@@ -119,7 +123,8 @@ final class DurableSwitchKeeper {
                 saveFailure = "\(fault)"
                 return
             }
-            (core.saved, saveFailure) = (mode, nil)
+            core.saved = mode
+            saveFailure = nil
             review()
         }
     }

@@ -54,7 +54,8 @@ extension CacheBatch {
         let requestID = exchange.requestID.text
         let shard = LoopCache.of(service.loop).shard
         let bound = service.boundToken(of: exchange)
-        var (refused, dealt): ([Rendered], [PartitionID: [Numbered]]) = ([], [:])
+        var refused: [Rendered] = []
+        var dealt: [PartitionID: [Numbered]] = [:]
         for (number, operation) in operations.enumerated() {
             if let bound, !bound.permits(key: operation.key.span) {
                 let result = BatchOperation.result(Problem(.forbidden, APIService.isBound(bound)), requestID)
@@ -78,7 +79,8 @@ extension CacheBatch {
         _ share: [Numbered], of partition: PartitionID, _ requestID: String, _ service: APIService,
         _ allowance: BatchAllowance, completion: @escaping @Sendable ([Rendered]) -> Void
     ) {
-        let (node, home) = (service.node, service.loop)
+        let node = service.node
+        let home = service.loop
         let owner = node.group.loops[node.cache.loopIndex(of: partition)]
         let time = node.live.requestTime
         owner.executeHereOrThere {
@@ -108,7 +110,8 @@ extension CacheBatch {
 
     private static func answer(_ exchange: HTTPExchange, _ results: [[UInt8]]) {
         guard exchange.isAnswerable else { return }
-        let (opening, closing): (StaticString, StaticString) = ("{\"results\":[", "]}\n")
+        let opening: StaticString = "{\"results\":["
+        let closing: StaticString = "]}\n"
         let response = exchange.respond(.ok)
         response.jsonHeaders()
         let brackets = opening.utf8CodeUnitCount + closing.utf8CodeUnitCount

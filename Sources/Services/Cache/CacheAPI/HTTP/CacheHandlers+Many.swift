@@ -42,7 +42,8 @@ extension CacheHandlers {
 extension APIService {
     /// Voids all entries with this tag on every node.
     fileprivate func invalidate(_ tag: [UInt8], _ exchange: HTTPExchange) {
-        let (home, id) = (loop, TagStamps.id(of: tag.span, seed: node.cache.seed))
+        let home = loop
+        let id = TagStamps.id(of: tag.span, seed: node.cache.seed)
         CacheService.of(node).tell { service in
             let isTaken = service.tags.invalidate(id) { pending in
                 home.executeHereOrThere { exchange.respond(pending: pending) }

@@ -41,7 +41,9 @@ extension CacheHandlers {
     /// Writes an entry as the answer, or 304 if the client has it. `token`: the refresh lease that goes with it.
     static func answer(_ exchange: HTTPExchange, _ entry: borrowing ServedEntry, isShared: Bool, token: LeaseToken?) {
         guard !entry.isStructure else { return exchange.respond(CacheFault.wrongKind) }
-        let (head, version, now) = (exchange.head, entry.version, entry.now)
+        let head = exchange.head
+        let version = entry.version
+        let now = entry.now
         // RFC 9110 §13.2.2: the one condition comes before the other.
         if token == nil, head[.ifMatch] != nil, !meetsIfMatch(exchange, version) { return }
         if token == nil, let list = head[.ifNoneMatch], matches(list, version) {

@@ -19,7 +19,8 @@ extension CacheHandlers {
             if isFresh { answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil) }
         }
         guard !isFresh else { return }
-        let (head, waiter) = (exchange.head, WaitingExchange(exchange: exchange))
+        let head = exchange.head
+        let waiter = WaitingExchange(exchange: exchange)
         guard let name = head[.xTribeRefresh] else {
             return shard.requestLease(key, lease: lease, wait: wait, waiter: waiter)
         }

@@ -14,7 +14,8 @@ enum HotKeyReport {
         let prefix = query.bytes("prefix") ?? []
         if prefix.count > HTTPExchange.keyMax { query.fault("prefix", "At most \(HTTPExchange.keyMax) bytes.") }
         guard query.finish(exchange) else { return }
-        let (node, permitted) = (service.node, service.boundToken(of: exchange)?.keys)
+        let node = service.node
+        let permitted = service.boundToken(of: exchange)?.keys
         exchange.perform {
             let others = await node.askMembers(.hotKeys, prefix) { answer in
                 var reader = WireReader(answer.span)

@@ -24,7 +24,9 @@ extension LoopCache {
 
     /// - Parameter isProbe: see `PrimaryRequest.isProbe`.
     private func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction, isProbe: Bool) {
-        let (node, shard, head) = (node, shard, exchange.head)
+        let node = node
+        let shard = shard
+        let head = exchange.head
         let hasOptions = action == .get && !isProbe && !head.query.isEmpty
         let query = hasOptions ? CacheQuery(head.query, allowed: CacheQuery.Name.allCases) : nil
         let isRead = action == .get && query?.refresh == nil

@@ -26,7 +26,8 @@ enum PrefixSurvey {
         filter.wantsFacts = true
         exchange.perform { [filter, node = service.node] in
             var walk = ClusterWalk(node, home: exchange.loop, in: database)
-            var (groups, bytes) = (PrefixGroups(behind: prefix), 0)
+            var groups = PrefixGroups(behind: prefix)
+            var bytes = 0
             while walk.position != nil, groups.count < keysMax, walk.stepCount < stepsMax, exchange.isAnswerable {
                 let findings = try await walk.step(filter, WalkLimits(rows: keysMax - groups.count))
                 for row in findings.rows {

@@ -43,7 +43,8 @@ final class SnapshotKeeper: @unchecked Sendable {
         guard interval == nil else { return }
         statistics.isFailing = false
         whenIdle { [self] in
-            let (path, logger) = (path, logger)
+            let path = path
+            let logger = logger
             loop.offload {
                 Self.setAside(path, "unused", logger)
             } completion: {
@@ -100,7 +101,8 @@ final class SnapshotKeeper: @unchecked Sendable {
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
             LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas.standing(of: partition)
         } completion: { [self] outcome in
-            (run, statistics.runningSince) = (nil, nil)
+            run = nil
+            statistics.runningSince = nil
             note(outcome, header, nanoseconds: EventLoop.nanoseconds - began)
             let next = afterRun
             afterRun = nil

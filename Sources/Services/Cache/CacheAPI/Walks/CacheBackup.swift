@@ -26,7 +26,8 @@ package final class CacheBackup: BackupSource {
         let partition = PartitionID(rawValue: UInt16(position.partition))
         node.ask([WalkWork(partition: partition, task: .export(from: position.hash))]) { [self] result in
             guard case .success(let answers) = result else { return completion(result.map { _ in nil }) }
-            let (entries, next) = (answers[0].entries, answers[0].next)
+            let entries = answers[0].entries
+            let next = answers[0].next
             trees = answers[0].rows.map { (partition, $0.key) }
             position = next.map { (position.partition, $0) } ?? (position.partition + 1, 0)
             if entries.isEmpty { self.next(completion: completion) } else { completion(.success(.cache(entries))) }
@@ -73,7 +74,9 @@ package final class CacheRestore: RestoreSink {
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
         guard case .cache(let entries) = block else { return completion(nil) }
-        var (kept, others, later): (Shares, Shares, Shares) = ([:], [:], [:])
+        var kept: Shares = [:]
+        var others: Shares = [:]
+        var later: Shares = [:]
         let shard = node.cache.shards[0]
         for entry in entries {
             let place = shard.place(ofEntry: entry, at: shard.loop.now + Self.travelTime)

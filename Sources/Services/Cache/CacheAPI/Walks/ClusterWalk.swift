@@ -49,7 +49,8 @@ package struct ClusterWalk: EntryWalk {
     }
 
     private mutating func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
-        var (answers, room) = (answers, min(limits.rows, limits.entries))
+        var answers = answers
+        var room = min(limits.rows, limits.entries)
         for index in answers.indices where plan.isOrdered {
             answers[index].cut(rowsMax: room)
             room = max(0, room - answers[index].rows.count)

@@ -36,7 +36,10 @@ package struct KeyspaceWalk: EntryWalk {
     /// Entries shown in one step: 128 keys at their longest are 4 MiB to copy.
     private static let entriesMax = 128
 
-    init(_ node: NodeContext, in database: DatabaseID) { (shards, self.database) = (node.cache.shards, database) }
+    init(_ node: NodeContext, in database: DatabaseID) {
+        shards = node.cache.shards
+        self.database = database
+    }
 
     package mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings {
         if stepCount > 0 { await Task.yield() }
@@ -53,7 +56,8 @@ package struct KeyspaceWalk: EntryWalk {
         _ shard: isolated CacheShard, _ database: DatabaseID, _ filter: KeyFilter, from cursor: ScanCursor,
         _ limits: ScanLimits
     ) -> (findings: WalkFindings, next: ScanCursor?) {
-        var (findings, work) = (WalkFindings(), compareMax)
+        var findings = WalkFindings()
+        var work = compareMax
         let next = shard.scan(from: cursor, of: database, limits: limits) { entry in
             findings.shown += 1
             if let row = filter.row(of: entry, 0, work: &work) { findings.rows.append(row) }

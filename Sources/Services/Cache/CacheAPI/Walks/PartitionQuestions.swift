@@ -9,7 +9,8 @@ extension NodeContext {
     ///
     /// - Parameter isReserved: for a transaction on a node that is alone: everything is reserved for it, and here.
     package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkFault) -> [WalkAnswer] {
-        let (cache, time) = (cache, live.requestTime)
+        let cache = cache
+        let time = live.requestTime
         let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
         let results = await group.gather { loop in
             // Not a task for each: there may be a thousand, and those of one turn travel in few frames.
@@ -32,7 +33,8 @@ extension NodeContext {
         _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
-        let (shard, partition) = (coordinator.shard, work.partition)
+        let shard = coordinator.shard
+        let partition = work.partition
         // A walk stays with the primary, so that all its steps see the same table.
         let isHere = !work.isChange && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {

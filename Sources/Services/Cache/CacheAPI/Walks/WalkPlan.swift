@@ -54,7 +54,8 @@ struct WalkPlan {
     mutating func answered(_ answers: [WalkAnswer], wanted: Int) -> Int {
         let total = answers.reduce(0) { $0 + $1.count }
         density = Double(total) / Double(max(answers.count, 1))
-        var (taken, count): ([ScanCursor], Int) = ([], 0)
+        var taken: [ScanCursor] = []
+        var count = 0
         var used = 0
         for (place, answer) in zip(open, answers) {
             guard !isOrdered || taken.isEmpty && (used == 0 || count < wanted) else { break }

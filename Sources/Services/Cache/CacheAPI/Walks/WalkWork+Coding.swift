@@ -81,7 +81,8 @@ extension WalkWork {
         case .flush: return .flush
         case .export: return .export(from: try reader.number())
         case .exportPart:
-            let (key, ticket) = (try reader.key(), try reader.number(UInt64.self))
+            let key = try reader.key()
+            let ticket = try reader.number(UInt64.self)
             return .exportPart(key: key, ticket: ticket, from: Int(clamping: try reader.number(UInt64.self)))
         case .load: return .load(try reader.entries())
         case .database: throw .invalid

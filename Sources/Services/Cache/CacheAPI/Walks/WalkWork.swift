@@ -100,7 +100,9 @@ package struct WalkWork: CoordinatedWork {
     }
 
     private func export(from hash: UInt32, of shard: isolated CacheShard) -> WalkAnswer {
-        var (entries, rows, bytes): ([[UInt8]], [WalkRow], Int) = ([], [], 0)
+        var entries: [[UInt8]] = []
+        var rows: [WalkRow] = []
+        var bytes = 0
         let limits = ScanLimits(entries: Self.entriesMax, visits: Self.visits)
         let next = shard.walk(partition, from: hash, limits: limits, allowStale: true) { entry, hash in
             if entry.inParts == nil {
@@ -120,7 +122,8 @@ package struct WalkWork: CoordinatedWork {
         on shard: isolated CacheShard
     ) -> WalkAnswer {
         var answer = WalkAnswer()
-        var (work, bytes) = (compareMax, 0)
+        var work = compareMax
+        var bytes = 0
         let limits = ScanLimits(entries: max(entriesMax, 1), visits: visits)
         answer.next = shard.walk(partition, from: hash, limits: limits) { entry, hash in
             answer.count += 1

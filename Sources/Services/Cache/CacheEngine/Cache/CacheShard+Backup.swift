@@ -72,7 +72,8 @@ extension CacheShard {
         guard let parts = try? EntryCodec.Parts(entry.span), self.partition(of: parts.key) == partition,
             parts.value.count <= valueMax || parts.kind != .bytes
         else { return false }
-        let (deadlines, tags) = (parts.deadlines, parts.tags)
+        let deadlines = parts.deadlines
+        let tags = parts.tags
         guard deadlines.expiresAt == 0 || now < max(deadlines.expiresAt, deadlines.staleUntil) else { return false }
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,

@@ -51,7 +51,8 @@ extension CacheTable {
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported else { return }
         account.keep(queues.kept.bytes - keptReported, unlogged: queues.unloggedBytes - unloggedReported)
-        (keptReported, unloggedReported) = (queues.kept.bytes, queues.unloggedBytes)
+        keptReported = queues.kept.bytes
+        unloggedReported = queues.unloggedBytes
     }
 
     /// Kept entries are not part of this table's share: all tables make room for them.
@@ -70,7 +71,8 @@ extension CacheTable {
     /// Removes the entries of `database` from a replicated partition and leaves one tombstone for all of them. It has a
     /// key hash that no key can have, and is replicated, saved and forgotten like any other tombstone (Cache rule 19).
     mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
-        let (place, keyHash) = (partitions.place(of: partition), database.flushHash)
+        let place = partitions.place(of: partition)
+        let keyHash = database.flushHash
         guard isOwn(place) else { return }
         changes.append(
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesTombstone: true)

@@ -59,7 +59,8 @@ extension CacheTable {
     /// after `units` of them.
     private mutating func evict(units: Int, now: UInt64) -> Int {
         guard queues.evictableCount > foreignCount else { return 0 }
-        var (kept, foreign) = (0, 0)
+        var kept = 0
+        var foreign = 0
         while foreign < units {
             switch evictNext(now: now, mustGo: kept + 1 >= Self.visitsMax) {
             case .gone: return kept + foreign + 1

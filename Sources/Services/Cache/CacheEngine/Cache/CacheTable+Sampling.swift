@@ -41,7 +41,9 @@ extension CacheTable {
     ) -> UInt64 {
         guard databases[database.index].expiring > 0 else { return 0 }
         let first = Int.random(in: 0..<partitions.count, using: &generator)
-        var (sum, count, samples) = (UInt64(0), UInt64(0), 0)
+        var sum = UInt64(0)
+        var count = UInt64(0)
+        var samples = 0
         for step in 0..<partitions.count where samples < Self.samplesMax {
             let place = (first + step) % partitions.count
             guard partitions[place].deadlines > 0, partitions[place].entries(of: database) > 0 else { continue }
@@ -50,7 +52,8 @@ extension CacheTable {
             for ref in collected {
                 let deadline = arena.record(ref).expiresAt
                 guard deadline > now, arena.record(ref).database == database else { continue }
-                (sum, count) = (sum + deadline - now, count + 1)
+                sum = sum + deadline - now
+                count += 1
             }
         }
         return count == 0 ? 0 : sum / count

@@ -66,10 +66,12 @@ extension CacheTable {
     mutating func editTree(_ ref: UInt32, _ body: (inout Elements) -> Void) -> Bool {
         let record = arena.record(ref)
         let tree = record.tree
-        let (revision, footprint) = (tree.elements.revision, tree.elements.footprint)
+        let revision = tree.elements.revision
+        let footprint = tree.elements.footprint
         body(&tree.elements)
         guard tree.elements.revision != revision else { return false }
-        let (growth, hasNewHead) = (tree.elements.footprint - footprint, tree.elements.headRevision > revision)
+        let growth = tree.elements.footprint - footprint
+        let hasNewHead = tree.elements.headRevision > revision
         if hasNewHead { noteFieldTimes(of: record) }
         guard growth != 0 else { return true }
         holdTrees(growth)
@@ -139,7 +141,8 @@ extension CacheTable {
     }
 
     private mutating func move(_ ref: UInt32, isKept: Bool, at place: Int) {
-        let (bytes, change) = (footprint(ref), isKept ? 1 : -1)
+        let bytes = footprint(ref)
+        let change = isKept ? 1 : -1
         queues.remove(ref, bytes: bytes, arena)
         arena.record(ref).flags.isKept = isKept
         queues.append(ref, isMain: !isOwn(place), bytes: bytes, arena)

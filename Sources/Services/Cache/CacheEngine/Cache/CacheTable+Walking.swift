@@ -75,7 +75,8 @@ extension CacheShard {
     package func remove(prefix: [UInt8], of partition: PartitionID, from hash: UInt32, limits: ScanLimits) -> WalkedPart
     {
         if hash == 0 { voidLeases(of: partition, prefix: prefix) }
-        var (keys, count): ([[UInt8]], Int) = ([], 0)
+        var keys: [[UInt8]] = []
+        var count = 0
         let next = walk(partition, from: hash, limits: limits, allowStale: true) { entry, _ in
             count += 1
             if entry.key.hasPrefix(prefix), DatabaseID(of: entry.key) == .zero { keys.append([UInt8](span: entry.key)) }

@@ -278,7 +278,8 @@ package struct CacheTable: ~Copyable {
     /// Changes a partition, and charges the account for the growth of its index and digest.
     @inline(__always)
     mutating func changePartition(_ place: Int, _ change: (inout CachePartition) -> Void) {
-        let (indexBytes, digestBytes) = (partitions[place].index.bytes, partitions[place].digest.bytes)
+        let indexBytes = partitions[place].index.bytes
+        let digestBytes = partitions[place].digest.bytes
         let moved = partitions[place].index.moved
         partitions.change(place, change)
         counts.indexMoves += partitions[place].index.moved - moved

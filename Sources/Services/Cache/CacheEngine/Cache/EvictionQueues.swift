@@ -30,7 +30,8 @@ struct RecordQueue {
 
     /// Puts `new` in the position of `ref`, and relinks its neighbours.
     mutating func replace(_ ref: UInt32, with new: UInt32, _ arena: borrowing CacheArena) {
-        let (previous, next) = (arena.record(ref).previous, arena.record(ref).next)
+        let previous = arena.record(ref).previous
+        let next = arena.record(ref).next
         arena.record(new).previous = previous
         arena.record(new).next = next
         join(previous, new, arena)

@@ -15,7 +15,10 @@ package struct FieldTimes: Equatable, Sendable {
 
     package init() {}
 
-    package init(first: UInt64, end: UInt64) { (self.first, self.end) = (first, end) }
+    package init(first: UInt64, end: UInt64) {
+        self.first = first
+        self.end = end
+    }
 
     @inline(__always)
     package init(header: Span<UInt8>) {
@@ -34,7 +37,8 @@ package struct FieldTimes: Equatable, Sendable {
 
     private mutating func read(_ header: Span<UInt8>) {
         for index in Self.offset..<Self.offset + 8 {
-            (first, end) = (first << 8 | UInt64(header[index]), end << 8 | UInt64(header[index + 8]))
+            first = first << 8 | UInt64(header[index])
+            end = end << 8 | UInt64(header[index + 8])
         }
     }
 }

@@ -56,7 +56,8 @@ struct GhostQueue: ~Copyable {
             let ghost = self[bucket, slot]
             let age = ghost == 0 ? Int.max : Int(now &- UInt16(truncatingIfNeeded: ghost))
             if age > oldestAge {
-                (oldest, oldestAge) = (slot, age)
+                oldest = slot
+                oldestAge = age
             }
         }
         self[bucket, oldest] = UInt32(Self.fingerprint(hash)) << 16 | UInt32(now)

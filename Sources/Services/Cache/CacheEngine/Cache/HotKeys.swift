@@ -103,7 +103,10 @@ package struct HotKeys: Sendable {
             slots[index].rank = kept
             slots[index].reads = 0
         }
-        (minute, total, gap, countdown) = (next, 0, 1, 1)
+        minute = next
+        total = 0
+        gap = 1
+        countdown = 1
     }
 }
 

@@ -68,8 +68,12 @@ struct SlotTable: ~Copyable {
     @inline(never)
     private func bisect(for hash: UInt32, from start: Int) -> Int {
         func isBelow(_ index: Int) -> Bool { words[index] != 0 && words[index].slotHash < hash }
-        var (low, high) = (start, start)
-        while isBelow(high) { (low, high) = (high + 1, min(end, 2 * high - start + 1)) }
+        var low = start
+        var high = start
+        while isBelow(high) {
+            low = high + 1
+            high = min(end, 2 * high - start + 1)
+        }
         while low < high {
             let middle = (low + high) / 2
             if isBelow(middle) { low = middle + 1 } else { high = middle }

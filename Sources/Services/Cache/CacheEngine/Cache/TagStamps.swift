@@ -157,7 +157,8 @@ extension TagStamps {
     /// least one.
     package func excerpt(besides other: TagDigest, from first: Int, countMax: Int = TagExcerpt.countMax) -> TagExcerpt {
         var isChosen = Array(repeating: false, count: TagDigest.groupCount)
-        var (next, chosen) = (first, 0)
+        var next = first
+        var chosen = 0
         while next < TagDigest.groupCount {
             if groups[next].word != other.words[next] {
                 guard chosen == 0 || chosen + groups[next].count <= countMax else { break }

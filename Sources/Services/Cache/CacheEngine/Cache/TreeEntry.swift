@@ -22,7 +22,9 @@ package struct TreeEntry: ReplicaTree {
     package init() {}
 
     init(_ record: CacheRecord) {
-        (key, kind, deadlines) = ([UInt8](span: record.key), record.kind, record.deadlines)
+        key = [UInt8](span: record.key)
+        kind = record.kind
+        deadlines = record.deadlines
         elements = record.tree.elements
         elements.journal = nil
         total = elements.count
@@ -46,8 +48,11 @@ package struct TreeEntry: ReplicaTree {
     package mutating func add(part bytes: Span<UInt8>) -> Bool {
         guard let parts = try? EntryCodec.Parts(bytes), let part = parts.part else { return false }
         if part.start == 0 {
-            (key, kind, deadlines) = ([UInt8](span: parts.key), parts.kind, parts.deadlines)
-            (elements, total) = (Elements(), part.total)
+            key = [UInt8](span: parts.key)
+            kind = parts.kind
+            deadlines = parts.deadlines
+            elements = Elements()
+            total = part.total
         }
         guard part.total == total, parts.key.isEqual(to: key.span), part.start <= elements.count else { return false }
         return part.start < elements.count || elements.append(run: parts.value) && elements.count <= total

@@ -17,7 +17,8 @@ extension CacheTable {
 
     /// Takes out about `keysMax` entries. Returns whether any are left.
     mutating func dropSome(at place: Int, keysMax: Int) -> Bool {
-        var (refs, visits): ([UInt32], Int) = ([], .max)
+        var refs: [UInt32] = []
+        var visits: Int = .max
         _ = copies[place].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
         for ref in refs {
             let record = arena.record(ref)

@@ -34,7 +34,8 @@ struct DurableCompaction {
             } else if let keyHash = keyHashes.popLast() {
                 copy(table.ref(of: keyHash, at: place), table)
             } else if let from = cursor {
-                var (refs, visits): ([UInt32], Int) = ([], .max)
+                var refs: [UInt32] = []
+                var visits: Int = .max
                 let next = table.copies[place].byKeyHash.collect(
                     from: from, into: &refs, entriesMax: Self.lookKeys, visits: &visits)
                 for ref in refs { keyHashes.append(table.keyHash(table.arena.record(ref))) }

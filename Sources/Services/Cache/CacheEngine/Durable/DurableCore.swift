@@ -72,7 +72,8 @@ package struct DurableCore<Waiter> {
     private var counts = (loads: 0, appends: 0)
 
     package init(_ database: DatabaseID, _ limits: DurableLimits = DurableLimits()) {
-        (self.database, self.limits) = (database, limits)
+        self.database = database
+        self.limits = limits
     }
 
     package var takesRequests: Bool {
@@ -101,7 +102,12 @@ package struct DurableCore<Waiter> {
     }
 
     /// A restore has replaced the log.
-    mutating func forgetLog() { (isCurrent, fault, restsUntil, isLogReplaced) = (false, nil, 0, true) }
+    mutating func forgetLog() {
+        isCurrent = false
+        fault = nil
+        restsUntil = 0
+        isLogReplaced = true
+    }
 
     /// Call it at the end of each turn in which something has happened, and several times a second.
     package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (
@@ -115,15 +121,19 @@ package struct DurableCore<Waiter> {
         stuckSince = isDue && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
         if phase == .idle && mayClaim || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
-            (phase, call) = (.claiming, nil)
+            phase = .claiming
+            call = nil
         } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
-            (phase, call, needsEpoch) = (.following, nil, false)
+            phase = .following
+            call = nil
+            needsEpoch = false
             load = DurableLoad(state, at: table.place(of: database))
         }
         coldSince = lacksStandby ? coldSince ?? now : nil
         guard call == nil, let request = nextRequest(table, now: now) else { return nil }
         latestTicket += 1
-        (call, calledAt) = ((latestTicket, waiting.count), now)
+        call = (latestTicket, waiting.count)
+        calledAt = now
         return (latestTicket, request)
     }
 
@@ -132,11 +142,13 @@ package struct DurableCore<Waiter> {
         _ ticket: UInt64, _ answer: DurableLogAnswer?, _ table: inout CacheTable, at moment: Moment
     ) {
         guard let (awaited, count) = call, awaited == ticket else { return }
-        (call, hasAsked) = (nil, true)
+        call = nil
+        hasAsked = true
         answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil
         guard let answer else { return stepBack(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
-        (known, isCurrent) = (answer, isCurrent || home.isHere)
+        known = answer
+        isCurrent = isCurrent || home.isHere
         known?.chunks = []
         switch phase {
         case .idle: break
@@ -146,11 +158,13 @@ package struct DurableCore<Waiter> {
             needsEpoch = false
         case .claiming where answer.state.sealed == 0:
             guard home == .here(isWhole: true), load == nil else { return giveUp(&table, now: moment.monotonic) }
-            (phase, writer) = (.movingIn, DurableWriter(database, stored: (0, 0), limits))
+            phase = .movingIn
+            writer = DurableWriter(database, stored: (0, 0), limits)
             writer?.startOver(from: database.shown, after: answer.state)
         case .claiming, .movingIn:
             guard answer.state.sealed > 0 else { return }
-            (phase, load) = (.loading, load ?? DurableLoad(answer.state, at: table.place(of: database)))
+            phase = .loading
+            load = load ?? DurableLoad(answer.state, at: table.place(of: database))
             load?.resume(in: answer.state.epoch)
         case .loading, .following: take(answer, &table, at: moment)
         case .rewriting: if writer?.isCompacting == false { beginServing(&table) }
@@ -255,7 +269,9 @@ package struct DurableCore<Waiter> {
 
     private mutating func beginServing(_ table: inout CacheTable) {
         table.setReign(at: table.place(of: database), isPrimary: true, leavesTombstones: false)
-        (phase, isWanted, fault) = (.serving, false, nil)
+        phase = .serving
+        isWanted = false
+        fault = nil
         counts.loads += 1
     }
 
@@ -284,7 +300,10 @@ package struct DurableCore<Waiter> {
     /// Called after a failed call or the loss of the home. Keys that came only from the log are kept as a standby.
     private mutating func stepBack(_ table: inout CacheTable, now: UInt64) {
         guard load != nil else { return giveUp(&table, now: now) }
-        (phase, call, needsEpoch, restsUntil) = (.following, nil, true, now + limits.restTime)
+        phase = .following
+        call = nil
+        needsEpoch = true
+        restsUntil = now + limits.restTime
         isWanted = isWanted && home != .away
     }
 
@@ -296,8 +315,12 @@ package struct DurableCore<Waiter> {
         table.setReign(at: table.place(of: database), isPrimary: false, leavesTombstones: false)
         dropSome(&table)
         ended += waiting.map { ($0.waiter, nil) }
-        (load, writer, call) = (nil, nil, nil)
-        (waiting, heldBytes, recent) = ([], 0, RecentWrites())
+        load = nil
+        writer = nil
+        call = nil
+        waiting = []
+        heldBytes = 0
+        recent = RecentWrites()
         isWanted = isWanted && home != .away
         restsUntil = now + (fault == nil ? limits.restTime : limits.idleLookInterval)
     }

@@ -31,8 +31,13 @@ final class DurableHost {
         _ database: DatabaseID, in partition: PartitionID, _ replicas: ReplicaHost, _ keyspace: ShardKeyspace,
         _ log: any DurableLog, _ board: DurableReports, reportChanged: @escaping DurableReportHandler
     ) {
-        (core, self.partition, self.replicas) = (DurableCore(database), partition, replicas)
-        (self.keyspace, self.log, self.board, self.reportChanged) = (keyspace, log, board, reportChanged)
+        core = DurableCore(database)
+        self.partition = partition
+        self.replicas = replicas
+        self.keyspace = keyspace
+        self.log = log
+        self.board = board
+        self.reportChanged = reportChanged
         // A node that joins without the setting may forward a write before it has heard of the switch.
         keyspace.box.contents.table.databases[database.shown.index].refusesGrowth = true
     }
@@ -48,7 +53,8 @@ final class DurableHost {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }
         guard !inPlace(&core, { $0.takesRequests }) else { return .execute }
-        (core.isWanted, hasParked) = (true, true)
+        core.isWanted = true
+        hasParked = true
         advanceAtEndOfTurn()
         return .wait
     }
@@ -114,7 +120,8 @@ final class DurableHost {
 
     /// Tells the core of expired keys and of its home, and removes old keys that have moved in.
     private func lookAround() {
-        let (home, old) = (partition.home, core.database.shown)
+        let home = partition.home
+        let old = core.database.shown
         switch replicas.route(home, isRead: false) {
         case .execute, .full:
             core.home = .here(isWhole: replicas.structureAccess(of: home) == .open)
@@ -125,7 +132,9 @@ final class DurableHost {
                 _ = keyspace.shard.assumeIsolated { $0.clear(home, of: old) }
             }
         case .wait, .read: core.home = .unsure
-        case .forward: (core.home, core.isOwner) = (.away, replicas.isOwner(of: home))
+        case .forward:
+            core.home = .away
+            core.isOwner = replicas.isOwner(of: home)
         }
         replicas.commitDrops()
     }
@@ -139,7 +148,8 @@ final class DurableHost {
         if new != report {
             keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
             reportChanged(core.database, report, new)
-            (report, board[core.database]) = (new, new)
+            report = new
+            board[core.database] = new
         }
         for (waiter, copies) in core.takeEnded() {
             switch waiter {

@@ -42,11 +42,17 @@ package struct DurableLoad {
 
         init(_ chunk: DurableChunk) {
             let bytes = chunk.bytes
-            (number, epoch, hash) = (chunk.number, chunk.epoch, XXH3.hash(bytes.span, seed: 0))
+            number = chunk.number
+            epoch = chunk.epoch
+            hash = XXH3.hash(bytes.span, seed: 0)
         }
     }
 
-    init(_ state: DurableLogState, at place: Int) { (self.state, self.place, from) = (state, place, state.start) }
+    init(_ state: DurableLogState, at place: Int) {
+        self.state = state
+        self.place = place
+        from = state.start
+    }
 
     var request: DurableLogRequest { .page(epoch: state.epoch, lane: lane, from: from) }
 
@@ -59,7 +65,10 @@ package struct DurableLoad {
     mutating func resume(in epoch: UInt64) {
         guard epoch != state.epoch else { return }
         if let number = anchor?.number, number < state.start { anchor = nil }
-        (state.epoch, from, isUnchecked, isDone) = (epoch, anchor?.number ?? state.start, true, false)
+        state.epoch = epoch
+        from = anchor?.number ?? state.start
+        isUnchecked = true
+        isDone = false
     }
 
     /// Takes the answer to `request`. After a fault the keys must be dropped.
@@ -78,16 +87,25 @@ package struct DurableLoad {
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
         }
         if isFirst, lane == .base { table.reserve(keys: state.size.keys, at: place) }
-        if let last = page.chunks.last { (anchor, from) = (Anchor(last), last.number + 1) }
+        if let last = page.chunks.last {
+            anchor = Anchor(last)
+            from = last.number + 1
+        }
         let end = lane == .base ? state.sealed : state.last
         if page.chunks.isEmpty { from = max(from, end + 1) }
         isDone = lane == .tail && from > end
         hasCaughtUp = hasCaughtUp || isDone
-        if lane == .base, from > end { (lane, from, anchor, reader) = (.tail, state.start, nil, DurableRecordReader()) }
+        if lane == .base, from > end {
+            lane = .tail
+            from = state.start
+            anchor = nil
+            reader = DurableRecordReader()
+        }
     }
 
     private mutating func newChunks(of page: DurableLogAnswer) throws(Fault) -> ArraySlice<DurableChunk> {
-        var (chunks, needed) = (page.chunks[...], from)
+        var chunks = page.chunks[...]
+        var needed = from
         let hasSameBase = page.state.start == state.start && page.state.sealed == state.sealed
         if isUnchecked, let anchor {
             guard chunks.popFirst().map(Anchor.init) == anchor else { throw .outdated }
@@ -96,8 +114,12 @@ package struct DurableLoad {
         let needsSameBase = lane == .base || isUnchecked && anchor == nil
         guard hasSameBase || !needsSameBase && page.state.start <= needed else { throw .outdated }
         // A new base has only current hashes, as does the tail after it.
-        if !hasSameBase { (bytes, rehashed) = ((page.state.size.bytes, 0), [:]) }
-        (state, isUnchecked) = (page.state, false)
+        if !hasSameBase {
+            bytes = (page.state.size.bytes, 0)
+            rehashed = [:]
+        }
+        state = page.state
+        isUnchecked = false
         return chunks
     }
 

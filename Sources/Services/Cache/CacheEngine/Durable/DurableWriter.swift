@@ -23,7 +23,9 @@ struct DurableWriter {
     }
 
     init(_ database: DatabaseID, stored: (base: Int, tail: Int), _ limits: DurableLimits) {
-        (self.database, self.stored, self.limits) = (database, stored, limits)
+        self.database = database
+        self.stored = stored
+        self.limits = limits
     }
 
     var isCompacting: Bool { compaction != nil }
@@ -54,7 +56,8 @@ struct DurableWriter {
             compaction?.tailShown = tail.end
         }
         if let done = compaction, done.base.isDone, tail.taken >= done.tailShown, now >= done.sealAt {
-            (append.seals, compaction) = (done.start, nil)
+            append.seals = done.start
+            compaction = nil
             stored = (done.base.byteCount, tail.taken - done.tailAtStart)
         }
         let isNews = !append.tail.isEmpty || append.seals != nil || append.size.keys != state.size.keys

@@ -241,7 +241,8 @@ package struct StoredEntry: Sendable {
 
     /// The value and its metadata, to be stored under a key on another node. Never empty.
     package var encoded: [UInt8] {
-        var (bytes, flat) = ([UInt8](), value)
+        var bytes = [UInt8]()
+        var flat = value
         if case .tree(let elements) = value { flat = .bytes(elements.flat) }
         flat.withBytes { value in
             let times = kind == .hash ? FieldTimes(flat: value) : FieldTimes()

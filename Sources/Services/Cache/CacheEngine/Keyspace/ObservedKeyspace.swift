@@ -88,12 +88,15 @@ package final class ObservedKeyspace: ForwardingKeyspace {
     package func edit(
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
     ) throws(CacheFault) {
-        var (before, after, isChanged) = (0, 0, false)
+        var before = 0
+        var after = 0
+        var isChanged = false
         try base.edit(key, kind, growth: growth) { elements in
             let revision = elements.revision
             before = elements.count
             body(&elements)
-            (after, isChanged) = (elements.count, elements.revision != revision)
+            after = elements.count
+            isChanged = elements.revision != revision
         }
         if isChanged, before + after > 0 { note(key, .edited(before: before, after: after), isNew: before == 0) }
     }

@@ -12,10 +12,16 @@ final class WriteBatch {
 
     func end() {
         depth -= 1
-        if depth == 0 { (hasChanged, hasWritten) = (false, false) }
+        if depth == 0 {
+            hasChanged = false
+            hasWritten = false
+        }
     }
 
-    func noteChange() { (hasChanged, hasWritten) = (depth > 0, depth > 0) }
+    func noteChange() {
+        hasChanged = depth > 0
+        hasWritten = depth > 0
+    }
 
     func noteWrite() { hasWritten = depth > 0 }
 }

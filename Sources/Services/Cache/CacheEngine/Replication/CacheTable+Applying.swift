@@ -99,7 +99,9 @@ extension CacheTable {
                 earliest = min(earliest, max(record.expiresAt, record.staleUntil))
                 continue
             }
-            let (key, keyHash, version) = (key(record.key), keyHash(record), record.version)
+            let key = key(record.key)
+            let keyHash = keyHash(record)
+            let version = record.version
             noteDeparture(of: ref, isEvicted: false, at: place)
             takeOut(ref, key.indexHash, keyHash, place)
             count += 1

@@ -171,7 +171,8 @@ extension CacheTable {
     /// Changes a copy, and charges the account for its growth.
     @discardableResult
     mutating func changeCopy<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
-        let (indexBytes, tombstoneBytes) = (copies[place].indexBytes, copies[place].tombstones.bytes)
+        let indexBytes = copies[place].indexBytes
+        let tombstoneBytes = copies[place].tombstones.bytes
         let result = copies.change(place, body)
         if copies[place].byKeyHash.isVacant {
             copies.change(place) { $0.byKeyHash = PartitionIndex() }

@@ -40,7 +40,8 @@ extension CacheTable {
             let parts = try? EntryCodec.Parts(bytes.span)
         else { return false }
         shedForCopy(bytes.count, now: now)
-        let (key, ref) = (key(parts.key), ref(of: entry.keyHash, at: place))
+        let key = key(parts.key)
+        let ref = ref(of: entry.keyHash, at: place)
         guard ref != 0 else { return false }
         let record = arena.record(ref)
         guard record.version == base.version, record.flags.hasTree, record.hasKey(parts.key), record.kind == parts.kind

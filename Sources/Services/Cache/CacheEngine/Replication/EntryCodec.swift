@@ -127,7 +127,8 @@ enum EntryCodec {
         }
 
         private static func part(_ reader: inout WireReader, of kind: ValueKind) throws(WireFault) -> Part {
-            let (start, total) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+            let start = try reader.number(UInt64.self)
+            let total = try reader.number(UInt64.self)
             guard kind != .bytes, start < total, total < 1 << 48 else { throw .invalid }
             return Part(start: Int(start), total: Int(total))
         }

@@ -54,7 +54,8 @@ extension ReplicaHost {
             heldEffects.bytes + bytes <= HeldEffects.bytesMax
         else { return effect() }
         heldEffects.lastToken += 1
-        let (place, unused) = (place(of: partition), WriteToken(rawValue: heldEffects.lastToken))
+        let place = place(of: partition)
+        let unused = WriteToken(rawValue: heldEffects.lastToken)
         guard let token = replicas[place].awaitPending(token: unused, at: moment) else { return effect() }
         heldEffects.byToken[token, default: []].append((effect, bytes))
         heldEffects.bytes += bytes

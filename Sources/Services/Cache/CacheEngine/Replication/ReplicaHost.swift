@@ -348,7 +348,9 @@ extension ReplicaHost {
 
     /// Passes on what a review may have changed. Plain writes and acknowledgements cause none.
     private func noteReview(at place: Int) {
-        let (partition, before, wanted) = (partition(at: place), reviews[place], copiesWanted)
+        let partition = partition(at: place)
+        let before = reviews[place]
+        let wanted = copiesWanted
         let after = ask(place) {
             Review(
                 isServing: $0.isServing, leavesTombstones: $0.dropsLeaveTombstones, isSolo: $0.isSolo,
@@ -410,7 +412,8 @@ extension ReplicaHost {
         while !ended.isEmpty || !rerouted.isEmpty {
             var ended = ended
             let rerouted = rerouted
-            (self.ended, self.rerouted) = ([], [])
+            self.ended = []
+            self.rerouted = []
             for (token, end) in ended where !runHeldEffects(token) { observer?.ended(token, end) }
             ended.removeAll(keepingCapacity: true)
             if self.ended.isEmpty { swap(&ended, &self.ended) }

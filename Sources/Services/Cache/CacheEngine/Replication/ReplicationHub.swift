@@ -229,7 +229,8 @@ extension ReplicationHub {
         guard !isClosed else { return }
         writeMessages()
         for place in hosts.indices where !inputs[place].isEmpty {
-            let (host, batch) = (hosts[place], inputs[place])
+            let host = hosts[place]
+            let batch = inputs[place]
             inputs[place] = []
             host.loop.executeHereOrThere { host.take(batch) }
         }

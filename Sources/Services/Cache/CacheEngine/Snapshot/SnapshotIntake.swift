@@ -110,7 +110,8 @@ final class SnapshotIntake: @unchecked Sendable {
     }
 
     private func take(_ entry: Span<UInt8>, _ version: Version, of partition: PartitionID, at place: Int) -> Restored {
-        let (box, now) = (keyspace.box, keyspace.now)
+        let box = keyspace.box
+        let now = keyspace.now
         guard EntryCodec.isPart(entry) else { return box.contents.table.restore(entry, version, at: place, now: now) }
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: partition) ?? TreeEntry()

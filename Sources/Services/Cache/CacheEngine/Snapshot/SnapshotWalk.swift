@@ -43,7 +43,10 @@ package struct SnapshotWalk: Sendable {
     package var isReady: Bool { isDone || finishedBytes >= Self.blockBytes }
 
     package mutating func takeBlocks() -> [SnapshotBlock] {
-        defer { (blocks, finishedBytes) = ([], 0) }
+        defer {
+            blocks = []
+            finishedBytes = 0
+        }
         return blocks
     }
 
@@ -160,7 +163,8 @@ extension ReplicaStanding {
     /// - Parameter isOvertaken: marks the standing as overtaken, even if the block does not.
     init(_ block: SnapshotBlock, isOvertaken: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
-        let (confirmedAt, floor) = (try reader.number(UInt64.self), try reader.number(UInt64.self))
+        let confirmedAt = try reader.number(UInt64.self)
+        let floor = try reader.number(UInt64.self)
         let wasOvertaken = try reader.flag()
         try reader.finish()
         self.init(confirmedAt: confirmedAt, floor: floor, isOvertaken: isOvertaken || wasOvertaken)

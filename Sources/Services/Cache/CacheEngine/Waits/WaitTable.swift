@@ -166,7 +166,8 @@ struct WaitTable {
 
     /// The first position whose ticket does not precede this one.
     private static func position(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
-        var (low, high) = (0, line.count)
+        var low = 0
+        var high = line.count
         while low < high {
             let middle = (low + high) / 2
             if line[middle].precedes(ticket) { low = middle + 1 } else { high = middle }

@@ -24,7 +24,8 @@ package struct BreakerGate: Sendable {
     package mutating func admit(
         _ request: LeaseRequest, at now: UInt64, _ passage: (String) -> Passage
     ) -> (request: LeaseRequest, turns: [String]) {
-        var (admitted, turns) = (request, [String]())
+        var admitted = request
+        var turns = [String]()
         admitted.queues = request.queues.filter { queue in
             switch passage(queue) {
             case .all: return true

@@ -14,7 +14,10 @@ package struct JobLimit: Hashable, Sendable {
     package var concurrency: Int?
     package var rate: JobRate?
 
-    package init(concurrency: Int? = nil, rate: JobRate? = nil) { (self.concurrency, self.rate) = (concurrency, rate) }
+    package init(concurrency: Int? = nil, rate: JobRate? = nil) {
+        self.concurrency = concurrency
+        self.rate = rate
+    }
 }
 
 /// At most `count` leases begin within any `per` milliseconds.
@@ -22,7 +25,10 @@ package struct JobRate: Hashable, Sendable {
     package var count: Int
     package var per: UInt64
 
-    package init(count: Int, per: UInt64) { (self.count, self.per) = (count, per) }
+    package init(count: Int, per: UInt64) {
+        self.count = count
+        self.per = per
+    }
 }
 
 /// A limit that the jobs of one queue with the same key share. The newest job's limit applies to all of them.
@@ -30,7 +36,10 @@ package struct KeyLimit: Hashable, Sendable {
     package var key: String
     package var limit: JobLimit
 
-    package init(key: String, _ limit: JobLimit) { (self.key, self.limit) = (key, limit) }
+    package init(key: String, _ limit: JobLimit) {
+        self.key = key
+        self.limit = limit
+    }
 }
 
 package struct KeyFigures: Hashable, Sendable {
@@ -54,7 +63,10 @@ package struct FollowUp: Hashable, Sendable {
     package var trigger: Trigger
     package var job: NewJob
 
-    package init(on trigger: Trigger, _ job: NewJob) { (self.trigger, self.job) = (trigger, job) }
+    package init(on trigger: Trigger, _ job: NewJob) {
+        self.trigger = trigger
+        self.job = job
+    }
 }
 
 /// Where a job is sent. The URL and the header values are secrets; `origin` and the header names are not.
@@ -63,7 +75,10 @@ package struct PushTarget: Hashable, Sendable {
         package var name: String
         package var value: String
 
-        package init(_ name: String, _ value: String) { (self.name, self.value) = (name, value) }
+        package init(_ name: String, _ value: String) {
+            self.name = name
+            self.value = value
+        }
     }
 
     package var url: String
@@ -71,7 +86,9 @@ package struct PushTarget: Hashable, Sendable {
     package var headers: [Header]
 
     package init(url: String, origin: String, headers: [Header] = []) {
-        (self.url, self.origin, self.headers) = (url, origin, headers)
+        self.url = url
+        self.origin = origin
+        self.headers = headers
     }
 
     var withoutSecrets: PushTarget {
@@ -98,7 +115,9 @@ package struct PushMessage: Hashable, Sendable {
     package var isRedacted = false
 
     package init(_ kind: Kind, method: String, _ target: PushTarget) {
-        (self.kind, self.method, self.target) = (kind, method, target)
+        self.kind = kind
+        self.method = method
+        self.target = target
     }
 }
 

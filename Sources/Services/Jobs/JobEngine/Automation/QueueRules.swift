@@ -32,7 +32,8 @@ package struct RulesChange: Hashable, Sendable {
     package var members: [Member]
 
     package init(_ values: QueueRules = QueueRules(), _ members: [Member] = []) {
-        (self.values, self.members) = (values, members)
+        self.values = values
+        self.members = members
     }
 
     func applied(to rules: QueueRules) -> QueueRules {

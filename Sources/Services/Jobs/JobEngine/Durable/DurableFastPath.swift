@@ -35,7 +35,8 @@ package struct DurableFastPath: Sendable {
             !uncommitted.contains(where: { $0.group == call.group }), var state = state(of: call.group, status),
             !state.hasGarbage, append.epoch == state.epoch, append.number == state.last + 1
         else { return nil }
-        (state.last, state.size) = (append.number, append.size)
+        state.last = append.number
+        state.size = append.size
         return state
     }
 
@@ -54,7 +55,12 @@ package struct DurableFastPath: Sendable {
 
     /// Trusts nothing until the log is applied through `last`. Returns the tickets of the appends that it forgets.
     mutating func reset(through last: LogIndex) -> [UInt64] {
-        defer { (barrier, lastOther, uncommitted, latest) = (last, last, [], [:]) }
+        defer {
+            barrier = last
+            lastOther = last
+            uncommitted = []
+            latest = [:]
+        }
         return uncommitted.map(\.ticket)
     }
 }

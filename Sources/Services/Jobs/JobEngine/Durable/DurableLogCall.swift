@@ -16,7 +16,10 @@ package struct DurableLogCall: Hashable, Sendable {
         case figures = 5
     }
 
-    package init(group: UInt8, _ request: DurableLogRequest) { (self.group, self.request) = (group, request) }
+    package init(group: UInt8, _ request: DurableLogRequest) {
+        self.group = group
+        self.request = request
+    }
 
     package func partition(of count: Int) -> JobPartitionID { JobPartitionID(logOf: group, count: count) }
 
@@ -50,7 +53,8 @@ package struct DurableLogCall: Hashable, Sendable {
         case .claim: request = .claim
         case .append:
             var append = DurableAppend(epoch: try reader.number(), number: try reader.number())
-            (append.base, append.tail) = (try reader.data(), try reader.data())
+            append.base = try reader.data()
+            append.tail = try reader.data()
             append.seals = try reader.optionalNumber()
             append.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
             request = .append(append)
@@ -81,10 +85,13 @@ extension DurableLogAnswer {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         self.init(DurableLogState())
-        (state.epoch, state.last) = (try reader.number(), try reader.number())
-        (state.start, state.sealed) = (try reader.number(), try reader.number())
+        state.epoch = try reader.number()
+        state.last = try reader.number()
+        state.start = try reader.number()
+        state.sealed = try reader.number()
         state.size = DurableSize(keys: try reader.count(), bytes: try reader.count())
-        (state.hasGarbage, isDiskShort) = (try reader.flag(), try reader.flag())
+        state.hasGarbage = try reader.flag()
+        isDiskShort = try reader.flag()
         chunks = try reader.list(max: Self.chunksMax) { reader throws(WireFault) in
             DurableChunk(number: try reader.number(), epoch: try reader.number(), bytes: try reader.data())
         }

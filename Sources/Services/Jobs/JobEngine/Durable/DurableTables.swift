@@ -73,13 +73,17 @@ final class DurableTables {
             try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
             row.chunks += 1
         }
-        (row.state.last, row.state.size) = (append.number, append.size)
+        row.state.last = append.number
+        row.state.size = append.size
         if let start = append.seals, start > 0 {
-            (row.state.start, row.state.sealed, row.state.hasGarbage) = (start, append.number, true)
+            row.state.start = start
+            row.state.sealed = append.number
+            row.state.hasGarbage = true
         }
         if row.state.hasGarbage {
             let count = try trim(group, .base, before: row.state.start) + trim(group, .tail, before: row.state.start)
-            (row.chunks, row.state.hasGarbage) = (row.chunks - count, count > 0)
+            row.chunks -= count
+            row.state.hasGarbage = count > 0
         }
         rows[group] = row
         unsaved.insert(group)
@@ -105,7 +109,8 @@ final class DurableTables {
     private func page(
         of group: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
     ) throws(DatabaseFault) -> [DurableChunk] {
-        var (bytes, isSound) = (0, true)
+        var bytes = 0
+        var isSound = true
         let select = selectChunks.bind(Self.id(group, lane, first)).bind(Self.id(group, lane, last))
         let chunks = try select.bind(DurableLogAnswer.chunksMax).prefix { row -> DurableChunk? in
             guard bytes < Self.pageBytes else { return nil }
@@ -122,8 +127,12 @@ final class DurableTables {
         if let row = rows[group] { return row }
         rows[group] = try selectGroup.bind(Int(group)).first {
             var state = DurableLogState()
-            (state.epoch, state.last, state.start, state.sealed) = ($0.uint(0), $0.uint(1), $0.uint(2), $0.uint(3))
-            (state.size, state.hasGarbage) = (DurableSize(keys: $0.int(4), bytes: $0.int(5)), $0.int(6) != 0)
+            state.epoch = $0.uint(0)
+            state.last = $0.uint(1)
+            state.start = $0.uint(2)
+            state.sealed = $0.uint(3)
+            state.size = DurableSize(keys: $0.int(4), bytes: $0.int(5))
+            state.hasGarbage = $0.int(6) != 0
             return Row(state: state, chunks: $0.int(7))
         }
         return rows[group]

@@ -132,9 +132,12 @@ extension CopyMessage {
         case .noCopy: self = .noCopy(log: try reader.number())
         case .part:
             var part = SnapshotPart()
-            (part.log, part.transfer) = (try reader.number(), try reader.number())
-            (part.term, part.offset) = (try reader.term(), try reader.number())
-            (part.last, part.members) = (try reader.logPosition(), try reader.raftMembers())
+            part.log = try reader.number()
+            part.transfer = try reader.number()
+            part.term = try reader.term()
+            part.offset = try reader.number()
+            part.last = try reader.logPosition()
+            part.members = try reader.raftMembers()
             part.isLast = try reader.flag()
             let length = Int(try reader.number(UInt32.self))
             guard length <= SnapshotPart.bytesMax else { throw .tooLong }

@@ -33,7 +33,8 @@ package struct JobBootstrap: Sendable {
         package var draft: JobManifest?
 
         package init(manifest: JobManifest? = nil, draft: JobManifest? = nil) {
-            (self.manifest, self.draft) = (manifest, draft)
+            self.manifest = manifest
+            self.draft = draft
         }
 
         /// The partitions of `next` that name this node as their founder, although it does not remember having agreed
@@ -84,8 +85,11 @@ package struct JobBootstrap: Sendable {
         own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record(),
         isRenamed: Bool = false
     ) {
-        (self.own, self.partitions, self.seed) = (own, partitions, seed)
-        (self.roster, self.record) = (roster, record)
+        self.own = own
+        self.partitions = partitions
+        self.seed = seed
+        self.roster = roster
+        self.record = record
         isUnconfirmed = record.manifest?.partitions.allSatisfy { $0.founder.id == own.id } ?? false
         self.isRenamed = isRenamed
     }
@@ -152,8 +156,12 @@ extension JobBootstrap {
     }
 
     private mutating func adopt(_ manifest: JobManifest) -> [JobBootstrapDirective] {
-        (record, isUnconfirmed) = (Record(manifest: manifest), false)
-        (givenUp, renewed, agreed, asked) = (nil, [:], [], [])
+        record = Record(manifest: manifest)
+        isUnconfirmed = false
+        givenUp = nil
+        renewed = [:]
+        agreed = []
+        asked = []
         return keep() + [.changed]
     }
 
@@ -186,16 +194,23 @@ extension JobBootstrap {
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], logs: [JobPartitionID: UInt64] = [:],
         using random: inout some RandomNumberGenerator
     ) -> [JobBootstrapDirective] {
-        (givenUp, renewed, self.logs) = (nodes, founders, logs)
-        (record.draft, agreed, asked) = (nil, [], [])
+        givenUp = nodes
+        renewed = founders
+        self.logs = logs
+        record.draft = nil
+        agreed = []
+        asked = []
         return advance(using: &random)
     }
 
     /// The others have not agreed in time: nobody is given up.
     package mutating func stopGivingUp() {
         guard givenUp != nil else { return }
-        (givenUp, renewed) = (nil, [:])
-        (record.draft, agreed, asked) = (nil, [], [])
+        givenUp = nil
+        renewed = [:]
+        record.draft = nil
+        agreed = []
+        asked = []
     }
 }
 
@@ -276,8 +291,10 @@ extension JobBootstrap {
     package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64)
         -> [JobBootstrapDirective]
     {
-        let (rivals, since) = (rivals, worthlessSince ?? now)
-        (outrankedBy, worthlessSince) = ([], nil)
+        let rivals = rivals
+        let since = worthlessSince ?? now
+        outrankedBy = []
+        worthlessSince = nil
         if isAlone || use[own.id] == .used && !isRenamed || manifests.count > rivals.count { isUnconfirmed = false }
         if !isUnconfirmed { isRenamed = false }
         guard !rivals.isEmpty else { return [] }
@@ -294,7 +311,8 @@ extension JobBootstrap {
         else { return [] }
         worthlessSince = since
         guard now >= since + Self.yieldTime else { return [] }
-        (outrankedBy, worthlessSince) = ([], nil)
+        outrankedBy = []
+        worthlessSince = nil
         // Told at once, or the others would count this node's next job for the record that it has given up.
         return adopt(winner) + linked.keys.sorted().map { .ask($0, .begun(winner)) }
     }

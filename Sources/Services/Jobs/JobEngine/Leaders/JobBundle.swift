@@ -6,7 +6,8 @@ package struct JobBundle {
     private var settlements: [Settlement] = []
     /// The jobs of each command.
     private var counts: [Int] = []
-    private var (jobCount, byteCount) = (0, 0)
+    private var jobCount = 0
+    private var byteCount = 0
 
     private static let bytesMax = 256 << 10
 
@@ -14,7 +15,8 @@ package struct JobBundle {
 
     /// False: the command has to go without these, and nothing has changed.
     package mutating func add(_ command: JobCommand) -> Bool {
-        let (count, bytes): (Int, Int) = (Self.jobCount(of: command), command.byteCount)
+        let count: Int = Self.jobCount(of: command)
+        let bytes: Int = command.byteCount
         guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= Self.bytesMax else {
             return false
         }
@@ -26,7 +28,8 @@ package struct JobBundle {
             return false
         }
         counts.append(count)
-        (jobCount, byteCount) = (jobCount + count, byteCount + bytes)
+        jobCount += count
+        byteCount += bytes
         return true
     }
 

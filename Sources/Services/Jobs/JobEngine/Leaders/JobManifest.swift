@@ -9,7 +9,10 @@ package struct JobManifest: Hashable, Sendable {
         /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
         package let founder: RaftMember
 
-        package init(log: UInt64, founder: RaftMember) { (self.log, self.founder) = (log, founder) }
+        package init(log: UInt64, founder: RaftMember) {
+            self.log = log
+            self.founder = founder
+        }
     }
 
     /// Random: jobs begin once in the life of a cluster.
@@ -19,7 +22,9 @@ package struct JobManifest: Hashable, Sendable {
     package let partitions: [Partition]
 
     package init(id: UInt64, revision: UInt32, partitions: [Partition]) {
-        (self.id, self.revision, self.partitions) = (id, revision, partitions)
+        self.id = id
+        self.revision = revision
+        self.partitions = partitions
     }
 
     package subscript(id: JobPartitionID) -> Partition { partitions[Int(id.rawValue)] }
@@ -39,7 +44,8 @@ extension WireWriter {
 
 extension WireReader {
     package mutating func jobManifest() throws(WireFault) -> JobManifest {
-        let (id, revision): (UInt64, UInt32) = (try number(), try number())
+        let id: UInt64 = try number()
+        let revision: UInt32 = try number()
         let count = Int(try number(UInt16.self))
         guard 1...JobPartitionID.countMax ~= count else { throw .invalid }
         var partitions: [JobManifest.Partition] = []

@@ -41,7 +41,9 @@ package struct JobMessage: Hashable, Sendable {
     package static let size = 11
 
     package init(_ kind: Kind, number: UInt64 = 0, _ partition: JobPartitionID = JobPartitionID(rawValue: 0)) {
-        (self.kind, self.number, self.partition) = (kind, number, partition)
+        self.kind = kind
+        self.number = number
+        self.partition = partition
     }
 
     /// The whole message. `capacity`: about the length of the body.

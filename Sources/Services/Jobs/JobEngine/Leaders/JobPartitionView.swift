@@ -22,7 +22,9 @@ package struct JobOutage: Hashable, Sendable {
     package var isLasting: Bool
 
     package init(unreachable: [NodeID] = [], broken: [NodeID] = [], isLasting: Bool = false) {
-        (self.unreachable, self.broken, self.isLasting) = (unreachable, broken, isLasting)
+        self.unreachable = unreachable
+        self.broken = broken
+        self.isLasting = isLasting
     }
 
     package var nodes: [NodeID] { (unreachable + broken).sorted() }
@@ -64,8 +66,13 @@ package struct JobPartitionView: Sendable {
         let known = copies.filter { $0.value.members != .none }
         let latest = leader ?? known.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
         members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
-        (self.id, self.homes, self.copies, self.leader) = (id, homes, copies, leader?.key)
-        (revision, self.favourite, self.peers) = (manifest.revision, favourite, peers)
+        self.id = id
+        self.homes = homes
+        self.copies = copies
+        self.leader = leader?.key
+        revision = manifest.revision
+        self.favourite = favourite
+        self.peers = peers
     }
 
     private func report(of node: NodeID) -> JobReport? {

@@ -60,7 +60,10 @@ package struct JobReport: Hashable, Sendable {
         /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
 
-        package init(log: UInt64, _ state: State) { (self.log, self.state) = (log, state) }
+        package init(log: UInt64, _ state: State) {
+            self.log = log
+            self.state = state
+        }
     }
 }
 
@@ -99,18 +102,22 @@ extension JobReport {
         var reader = WireReader(bytes)
         if hasNotes {
             var notes = Notes()
-            (notes.use, notes.isRestoring) = (try reader.word(), try reader.flag())
+            notes.use = try reader.word()
+            notes.isRestoring = try reader.flag()
             notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
             notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
             self.notes = notes
         }
-        (revision, mayLead) = (try reader.number(), try reader.flag())
+        revision = try reader.number()
+        mayLead = try reader.flag()
         while reader.remaining > 0 {
             let id = try reader.jobPartition()
             var copy = Copy(log: try reader.number(), try reader.word())
             copy.term = try reader.term()
-            (copy.isLeader, copy.isSettled) = (try reader.flag(), try reader.flag())
-            (copy.last, copy.members) = (try reader.logPosition(), try reader.raftMembers())
+            copy.isLeader = try reader.flag()
+            copy.isSettled = try reader.flag()
+            copy.last = try reader.logPosition()
+            copy.members = try reader.raftMembers()
             for _ in 0..<(try reader.number(UInt8.self)) { copy.behind.append(try reader.logIndex().rawValue) }
             let length = Int(try reader.number(UInt32.self))
             guard length <= Self.troubleBytesMax else { throw .tooLong }

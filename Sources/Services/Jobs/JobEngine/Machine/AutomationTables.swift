@@ -17,7 +17,9 @@ final class AutomationTables {
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.isRaised(database) else { return nil }
         self.database = database
-        (rules, keys, schedules) = (try RuleTable(database), try KeyTable(database), try ScheduleTable(database))
+        rules = try RuleTable(database)
+        keys = try KeyTable(database)
+        schedules = try ScheduleTable(database)
         isSuspended = try database.prepare("SELECT 1 FROM suspension").first { _ in true } ?? false
         insertPlan = try database.prepare("INSERT INTO plans (id, plan) VALUES (?, ?)")
         selectPlan = try database.prepare("SELECT plan FROM plans WHERE id = ?")
@@ -103,7 +105,9 @@ final class RuleTable {
 
     func set(_ rules: QueueRules, of queue: QueueRow, at time: UInt64) throws(DatabaseFault) {
         guard rules != QueueRules() else {
-            (rows[queue.id], byName[queue.name], throttled[queue.id]) = (nil, nil, nil)
+            rows[queue.id] = nil
+            byName[queue.name] = nil
+            throttled[queue.id] = nil
             freed.insert(queue.id)
             return try delete.bind(queue.id.rawValue).run()
         }

@@ -57,7 +57,10 @@ extension JobMachine {
         job.extras.insert(.plan)
         guard let limit = plan.limit else { return }
         job.extras.insert(.limit)
-        if job.state == .ready { (job.state, job.rank) = (.held, time) }
+        if job.state == .ready {
+            job.state = .held
+            job.rank = time
+        }
         try automation.keys.add(job, limit)
     }
 

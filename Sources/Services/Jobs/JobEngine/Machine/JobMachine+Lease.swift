@@ -7,7 +7,9 @@ extension JobMachine {
         var grant = Grant(request)
         for name in request.queues {
             guard let place = queues.place(of: name), !queues.rows[place].isPaused else { continue }
-            let (queue, room, before) = (queues.rows[place].id, room(in: place), grant.jobs.count)
+            let queue = queues.rows[place].id
+            let room = room(in: place)
+            let before = grant.jobs.count
             // Damaged jobs make no answer short: the next ones are looked at.
             while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
                 let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))

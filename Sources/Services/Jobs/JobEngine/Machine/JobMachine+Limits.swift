@@ -43,10 +43,8 @@ extension JobMachine {
     /// Lets rates go on whose time has come. Returns whether there may be more.
     func reopenRates() throws(DatabaseFault) -> Bool {
         guard let automation else { return false }
-        let (open, keys) = (
-            automation.rules.throttled.filter { $0.value <= time }.keys,
-            try automation.keys.due(JobLimits.jobsPerEntryMax, at: time)
-        )
+        let open = automation.rules.throttled.filter { $0.value <= time }.keys
+        let keys = try automation.keys.due(JobLimits.jobsPerEntryMax, at: time)
         if !open.isEmpty || !keys.isEmpty { beginChange() }
         for queue in open { try automation.rules.changeWindow(of: queue) { $0.prune(at: time) } }
         for key in keys { automation.keys.touch(key) }

@@ -56,7 +56,10 @@ extension JobMachine {
             try notes.deleteNotes(of: job.id)
             job.extras.remove(.notes)
         }
-        (job.attempt, job.lostCount, job.token, job.ending) = (0, 0, JobToken(rawValue: 0), .running)
+        job.attempt = 0
+        job.lostCount = 0
+        job.token = JobToken(rawValue: 0)
+        job.ending = .running
         try tables.update(job)
     }
 
@@ -72,7 +75,8 @@ extension JobMachine {
 
     /// For the workers that wait for a queue which was paused or full: of each type, as many jobs as it has room for.
     func noteReadyJobs(of place: Int) throws(DatabaseFault) {
-        let (row, room) = (queues.rows[place], min(room(in: place), JobLimits.jobsPerEntryMax))
+        let row = queues.rows[place]
+        let room = min(room(in: place), JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
         var type = ""
         for _ in 0..<JobLimits.jobsPerEntryMax {

@@ -37,7 +37,8 @@ extension JobMachine {
             figures.deadRecently = try tables.count(
                 .dead, in: row.id, since: time - min(time, JobLimits.recentTime), max: JobLimits.rowsPerPageMax)
         }
-        (figures.enqueued, figures.completed) = (UInt64(row.enqueued), UInt64(row.completed))
+        figures.enqueued = UInt64(row.enqueued)
+        figures.completed = UInt64(row.completed)
         figures.failed = UInt64(row.failed)
         figures.setup = automation?.rules.rows[row.id]?.setup
         figures.setup?.rules.target = automation?.rules[row.id]?.target?.withoutSecrets

@@ -33,7 +33,8 @@ extension JobMachine {
         _ row: ScheduleTable.Row?, with details: ScheduleDetails, at now: UInt64, _ table: ScheduleTable
     ) throws(DatabaseFault) -> JobAnswer {
         guard details != row?.details else { return .schedules([details]) }
-        let (revision, timing) = (beginChange(), row?.timing)
+        let revision = beginChange()
+        let timing = row?.timing
         let goesOn =
             timing?.cron == details.schedule.cron && timing?.zone == details.schedule.zone && timing?.isPaused == false
         try table.save(

@@ -62,7 +62,8 @@ final class JobMachine {
         } catch {
             throw .database(error)
         }
-        (self.database, self.partition) = (database, partition)
+        self.database = database
+        self.partition = partition
     }
 
     private static func readLast(_ database: Database) throws(DatabaseFault) -> LastEntry {
@@ -123,14 +124,16 @@ extension JobMachine {
     func raise() throws(DatabaseFault) {
         guard automation == nil else { return }
         try JobSchema.raise(database)
-        (automation, isChanged) = (try AutomationTables(database), true)
+        automation = try AutomationTables(database)
+        isChanged = true
     }
 
     /// Creates the table at the first step.
     func stepsForWriting() throws(DatabaseFault) -> StepTable {
         if let steps { return steps }
         try JobSchema.addSteps(database)
-        (groups, steps) = (groups == nil ? try DurableTables(database) : groups, try StepTable(database))
+        groups = groups == nil ? try DurableTables(database) : groups
+        steps = try StepTable(database)
         guard let steps else { preconditionFailure("the table of steps was not created") }
         return steps
     }
@@ -281,7 +284,8 @@ extension JobMachine {
         let place = queues.place(of: job.queue)
         if state != job.state { noteVacancy(job) }
         queues[place].remove(job)
-        (job.state, job.rank) = (state, rank)
+        job.state = state
+        job.rank = rank
         queues[place].add(job)
         switch state {
         case .ready: noteReady(job, place)

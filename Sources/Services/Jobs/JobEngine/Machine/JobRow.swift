@@ -80,8 +80,12 @@ struct JobHead: Sendable {
     let tags: [String]
 
     init(_ job: NewJob) {
-        (priority, attemptsMax, timeout) = (job.priority, job.attemptsMax, job.timeout)
-        (backoff, unique, tags) = (job.backoff, job.unique, job.tags)
+        priority = job.priority
+        attemptsMax = job.attemptsMax
+        timeout = job.timeout
+        backoff = job.backoff
+        unique = job.unique
+        tags = job.tags
     }
 
     var bytes: [UInt8] {

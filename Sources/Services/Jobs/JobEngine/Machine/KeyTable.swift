@@ -61,7 +61,10 @@ final class KeyTable {
 
     func takeTouched() -> [Key] {
         guard !touched.isEmpty else { return [] }
-        defer { (touched, isTouched) = ([], []) }
+        defer {
+            touched = []
+            isTouched = []
+        }
         return touched
     }
 }

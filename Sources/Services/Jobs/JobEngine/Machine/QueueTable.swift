@@ -123,6 +123,8 @@ extension QueueRow {
         if !row.isNull(3) { retention = JobRetention(count: row.int(3), age: row.uint(4), bytes: row.int(5)) }
         for state in JobState.allCases { self[state] = row.int(6 + Int32(state.rawValue)) }
         settledBytes = row.int(14)
-        (enqueued, completed, failed) = (row.int(15), row.int(16), row.int(17))
+        enqueued = row.int(15)
+        completed = row.int(16)
+        failed = row.int(17)
     }
 }

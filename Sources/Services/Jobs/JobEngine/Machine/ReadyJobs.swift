@@ -5,7 +5,9 @@ package struct ReadyJobs: Hashable, Sendable {
     package var count: Int
 
     package init(queue: String, type: String, count: Int) {
-        (self.queue, self.type, self.count) = (queue, type, count)
+        self.queue = queue
+        self.type = type
+        self.count = count
     }
 }
 

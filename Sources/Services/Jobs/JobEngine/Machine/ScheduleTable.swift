@@ -85,7 +85,8 @@ final class ScheduleTable {
 
     private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
         let rows: [Row?] = try select.all { row in
-            let (timing, bytes) = (ScheduleTiming(row), row.blob(12))
+            let timing = ScheduleTiming(row)
+            let bytes = row.blob(12)
             var reader = WireReader(bytes.span)
             guard let job = try? NewJob(readingWithPlan: &reader) else { return nil }
             var schedule = Schedule(cron: timing.cron, zone: timing.zone, job: job)

@@ -82,7 +82,8 @@ enum RedoCodec {
                     term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
             }
             for _ in 0..<(try reader.number(UInt32.self)) {
-                let (position, kind) = (try reader.logPosition(), try reader.word(RaftContent.Kind.self))
+                let position = try reader.logPosition()
+                let kind = try reader.word(RaftContent.Kind.self)
                 let content = try RaftContent(kind, reading: try reader.data())
                 write.entries.append(RaftEntry(index: position.index, term: position.term, content))
             }

@@ -77,7 +77,9 @@ package struct RedoCore: Sendable {
     private var awaited: UInt64 = 0
 
     package init(_ limits: RedoLimits = RedoLimits(), seed: UInt64) {
-        (self.limits, latestGeneration, space) = (limits, seed, RingSpace(bytes: limits.ringBytes))
+        self.limits = limits
+        latestGeneration = seed
+        space = RingSpace(bytes: limits.ringBytes)
     }
 
     /// New writes are staged under a mark, so the database cannot refuse them.
@@ -93,13 +95,17 @@ extension RedoCore {
     /// - Parameter isAwaited: somebody waits for the entries that these tasks apply.
     package mutating func take(_ tasks: [JobTask], isAwaited: Bool) {
         guard !tasks.isEmpty else { return }
-        var (isUrgent, commits, isTick) = (isAwaited, !isArmed, false)
+        var isUrgent = isAwaited
+        var commits = !isArmed
+        var isTick = false
         for task in tasks {
             switch task {
             case .write(let write): if !gather(write) { commits = true }
             case .apply, .release: break
             case .read, .fetch, .checksum: isUrgent = true
-            case .tidy: (commits, isTick) = (true, true)
+            case .tidy:
+                commits = true
+                isTick = true
             }
         }
         if backlog.isEmpty { backlog = tasks } else { backlog += tasks }
@@ -118,7 +124,8 @@ extension RedoCore {
     /// The database has committed. `allowsRing`: it is a file in use, on a disk with plenty of room.
     package mutating func noteCommit(through write: UInt64?, allowsRing: Bool) {
         committed = max(committed, write ?? 0)
-        (synced, self.allowsRing) = (max(synced, committed), allowsRing)
+        synced = max(synced, committed)
+        self.allowsRing = allowsRing
         space.free(through: committed)
         // The ring itself may have made the disk tight, so the next one must not follow at once.
         if !allowsRing { dropRing(resting: limits.failureTicks) }
@@ -136,7 +143,9 @@ extension RedoCore {
         awaitsCheckpoint = false
         guard phase == .arming(generation: generation) else { return }
         guard isStored else { return dropRing(resting: limits.failureTicks) }
-        (phase, barrier, space) = (.armed(generation: generation), lastWrite, RingSpace(bytes: limits.ringBytes))
+        phase = .armed(generation: generation)
+        barrier = lastWrite
+        space = RingSpace(bytes: limits.ringBytes)
     }
 
     /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the mark covers it.
@@ -219,7 +228,8 @@ extension RedoCore {
         guard isArmed else { return false }
         let size = write.entries.reduce(0) { $0 + $1.size }
         guard gathered.bytes.count + size <= limits.batchBytesMax else {
-            (barrier, gathered) = (write.number, WireWriter())
+            barrier = write.number
+            gathered = WireWriter()
             return false
         }
         if gathered.bytes.isEmpty { gathered = WireWriter(capacity: size + 128) }

@@ -15,11 +15,16 @@ struct RedoDemand: Sendable {
     func isIdle(_ limits: RedoLimits) -> Bool { idleTicks >= limits.idleTicks }
 
     mutating func note(_ write: RaftWrite) {
-        if write.entries.contains(where: Self.isChangeOfClient) { (window.writes, idleTicks) = (window.writes + 1, 0) }
+        if write.entries.contains(where: Self.isChangeOfClient) {
+            window.writes += 1
+            idleTicks = 0
+        }
     }
 
     mutating func tick(_ limits: RedoLimits) {
-        (restTicks, idleTicks, window.ticks) = (max(0, restTicks - 1), idleTicks + 1, window.ticks + 1)
+        restTicks = max(0, restTicks - 1)
+        idleTicks += 1
+        window.ticks += 1
         if window.ticks >= limits.windowTicks { window = (0, 0) }
     }
 

@@ -13,7 +13,8 @@ struct RingSpace: Sendable {
     /// The place in the file for a batch that ends with this write. It never wraps around. Nil: the ring is full.
     mutating func allot(_ bytes: Int, through write: UInt64) -> Range<Int>? {
         let block = RedoCodec.blockBytes
-        let (size, rest) = ((bytes + block - 1) / block * block, capacity - position % capacity)
+        let size = (bytes + block - 1) / block * block
+        let rest = capacity - position % capacity
         let start = size > rest ? position + rest : position
         guard start + size - (kept.first?.start ?? start) <= capacity else { return nil }
         kept.append((write, start))

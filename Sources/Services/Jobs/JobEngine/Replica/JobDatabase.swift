@@ -72,7 +72,8 @@ package final class JobDatabase {
 
     private func restart(_ hardState: RaftHardState) throws(DatabaseFault) {
         try log.clear()
-        (log.state.hardState, needsSave) = (hardState, true)
+        log.state.hardState = hardState
+        needsSave = true
         adoptState()
         try commit()
     }
@@ -85,7 +86,8 @@ extension JobDatabase {
     package func stage(_ tasks: [JobTask], admitting admission: Admission = .all) throws(DatabaseFault) -> JobResults {
         if !database.isInTransaction { try machine.begin() }
         var results = JobResults()
-        let (before, wasAlone) = (log.state, isAlone(with: tasks))
+        let before = log.state
+        let wasAlone = isAlone(with: tasks)
         for task in tasks {
             switch task {
             case .write(let write): try keep(write, admission, &results)
@@ -146,7 +148,8 @@ extension JobDatabase {
     }
 
     package func status() throws(DatabaseFault) -> JobDatabaseStatus {
-        let (due, wake) = (try machine.tables.deadlines(), try machine.automation?.nextWake)
+        let due = try machine.tables.deadlines()
+        let wake = try machine.automation?.nextWake
         return JobDatabaseStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
@@ -196,7 +199,8 @@ extension JobDatabase {
     /// Has the next commit store this mark, or remove the stored one.
     package func stage(checkpoint: RedoCheckpoint?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
-        (self.checkpoint, needsSave) = (checkpoint, true)
+        self.checkpoint = checkpoint
+        needsSave = true
     }
 
     /// Commits the writes that only the ring has. If there are none it writes nothing, so it works on a full disk.
@@ -248,7 +252,8 @@ extension JobDatabase {
         }
         guard admission != .nothing else { return .refused(.storageFull) }
         if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
-            (log.state.retention, machine.defaultRetention) = (tick.retention, tick.retention)
+            log.state.retention = tick.retention
+            machine.defaultRetention = tick.retention
             let hasMore = try machine.advance(to: step(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
             if let place = tick.oldPlace { try machine.dropOld(from: place, at: machine.time) }
             return .changed(count: 0, hasMore: hasMore)

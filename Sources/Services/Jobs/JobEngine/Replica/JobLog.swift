@@ -29,7 +29,8 @@ final class JobLog {
     private static let end = LogIndex(rawValue: 1 << 62)
 
     init(_ database: Database, _ state: JobLogState) throws(DatabaseFault) {
-        (self.database, self.state) = (database, state)
+        self.database = database
+        self.state = state
         insert = try database.prepare("INSERT INTO entries VALUES (?, ?, ?, ?, ?)")
         select = try database.prepare(
             "SELECT number, term, kind, checksum, bytes FROM entries WHERE number BETWEEN ? AND ? ORDER BY number")
@@ -88,7 +89,8 @@ final class JobLog {
     func saveEntries() throws(DatabaseFault) {
         while let entry = unsaved.popFirst() {
             isEmpty = false
-            let (kind, content) = (entry.content.kind, entry.content.bytes)
+            let kind = entry.content.kind
+            let content = entry.content.bytes
             insert.bind(entry.index.rawValue).bind(entry.term.rawValue).bind(Int(kind.rawValue))
             try insert.bind(Self.checksum(entry.term, kind, content)).run(blob: content)
             bytes += content.count
@@ -108,13 +110,16 @@ final class JobLog {
     func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseFault) -> [RaftEntry] {
         guard first > state.base.index else { return [] }
         try saveEntries()
-        var (next, size, isDamaged) = (first, 0, false)
+        var next = first
+        var size = 0
+        var isDamaged = false
         let entries: [RaftEntry] = try select.bind(first.rawValue).bind(last.rawValue).prefix { row in
             guard let entry = Self.entry(row), entry.index == next else {
                 isDamaged = true
                 return nil
             }
-            (next, size) = (next.next, size + entry.size)
+            next = next.next
+            size += entry.size
             return entry.index == first || size <= bytesMax ? entry : nil
         }
         guard !isDamaged else { throw Self.damaged(next) }
@@ -139,7 +144,10 @@ final class JobLog {
     /// Deletes all entries, also those that are not applied.
     func clear() throws(DatabaseFault) {
         if !isEmpty { try remove(.zero, through: Self.end) }
-        (unapplied, unsaved, state.base, isEmpty) = ([], [], state.applied, true)
+        unapplied = []
+        unsaved = []
+        state.base = state.applied
+        isEmpty = true
     }
 
     private func remove(_ first: LogIndex, through last: LogIndex) throws(DatabaseFault) {
@@ -149,7 +157,8 @@ final class JobLog {
 
     /// Nil: the row is damaged (Job rule 14).
     private static func entry(_ row: borrowing DatabaseRow) -> RaftEntry? {
-        let (term, bytes) = (Term(rawValue: row.uint(1)), row.blob(4))
+        let term = Term(rawValue: row.uint(1))
+        let bytes = row.blob(4)
         guard let kind = RaftContent.Kind(rawValue: UInt8(truncatingIfNeeded: row.int(2))),
             checksum(term, kind, bytes) == row.uint(3), let content = try? RaftContent(kind, reading: bytes)
         else { return nil }

@@ -76,7 +76,10 @@ package struct JobReplica: Sendable {
     }
 
     package init(_ raft: RaftCore, _ status: JobDatabaseStatus, _ settings: JobStoreSettings) {
-        (self.raft, self.status, self.settings, applying) = (raft, status, settings, status.applied)
+        self.raft = raft
+        self.status = status
+        self.settings = settings
+        applying = status.applied
     }
 
     private var hasOthers: Bool { !raft.followers.isEmpty }
@@ -236,7 +239,8 @@ extension JobReplica {
     }
 
     private mutating func note(_ own: StateChecksum, next: JobID) {
-        (checksum, comparison.nextJob) = (own, next)
+        checksum = own
+        comparison.nextJob = next
         guard let leader = raft.standing.leader else { return }
         if leader == raft.own { compare(own, of: leader) } else { work.messages.append((leader, .checksum(own))) }
     }
@@ -360,7 +364,8 @@ extension JobReplica {
         for fetch in next.fetches { work.tasks.append(.fetch(fetch)) }
         for sent in next.messages { work.messages.append((sent.to, .raft(sent.message))) }
         if tidyAt <= moment.monotonic { tidy(at: moment) }
-        (work.snapshots, work.faults) = (next.snapshots, next.faults)
+        work.snapshots = next.snapshots
+        work.faults = next.faults
         for case .contradiction in next.faults { work.isDiverged = true }
         var taken = Work()
         swap(&taken, &work)

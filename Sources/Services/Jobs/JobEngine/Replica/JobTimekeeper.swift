@@ -121,7 +121,8 @@ extension JobTimekeeper {
         guard !isRewinding else { return nil }
         compare(with: cluster, at: moment, status, settings)
         guard pending == nil else { return nil }
-        let (now, time) = (moment.monotonic, time(at: moment, status, cluster))
+        let now = moment.monotonic
+        let time = time(at: moment, status, cluster)
         if let gap, gap.isAhead {
             // A tick would start jobs early.
             deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
@@ -141,7 +142,8 @@ extension JobTimekeeper {
     private mutating func compare(
         with cluster: ClusterClock, at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings
     ) {
-        let (time, wall) = (time(at: moment, status, cluster), cluster.wall(at: moment))
+        let time = time(at: moment, status, cluster)
+        let wall = cluster.wall(at: moment)
         let isAhead = time > wall + Self.gapMin && (cluster.trust == .agreed || cluster.trust == .sole)
         let isBehind = time + Self.gapMin < wall && (cluster.trust == .agreed || hasRewound)
         lead = isAhead ? time - wall : nil
@@ -153,15 +155,19 @@ extension JobTimekeeper {
         let isOverdue = gap.map { !$0.isAhead && $0.since + Self.gapTime <= moment.monotonic } ?? false
         guard isOverdue || isUnchecked && cluster.trust != .unchecked else { return }
         clock = JobClock(wall, last: time, at: moment)
-        (isUnchecked, leasesFrom) = (false, moment.monotonic + settings.leaseGrace)
+        isUnchecked = false
+        leasesFrom = moment.monotonic + settings.leaseGrace
         if !isAhead { gap = nil }
     }
 
     mutating func proposed(_ entry: Entry, _ proposal: RaftProposal, at moment: Moment) {
         guard case .accepted(let position) = proposal else { return pause(at: moment) }
-        (pending, deadline) = (position.index, .max)
+        pending = position.index
+        deadline = .max
         switch entry {
-        case .tick(let tick): (retention, oldPlace) = (tick.retention, nil)
+        case .tick(let tick):
+            retention = tick.retention
+            oldPlace = nil
         case .rewind: isRewinding = true
         }
     }
@@ -172,7 +178,10 @@ extension JobTimekeeper {
         pending = nil
         if isRewinding {
             clock = JobClock(cluster.wall(at: moment), last: results.status.time, at: moment)
-            (isRewinding, hasRewound, gap, lead) = (false, true, nil, nil)
+            isRewinding = false
+            hasRewound = true
+            gap = nil
+            lead = nil
         }
         guard case .refused = results.answers.first(where: { $0.position.index == index })?.answer else { return }
         retention = nil

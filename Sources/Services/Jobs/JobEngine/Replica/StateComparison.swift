@@ -6,14 +6,20 @@ package struct StateProbe: Hashable, Sendable {
     /// The first of the jobs that are covered.
     package let first: JobID
 
-    package init(position: LogPosition, first: JobID) { (self.position, self.first) = (position, first) }
+    package init(position: LogPosition, first: JobID) {
+        self.position = position
+        self.first = first
+    }
 }
 
 package struct StateChecksum: Hashable, Sendable {
     package let probe: StateProbe
     package let value: UInt64
 
-    package init(_ probe: StateProbe, value: UInt64) { (self.probe, self.value) = (probe, value) }
+    package init(_ probe: StateProbe, value: UInt64) {
+        self.probe = probe
+        self.value = value
+    }
 }
 
 /// A leader's comparison of all copies of its partition (Job rule 41). It needs no entry in the log, so an idle
@@ -35,7 +41,9 @@ struct StateComparison: Sendable {
     mutating func begin(_ raft: RaftCore, at now: UInt64) -> StateProbe? {
         guard dueAt <= now else { return nil }
         if values.count > 1 { isDisputed = Set(values.values).count > 1 && majority(of: raft.members) == nil }
-        (probe, values, dueAt) = (StateProbe(position: raft.log.last, first: nextJob), [:], now + Self.interval)
+        probe = StateProbe(position: raft.log.last, first: nextJob)
+        values = [:]
+        dueAt = now + Self.interval
         return probe
     }
 

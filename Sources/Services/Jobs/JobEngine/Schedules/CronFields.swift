@@ -42,7 +42,10 @@ struct CronFields: Hashable, Sendable {
             for item in word.split(where: { $0 == "," }) { set |= try Self.values(of: item, field) }
             sets.append(set)
         }
-        (minutes, hours, days, months) = (sets[0], sets[1], sets[2], sets[3])
+        minutes = sets[0]
+        hours = sets[1]
+        days = sets[2]
+        months = sets[3]
         // Sunday is both 0 and 7.
         weekdays = sets[4] | sets[4] >> 7
         takesEitherDay = [words[2], words[4]].allSatisfy { $0.text.first != "*" && $0.text != "?" }
@@ -54,7 +57,9 @@ struct CronFields: Hashable, Sendable {
         let parts = item.split { $0 == "/" }
         let ends = parts[0].split { $0 == "-" }
         guard parts.count <= 2, ends.count <= 2 else { throw item.fault("expected a form like 5, 1-5, */15 or 1-30/2") }
-        var (low, high, step) = (field.range.lowerBound, field.range.upperBound, 1)
+        var low = field.range.lowerBound
+        var high = field.range.upperBound
+        var step = 1
         if parts[0].text != "*", parts[0].text != "?" {
             low = try value(ends[0], field)
             high = ends.count == 2 ? try value(ends[1], field) : parts.count == 2 ? high : low
@@ -101,7 +106,8 @@ struct CronFields: Hashable, Sendable {
     }
 
     private func matches(day: Int, weekday: Int) -> Bool {
-        let (isDay, isWeekday) = (days >> day & 1 == 1, weekdays >> weekday & 1 == 1)
+        let isDay = days >> day & 1 == 1
+        let isWeekday = weekdays >> weekday & 1 == 1
         return takesEitherDay ? isDay || isWeekday : isDay && isWeekday
     }
 
@@ -123,7 +129,10 @@ struct CronWord {
 
     init(_ text: String) { self.init(text[...], at: 1) }
 
-    private init(_ text: Substring, at position: Int) { (self.text, self.position) = (text, position) }
+    private init(_ text: Substring, at position: Int) {
+        self.text = text
+        self.position = position
+    }
 
     var number: Int? { text.utf8.allSatisfy { 0x30...0x39 ~= $0 } ? Int(text) : nil }
 

@@ -6,14 +6,21 @@ package struct Schedule: Hashable, Sendable {
     package var skipsMissed = false
     package var job: NewJob
 
-    package init(cron: String, zone: String, job: NewJob) { (self.cron, self.zone, self.job) = (cron, zone, job) }
+    package init(cron: String, zone: String, job: NewJob) {
+        self.cron = cron
+        self.zone = zone
+        self.job = job
+    }
 }
 
 package struct ScheduleName: Hashable, Comparable, Sendable {
     package var queue: String
     package var id: String
 
-    package init(queue: String, id: String) { (self.queue, self.id) = (queue, id) }
+    package init(queue: String, id: String) {
+        self.queue = queue
+        self.id = id
+    }
 
     /// By bytes, as SQLite orders them.
     package static func < (left: ScheduleName, right: ScheduleName) -> Bool {
@@ -38,7 +45,10 @@ package struct ScheduleRequest: Hashable, Sendable {
     /// By the wall clock, which the leader fills in. The partition's own time may be ahead.
     package var now: UInt64 = 0
 
-    package init(_ name: ScheduleName, _ change: Change) { (self.name, self.change) = (name, change) }
+    package init(_ name: ScheduleName, _ change: Change) {
+        self.name = name
+        self.change = change
+    }
 }
 
 /// Times are milliseconds since 1970.
@@ -58,7 +68,10 @@ package struct ScheduleFilter: Hashable, Sendable {
     package var after: ScheduleName?
     package var limit = JobLimits.schedulesPerPageMax
 
-    package init(queue: String? = nil, id: String? = nil) { (self.queue, self.id) = (queue, id) }
+    package init(queue: String? = nil, id: String? = nil) {
+        self.queue = queue
+        self.id = id
+    }
 }
 
 /// The part of a schedule that its leader needs to compute ticks.

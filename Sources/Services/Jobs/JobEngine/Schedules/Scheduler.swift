@@ -54,9 +54,12 @@ package struct Scheduler: Sendable {
             let next = zones[timing.zone].flatMap { (try? Cron(timing.cron))?.next(after: timing.last, in: $0) }
             items[timing.number] = timing.isPaused ? nil : Item(timing: timing, next: next)
         }
-        (deadline, latest, missingZones) = (.max, 0, [])
+        deadline = .max
+        latest = 0
+        missingZones = []
         for item in items.values {
-            (deadline, latest) = (min(deadline, item.next ?? .max), max(latest, item.timing.last))
+            deadline = min(deadline, item.next ?? .max)
+            latest = max(latest, item.timing.last)
             if item.next == nil, zones[item.timing.zone] == nil { missingZones.insert(item.timing.zone) }
         }
     }

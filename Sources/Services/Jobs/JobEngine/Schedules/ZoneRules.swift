@@ -36,7 +36,8 @@ package struct ZoneRules: Sendable {
     }
 
     private func countOfTransitions(through time: Int) -> Int {
-        var (low, high) = (0, transitions.count)
+        var low = 0
+        var high = transitions.count
         while low < high {
             let middle = (low + high) / 2
             if transitions[middle].time <= time { low = middle + 1 } else { high = middle }

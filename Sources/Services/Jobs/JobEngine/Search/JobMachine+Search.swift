@@ -3,11 +3,13 @@ import Reactor
 extension JobMachine {
     /// A page ends early once it has read `JobLimits.searchBytesMax`, so that writes never wait long behind it.
     func search(_ search: JobSearch) throws(DatabaseFault) -> JobAnswer {
-        let (filter, text) = (search.filter, search.text.map(SearchText.init))
+        let filter = search.filter
+        let text = search.text.map(SearchText.init)
         let limit = min(max(search.limit, 1), JobLimits.rowsPerPageMax)
         let rowsMax = filter.isOneRange && text == nil ? limit : JobLimits.rowsPerPageMax
         let positions = try positions(filter, after: search.position, max: rowsMax)
-        var (found, bytesRead) = ([FoundJob](), 0)
+        var found = [FoundJob]()
+        var bytesRead = 0
         for position in positions {
             let job = try namedJob(position.id)
             let summary = job.summary(queue: queues.name(of: job.queue))

@@ -7,7 +7,10 @@ package struct JobSearch: Hashable, Sendable {
     package var limit: Int
 
     package init(_ filter: JobFilter, text: String?, after position: JobPosition?, limit: Int) {
-        (self.filter, self.text, self.position, self.limit) = (filter, text, position, limit)
+        self.filter = filter
+        self.text = text
+        self.position = position
+        self.limit = limit
     }
 }
 
@@ -16,5 +19,8 @@ package struct FoundJob: Hashable, Sendable {
     /// Why a dead or retrying job last failed: shortened, and without its detail.
     package var lastError: JobError?
 
-    package init(_ summary: JobSummary, lastError: JobError?) { (self.summary, self.lastError) = (summary, lastError) }
+    package init(_ summary: JobSummary, lastError: JobError?) {
+        self.summary = summary
+        self.lastError = lastError
+    }
 }

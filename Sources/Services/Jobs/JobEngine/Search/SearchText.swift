@@ -23,7 +23,8 @@ struct SearchText {
     /// Python writes `ü` as `\u00fc`, and PHP writes `/` as `\/`. Either spelling finds them.
     func occurs(inJSON json: Span<UInt8>) -> Bool {
         if pattern.contains(Self.backslash), occurs(in: json) { return true }
-        var (matched, place) = (0, 0)
+        var matched = 0
+        var place = 0
         while place < json.count, matched < pattern.count {
             guard json[place] == Self.backslash, let (scalar, length) = Self.escape(in: json, at: place) else {
                 matched = advance(matched, json[place])

@@ -44,7 +44,8 @@ extension JobMachine {
         }
         var job = try namedJob(id)
         // Only after the renewal, which takes a lost lease out of both counts.
-        (job.attempt, job.lostCount) = (1, 0)
+        job.attempt = 1
+        job.lostCount = 0
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 

@@ -32,7 +32,8 @@ extension StepRequest {
     }
 
     init(reading reader: inout WireReader, hasEvents: Bool) throws(WireFault) {
-        let (id, name) = (try reader.jobID(), try reader.text())
+        let id = try reader.jobID()
+        let name = try reader.text()
         let action: Action =
             switch try reader.word(Kind.self) {
             case .save: .save(JobToken(rawValue: try reader.number()), result: try reader.optionalData())

@@ -96,7 +96,8 @@ final class StepTable {
     /// Moves back the open waits that began in the wrong time. Returns the jobs that are parked on them, with their new
     /// deadlines, so call it before those jobs' ranks change.
     func rewind(_ rewind: JobRewind, by lead: UInt64) throws(DatabaseFault) -> [JobPosition] {
-        let (deadline, isMoved) = ("max(until - ?1, ?2)", "\(Self.isWaiting) AND at >= ?3")
+        let deadline = "max(until - ?1, ?2)"
+        let isMoved = "\(Self.isWaiting) AND at >= ?3"
         let select = try database.prepare(
             "SELECT \(deadline), job FROM steps JOIN jobs ON id = job WHERE \(isMoved) AND rank = until ORDER BY job")
         let update = try database.prepare("UPDATE steps SET until = \(deadline), at = min(at, ?2) WHERE \(isMoved)")

@@ -10,7 +10,10 @@ package final class IncomingSnapshot: @unchecked Sendable {
     private let partition: JobPartitionID
     private var draft: DraftFile?
 
-    package init(of file: JobFile, _ partition: JobPartitionID) { (self.file, self.partition) = (file, partition) }
+    package init(of file: JobFile, _ partition: JobPartitionID) {
+        self.file = file
+        self.partition = partition
+    }
 
     /// After the last part the whole file is checked, or damage would spread to all copies.
     package func append(_ part: SnapshotPart) throws(JobStoreFault) {

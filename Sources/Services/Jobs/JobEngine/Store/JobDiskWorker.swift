@@ -76,12 +76,14 @@ final class JobDiskWorker: @unchecked Sendable {
     private static let shrinkPages = 64
 
     init(_ opening: JobOpening, _ settings: JobStoreSettings) throws(JobStoreFault) {
-        (file, self.settings) = (opening.file, settings)
+        file = opening.file
+        self.settings = settings
         file?.removeRingDraft()
         do throws(JobStoreFault) {
             let copy = try opening.open(settings)
             (stored, status) = try JobStoreFault.catching { (try copy.stored(), try copy.status()) }
-            (self.copy, logFileBytes) = (copy, file?.logBytes ?? 0)
+            self.copy = copy
+            logFileBytes = file?.logBytes ?? 0
             file?.compacted.remove()
         } catch {
             throw opening.file?.setAsideIfDamaged(error) ?? error
@@ -188,7 +190,10 @@ extension JobDiskWorker {
     private func noteCommit(
         of tasks: [JobTask], _ results: JobResults?, written: UInt64?, _ copy: JobDatabase, _ send: (Report) -> Void
     ) throws(DatabaseFault) {
-        if copy.machine.isChanged { (statistics.commits, idle) = (statistics.commits + 1, 0) }
+        if copy.machine.isChanged {
+            statistics.commits += 1
+            idle = 0
+        }
         if tasks.hasTidy {
             let fileBytes = try copy.database.fileBytes
             statistics.fileBytes = fileBytes + copy.database.logBytes
@@ -367,10 +372,13 @@ extension JobDiskWorker {
     private func part(_ transfer: UInt64, at offset: UInt64, _ copy: JobDatabase) throws(DatabaseFault) -> SnapshotPart
     {
         let frozen = try freeze(copy)
-        let (state, bytes) = (frozen.state, frozen.bytes)
+        let state = frozen.state
+        let bytes = frozen.bytes
         var part = SnapshotPart()
-        (part.transfer, part.offset) = (transfer, offset)
-        (part.last, part.members) = (state.applied, state.members.members)
+        part.transfer = transfer
+        part.offset = offset
+        part.last = state.applied
+        part.members = state.members.members
         part.bytes = try copy.database.readFile(at: Int(offset), min(bytes - Int(offset), SnapshotPart.bytesMax))
         part.isLast = Int(offset) + part.bytes.count == bytes
         return part
@@ -390,7 +398,8 @@ extension JobDiskWorker {
         try commitWithoutCheckpoint(copy)
         try copy.database.checkpoint()
         var figures = JobFilePart()
-        (figures.size, figures.queues) = (UInt64(try copy.database.fileBytes), copy.machine.queues.rows.count)
+        figures.size = UInt64(try copy.database.fileBytes)
+        figures.queues = copy.machine.queues.rows.count
         for row in copy.machine.queues.rows { figures.counts = zip(figures.counts, row.counts).map(+) }
         let frozen = Frozen(state: copy.log.state, figures: figures)
         self.frozen = frozen

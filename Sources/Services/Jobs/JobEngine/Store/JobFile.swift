@@ -134,7 +134,8 @@ package struct JobFile: Sendable {
 extension JobStoreSettings {
     func database(isInMemory: Bool) -> Database.Settings {
         var settings = Database.Settings()
-        (settings.cacheBytes, settings.bytesMax) = (cacheBytes, bytesMax ?? (isInMemory ? Self.bytesInMemoryMax : nil))
+        settings.cacheBytes = cacheBytes
+        settings.bytesMax = bytesMax ?? (isInMemory ? Self.bytesInMemoryMax : nil)
         return settings
     }
 }

@@ -23,7 +23,11 @@ package struct JobOpening: Sendable {
 
     /// - Parameter file: nil keeps the jobs in memory (`tribe dev`).
     package init(_ purpose: Purpose, _ file: JobFile?, _ partition: JobPartitionID, log: UInt64, own: RaftMember) {
-        (self.purpose, self.file, self.partition, self.log, self.own) = (purpose, file, partition, log, own)
+        self.purpose = purpose
+        self.file = file
+        self.partition = partition
+        self.log = log
+        self.own = own
     }
 
     /// Blocking.

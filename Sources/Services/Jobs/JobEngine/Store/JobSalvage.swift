@@ -90,15 +90,15 @@ package struct JobSalvage: Sendable {
     private mutating func replay(_ ring: [UInt8], from old: Database, to new: Database, _ partition: JobPartitionID)
         throws
     {
-        let (state, checkpoint) = (try JobLogState(in: old), try RedoCheckpoint.stored(in: old))
+        let state = try JobLogState(in: old)
+        let checkpoint = try RedoCheckpoint.stored(in: old)
         try new.execute("BEGIN IMMEDIATE")
         try Rows("vote", key: "id", from: old, to: new).copy(1, 1)
         try Rows("entries", key: "number", from: old, to: new).copy(Int(clamping: state.applied.index.next.rawValue))
         let copy = try JobDatabase(new, partition)
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
-        let (before, found) = (
-            count(), checkpoint.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) }
-        )
+        let before = count()
+        let found = checkpoint.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) }
         let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
         if !fits || found?.damage != nil { lacksLatest = true }
         if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }
@@ -156,7 +156,10 @@ package struct JobSalvage: Sendable {
             }
             try automation.deletePlan(of: id)
             job.extras.subtract([.plan, .limit])
-            if job.state == .held { (job.state, job.rank) = (.ready, JobRank.ready(job.head.priority, at: job.rank)) }
+            if job.state == .held {
+                job.state = .ready
+                job.rank = JobRank.ready(job.head.priority, at: job.rank)
+            }
             try tables.update(job)
         }
         try automation.keys.reset(in: new)
@@ -189,14 +192,16 @@ package struct JobSalvage: Sendable {
 
         init(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseFault) {
             let select = "SELECT * FROM \(table) WHERE \(key) BETWEEN ? AND ? ORDER BY \(key)"
-            (upward, downward) = (try old.prepare(select), try old.prepare(select + " DESC"))
+            upward = try old.prepare(select)
+            downward = try old.prepare(select + " DESC")
             let placeholders = Array(repeating: "?", count: upward.columnCount).joined(separator: ", ")
             insert = try new.prepare("INSERT OR REPLACE INTO \(table) VALUES (\(placeholders))")
         }
 
         /// Reads from both ends up to the damage, then does the same with each half of what is left.
         func copy(_ low: Int = .min, _ high: Int = .max, splits: Int = splitsMax) throws(DatabaseFault) {
-            var (left, right) = (low, high)
+            var left = low
+            var right = high
             guard try !scan(upward.bind(low).bind(high), reached: &left),
                 try !scan(downward.bind(low).bind(high), reached: &right), left < right, splits > 0
             else { return }

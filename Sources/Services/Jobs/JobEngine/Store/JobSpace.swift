@@ -27,7 +27,10 @@ struct JobSpace {
     private static let compactBytesMax = 256 << 20
 
     /// - Parameter free: on the disk; nil if the system does not say.
-    init(free: Int?, _ settings: JobStoreSettings) { (self.free, self.settings) = (free ?? .max, settings) }
+    init(free: Int?, _ settings: JobStoreSettings) {
+        self.free = free ?? .max
+        self.settings = settings
+    }
 
     /// The logs of all partitions at their longest would reach into the reserve.
     var isTight: Bool { free - settings.filesOpen * Self.logBytesMax < settings.diskReserve }

@@ -65,9 +65,13 @@ package final class JobStore {
         let automation: AutomationStatus
 
         init(_ replica: borrowing JobReplica, shortage: String?) {
-            (standing, members, isSettled) = (replica.raft.standing, replica.raft.members, replica.raft.isSettled)
-            (self.shortage, isDiskHung) = (shortage, replica.isDiskHung)
-            (isUsed, automation) = (replica.status.isUsed, replica.status.automation)
+            standing = replica.raft.standing
+            members = replica.raft.members
+            isSettled = replica.raft.isSettled
+            self.shortage = shortage
+            isDiskHung = replica.isDiskHung
+            isUsed = replica.status.isUsed
+            automation = replica.status.automation
         }
 
         /// Compares in place: it runs in every turn, and making an outline costs several times as much.
@@ -95,7 +99,8 @@ package final class JobStore {
         settings.absenceMax = 3_600_000
         // A node that handles the largest job is silent meanwhile, which must cause no election (Job rule 34).
         let stall = UInt64(max(0, store.payloadMax >> 20 - 1)) * stallPerMiB
-        (settings.silenceMin, settings.silenceMax) = (settings.silenceMin + stall, settings.silenceMax + stall)
+        settings.silenceMin += stall
+        settings.silenceMax += stall
         settings.resendAfter += 4 * stall
         return settings
     }
@@ -152,7 +157,8 @@ package final class JobStore {
         driveDisks()
         thread?.send(.close(isDiverged: isDiverged))
         thread?.stop()
-        (timer, thread) = (nil, nil)
+        timer = nil
+        thread = nil
     }
 
     package var raft: RaftCore { replica.raft }
@@ -225,7 +231,8 @@ extension JobStore {
             redo.dropRing()
             driveDisks()
         }
-        (replica.settings, replica.raft.settings) = (settings, Self.raftSettings(settings))
+        replica.settings = settings
+        replica.raft.settings = Self.raftSettings(settings)
         thread?.send(.adopt(settings))
         flushSoon()
     }
@@ -332,12 +339,14 @@ extension JobStore {
             ring = makeWriter(for: file)
             redo.checkpointed(generation, isStored: ring != nil)
         case .done(let results, let written, let statistics):
-            (self.statistics, replica.hasRoom) = (statistics, statistics.shortage == nil)
+            self.statistics = statistics
+            replica.hasRoom = statistics.shortage == nil
             replica.noteCommit()
             redo.noteCommit(through: written, allowsRing: statistics.allowsRing)
             if let results { redo.stage(results) }
         case .part(var part):
-            (part.log, part.term) = (replica.raft.logID, replica.raft.hardState.term)
+            part.log = replica.raft.logID
+            part.term = replica.raft.hardState.term
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
         case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)
         case .vanished(let path): if thread != nil { tell(.vanished(path: path)) }

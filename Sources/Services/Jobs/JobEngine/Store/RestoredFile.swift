@@ -18,7 +18,8 @@ package final class RestoredFile: @unchecked Sendable {
     package private(set) var losses = JobDamage()
 
     package init(of file: JobFile, _ partition: JobPartitionID) {
-        (self.file, self.partition) = (file.restored, partition)
+        self.file = file.restored
+        self.partition = partition
     }
 
     /// A piece at offset 0 begins the file anew.

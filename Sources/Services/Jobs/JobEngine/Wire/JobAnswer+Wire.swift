@@ -132,7 +132,8 @@ extension JobAnswer {
 
     private init(reading reader: inout WireReader, isPart: Bool) throws(WireFault) {
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
-        let (kind, jobsMax) = (try reader.word(Kind.self), JobLimits.jobsPerEntryMax)
+        let kind = try reader.word(Kind.self)
+        let jobsMax = JobLimits.jobsPerEntryMax
         guard !isPart || kind == .enqueued || kind == .refused else { throw .invalid }
         switch kind {
         case .enqueued:
@@ -160,7 +161,8 @@ extension JobAnswer {
         case .refused: self = .refused(try reader.word())
         case .filePart:
             var part = JobFilePart()
-            (part.size, part.queues) = (try reader.number(), try reader.count())
+            part.size = try reader.number()
+            part.queues = try reader.count()
             for state in part.counts.indices { part.counts[state] = try reader.count() }
             part.bytes = try reader.data()
             self = .filePart(part)

@@ -46,7 +46,9 @@ package struct JobEntry: Hashable, Sendable {
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
         precondition(id != Self.noID, "an id of zeros stands for none")
-        (self.command, self.id, self.time) = (command, id, time)
+        self.command = command
+        self.id = id
+        self.time = time
     }
 
     package var bytes: [UInt8] {
@@ -173,7 +175,8 @@ extension JobCommand {
             self = .enqueue(request)
             guard needsRaise else { throw .invalid }
         case .setRules:
-            let (queue, values) = (try reader.text(), try QueueRules(reading: &reader))
+            let queue = try reader.text()
+            let values = try QueueRules(reading: &reader)
             let members = try reader.list(max: RulesChange.Member.allCases.count) { reader throws(WireFault) in
                 try reader.word(RulesChange.Member.self)
             }

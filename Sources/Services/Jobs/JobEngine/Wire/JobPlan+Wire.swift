@@ -78,7 +78,8 @@ extension PushTarget {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (url, origin) = (try reader.text(), try reader.text())
+        url = try reader.text()
+        origin = try reader.text()
         headers = try reader.list(max: JobLimits.headersMax) { reader throws(WireFault) in
             Header(try reader.text(), try reader.text())
         }
@@ -96,7 +97,8 @@ extension PushMessage {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         self.init(try reader.word(), method: try reader.text(), try PushTarget(reading: &reader))
-        (retryDelay, isRedacted) = (try reader.optionalText(), try reader.flag())
+        retryDelay = try reader.optionalText()
+        isRedacted = try reader.flag()
     }
 }
 
@@ -110,9 +112,11 @@ extension QueueRules {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (limit, isOrdered) = (try JobLimit(reading: &reader), try reader.flag())
+        limit = try JobLimit(reading: &reader)
+        isOrdered = try reader.flag()
         target = try reader.optional { reader throws(WireFault) in try PushTarget(reading: &reader) }
-        (takesMessages, breaker) = (try reader.flag(), try reader.optionalText())
+        takesMessages = try reader.flag()
+        breaker = try reader.optionalText()
     }
 }
 
@@ -124,7 +128,9 @@ extension QueueSetup {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (rules, createdAt, updatedAt) = (try QueueRules(reading: &reader), try reader.number(), try reader.number())
+        rules = try QueueRules(reading: &reader)
+        createdAt = try reader.number()
+        updatedAt = try reader.number()
     }
 }
 

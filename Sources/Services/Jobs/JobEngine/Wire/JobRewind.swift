@@ -27,7 +27,8 @@ extension JobRewind {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
-        (time, relativeSince) = (try reader.number(), try reader.number())
+        time = try reader.number()
+        relativeSince = try reader.number()
         try reader.finish()
     }
 }

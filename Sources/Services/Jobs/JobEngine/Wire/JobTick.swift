@@ -32,7 +32,8 @@ extension JobTick {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
-        (time, leasesMayEnd) = (try reader.number(), try reader.flag())
+        time = try reader.number()
+        leasesMayEnd = try reader.flag()
         retention = try JobRetention(reading: &reader)
         oldPlace = try reader.flag() ? Int(try reader.number(UInt32.self)) : nil
         try reader.finish()

@@ -21,15 +21,20 @@ package struct LeaseCall: Hashable, Sendable {
         package var request: LeaseRequest
 
         package init(_ partition: JobPartitionID, _ request: LeaseRequest) {
-            (self.partition, self.request) = (partition, request)
+            self.partition = partition
+            self.request = request
         }
     }
 
     package init(
         id: WriteID, waits: Bool, waited: UInt32 = 0, nodes: UInt16 = 1, place: UInt16 = 0, parts: [Part]
     ) {
-        (self.id, self.waits, self.waited) = (id, waits, waited)
-        (self.nodes, self.place, self.parts) = (nodes, place, parts)
+        self.id = id
+        self.waits = waits
+        self.waited = waited
+        self.nodes = nodes
+        self.place = place
+        self.parts = parts
     }
 
     package var bytes: [UInt8] {

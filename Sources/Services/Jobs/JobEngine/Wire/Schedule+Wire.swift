@@ -11,7 +11,9 @@ extension Schedule {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (cron, zone, skipsMissed) = (try reader.text(), try reader.text(), try reader.flag())
+        cron = try reader.text()
+        zone = try reader.text()
+        skipsMissed = try reader.flag()
         job = try NewJob(readingWithPlan: &reader)
         guard job.tags.count <= JobLimits.scheduleTagsMax else { throw .invalid }
     }
@@ -23,7 +25,10 @@ extension ScheduleName {
         writer.append(text: id)
     }
 
-    init(reading reader: inout WireReader) throws(WireFault) { (queue, id) = (try reader.text(), try reader.text()) }
+    init(reading reader: inout WireReader) throws(WireFault) {
+        queue = try reader.text()
+        id = try reader.text()
+    }
 }
 
 extension ScheduleRequest {
@@ -47,7 +52,8 @@ extension ScheduleRequest {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (name, now) = (try ScheduleName(reading: &reader), try reader.number())
+        name = try ScheduleName(reading: &reader)
+        now = try reader.number()
         switch try reader.word(Word.self) {
         case .put:
             let schedule = try Schedule(reading: &reader)
@@ -67,8 +73,11 @@ extension Firing {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (number, revision, last) = (try reader.number(), try reader.number(), try reader.number())
-        (through, tick) = (try reader.number(), try reader.optionalNumber())
+        number = try reader.number()
+        revision = try reader.number()
+        last = try reader.number()
+        through = try reader.number()
+        tick = try reader.optionalNumber()
     }
 }
 
@@ -80,7 +89,8 @@ extension ScheduleFilter {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (queue, id) = (try reader.optionalText(), try reader.optionalText())
+        queue = try reader.optionalText()
+        id = try reader.optionalText()
         after = try reader.flag() ? try ScheduleName(reading: &reader) : nil
         limit = try reader.count()
     }
@@ -96,8 +106,11 @@ extension ScheduleDetails {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (name, schedule) = (try ScheduleName(reading: &reader), try Schedule(reading: &reader))
-        (isPaused, createdAt, lastTick) = (try reader.flag(), try reader.number(), try reader.optionalNumber())
+        name = try ScheduleName(reading: &reader)
+        schedule = try Schedule(reading: &reader)
+        isPaused = try reader.flag()
+        createdAt = try reader.number()
+        lastTick = try reader.optionalNumber()
     }
 }
 
@@ -110,8 +123,13 @@ extension ScheduleTiming {
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
-        (number, revision, last) = (try reader.number(), try reader.number(), try reader.number())
-        (cron, zone) = (try reader.text(), try reader.text())
-        (skipsMissed, isPaused, size) = (try reader.flag(), try reader.flag(), try reader.count())
+        number = try reader.number()
+        revision = try reader.number()
+        last = try reader.number()
+        cron = try reader.text()
+        zone = try reader.text()
+        skipsMissed = try reader.flag()
+        isPaused = try reader.flag()
+        size = try reader.count()
     }
 }

@@ -32,11 +32,18 @@ package final class JobBackup: BackupSource {
         parts.calls.begin(.query(query), in: partition, time: Self.pieceTime) { [self] reply in
             guard case .answer(.filePart(let part)) = reply else { return tryAgain(after: reply, completion) }
             var piece = BackupBlock.JobPiece()
-            (piece.partition, piece.offset, piece.size) = (partition.rawValue, offset, part.size)
-            (piece.queues, piece.bytes) = (part.queues, part.bytes)
+            piece.partition = partition.rawValue
+            piece.offset = offset
+            piece.size = part.size
+            piece.queues = part.queues
+            piece.bytes = part.bytes
             for (state, count) in zip(JobState.allCases, part.counts) { piece.jobs[state.word] = count }
             offset += UInt64(part.bytes.count)
-            if offset >= part.size { (left, offset, troubleSince) = (left.dropFirst(), 0, nil) }
+            if offset >= part.size {
+                left = left.dropFirst()
+                offset = 0
+                troubleSince = nil
+            }
             completion(.success(.jobs(piece)))
         }
     }

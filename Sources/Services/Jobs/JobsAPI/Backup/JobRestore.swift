@@ -43,7 +43,10 @@ package final class JobRestore: RestoreSink {
             }
             // Before the fence, so that a restore sent to a cluster in use does not disturb it.
             findObjection { [self] problem in
-                if problem == nil { (held.isRestoring, isStaging) = (true, true) }
+                if problem == nil {
+                    held.isRestoring = true
+                    isStaging = true
+                }
                 completion(problem)
             }
         case .jobs(let piece): stage(piece, completion)
@@ -91,7 +94,9 @@ package final class JobRestore: RestoreSink {
             hasDurableGroups ? DatabaseID.allDurable.map { DurableLogCall(group: $0.shown.number, .figures) } : []
         let queries =
             held.all.map { ($0.id, JobQuery.queues) } + groups.map { ($0.partition(of: held.all.count), .group($0)) }
-        var (problem, count, keys): (Problem?, Int, Int) = (nil, 0, 0)
+        var problem: Problem?
+        var count = 0
+        var keys = 0
         let countdown = Countdown(from: queries.count) {
             let data = count > 0 ? "\(count) jobs, finished ones included" : "\(keys) keys in databases 8 to 15"
             var detail = "This cluster holds \(data). Restore into one that has none."
@@ -109,10 +114,12 @@ package final class JobRestore: RestoreSink {
     }
 
     private func stage(_ piece: BackupBlock.JobPiece, _ completion: @escaping (Problem?) -> Void) {
-        let (id, file) = (JobPartitionID(rawValue: piece.partition), files[Int(piece.partition)])
+        let id = JobPartitionID(rawValue: piece.partition)
+        let file = files[Int(piece.partition)]
         let isLast = piece.offset + UInt64(piece.bytes.count) == piece.size
         let log = isLast && piece.size > 0 ? random.next() : nil
-        (logs[id], jobs[piece.partition]) = (log, piece.jobs.values.reduce(0, +))
+        logs[id] = log
+        jobs[piece.partition] = piece.jobs.values.reduce(0, +)
         held.loop.offload { [own = held.own, now = held.loop.now, pausesQueues] in
             Result { () throws(JobStoreFault) in
                 guard piece.size > 0 else { return file.discard() }

@@ -19,11 +19,15 @@ final class CopyOutbox {
     /// The size limit of a batched message. A single message from a partition may exceed it.
     private static let bytesMax = 1 << 20
 
-    init(loop: EventLoop, send: @escaping ([PeerMessage]) -> Void) { (self.loop, self.send) = (loop, send) }
+    init(loop: EventLoop, send: @escaping ([PeerMessage]) -> Void) {
+        self.loop = loop
+        self.send = send
+    }
 
     func add(_ message: CopyMessage, of partition: JobPartitionID, to node: NodeID) {
         if parcels.isEmpty { loop.atEndOfTurn { [self] in flush() } }
-        let (link, size) = (message.isBulk ? LinkKind.bulk : .control, message.size)
+        let link = message.isBulk ? LinkKind.bulk : .control
+        let size = message.size
         if let last = parcels.lastIndex(where: { $0.node == node && $0.link == link }),
             parcels[last].writer.bytes.count + size <= Self.bytesMax
         {

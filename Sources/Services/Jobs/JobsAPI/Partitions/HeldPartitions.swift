@@ -70,10 +70,15 @@ final class HeldPartitions {
     private static let rewindNoticeTime: UInt64 = 15_000
 
     init(_ start: ServiceStart, _ folder: JobFolder, _ peers: JobPeers) {
-        (own, loop, logger) = (RaftMember(peers.view.snapshot.own), start.group.loops[0], start.logger)
-        (self.folder, self.peers, settings) = (folder, peers, start.settings)
+        own = RaftMember(peers.view.snapshot.own)
+        loop = start.group.loops[0]
+        logger = start.logger
+        self.folder = folder
+        self.peers = peers
+        settings = start.settings
         placement = JobPlacement(peers.view.snapshot.roster, start.settings)
-        (clock, startedAt) = (ClusterClock(startingAt: loop.monotonicNow), loop.monotonicNow)
+        clock = ClusterClock(startingAt: loop.monotonicNow)
+        startedAt = loop.monotonicNow
         outbox = CopyOutbox(loop: loop, send: peers.send)
         all = JobPartitionID.first(settings.jobPartitions).map { QueuePartition($0, LoopBound(self, on: loop)) }
         timer = LoopTimer(loop: loop) { [unowned self] in
@@ -98,7 +103,8 @@ final class HeldPartitions {
 
     var storeSettings: JobStoreSettings {
         var store = JobStoreSettings()
-        (store.retention, store.diskReserve) = (JobRetention(settings.jobs), settings.jobs.diskReserve)
+        store.retention = JobRetention(settings.jobs)
+        store.diskReserve = settings.jobs.diskReserve
         store.isGateOpen = isGateOpen
         store.payloadMax = settings.jobs.payloadMax
         store.filesOpen = max(1, statuses.count { $0.copy != nil })
@@ -217,14 +223,17 @@ extension HeldPartitions {
     }
 
     private var ownReport: JobReport {
-        var (report, notes) = (JobReport(), JobReport.Notes())
+        var report = JobReport()
+        var notes = JobReport.Notes()
         report.revision = manifest?.revision ?? 0
         // The partitions share a disk: those that are idle have not noticed yet that it hangs.
         let isHung = statuses.contains { $0.copy?.isDiskHung == true }
         report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray && !isHung
         for partition in all { report.copies[partition.id] = partition.assumeIsolated { $0.report } }
         notes.use = statuses.map(\.use).max() ?? .unknown
-        (notes.isRestoring, notes.unheard, notes.notices) = (isRestoring, peers.unheard, notices)
+        notes.isRestoring = isRestoring
+        notes.unheard = peers.unheard
+        notes.notices = notices
         report.notes = notes
         return report
     }
@@ -237,7 +246,8 @@ extension HeldPartitions {
 
     private var notices: [String] {
         let replicas = statuses.compactMap(\.copy)
-        let (ahead, diverged) = (replicas.filter { $0.timeAhead != nil }, statuses.compactMap(\.divergedFile))
+        let ahead = replicas.filter { $0.timeAhead != nil }
+        let diverged = statuses.compactMap(\.divergedFile)
         return [
             outrankedBy.isEmpty ? nil : "it takes no jobs: " + JobNotices.outranked(by: outrankedBy),
             diverged.first.map { JobNotices.diverged(diverged.count, example: $0) },

@@ -29,7 +29,9 @@ final class JobFolder {
 
     /// Reads the record; blocking. `folder`: nil keeps nothing.
     init(_ folder: String?, own: RaftMember, loop: EventLoop) throws(HostFile.Fault) {
-        (self.folder, self.own, self.loop) = (folder, own, loop)
+        self.folder = folder
+        self.own = own
+        self.loop = loop
         contents = Contents()
         guard let file, HostFile.status(of: file) != nil else { return }
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
@@ -91,8 +93,10 @@ final class JobFolder {
 
     private func write() {
         guard let file, !waiting.isEmpty else { return }
-        let (bytes, served) = (Self.bytes(of: contents), waiting)
-        (isWriting, waiting) = (true, [])
+        let bytes = Self.bytes(of: contents)
+        let served = waiting
+        isWriting = true
+        waiting = []
         loop.offload {
             do throws(HostFile.Fault) {
                 try HostFile.replace(file, with: bytes)

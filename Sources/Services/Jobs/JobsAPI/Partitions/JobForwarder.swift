@@ -67,7 +67,11 @@ final class JobForwarder {
     private static let controlMax = 32 << 10
 
     init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
-        (own, loop, self.held, self.leases, self.send) = (held.own.id, held.loop, held, leases, send)
+        own = held.own.id
+        loop = held.loop
+        self.held = held
+        self.leases = leases
+        self.send = send
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1

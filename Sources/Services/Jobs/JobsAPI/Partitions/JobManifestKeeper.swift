@@ -40,8 +40,12 @@ final class JobManifestKeeper {
         ask: @escaping (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void,
         onChange: @escaping () -> Void
     ) {
-        (self.core, self.folder, self.loop, self.logger) = (core, folder, loop, logger)
-        (self.ask, self.onChange) = (ask, onChange)
+        self.core = core
+        self.folder = folder
+        self.loop = loop
+        self.logger = logger
+        self.ask = ask
+        self.onChange = onChange
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
         timer?.start(after: Self.retryTime, every: Self.retryTime)
     }

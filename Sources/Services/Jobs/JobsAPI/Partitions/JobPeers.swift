@@ -20,7 +20,8 @@ final class JobPeers {
     private let transmit: ([PeerMessage]) -> Void
 
     init(_ view: ClusterView, transmit: @escaping ([PeerMessage]) -> Void) {
-        (self.view, self.transmit) = (view, transmit)
+        self.view = view
+        self.transmit = transmit
     }
 
     /// Members of the roster, and those that still hand over what they hold.
@@ -41,7 +42,8 @@ final class JobPeers {
     func clusterChanged(_ view: ClusterView) {
         let snapshot = view.snapshot
         if self.view.snapshot.links != snapshot.links { told = nil }
-        (self.view, linked) = (view, [:])
+        self.view = view
+        linked = [:]
         for member in others where snapshot.links[member.id] != nil {
             linked[member.id] = member.identity?.uid
         }

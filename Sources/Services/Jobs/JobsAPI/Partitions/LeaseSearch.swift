@@ -27,7 +27,10 @@ final class LeaseSearch {
         _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobForwarder, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
     ) {
-        (self.calls, self.time, self.loop, self.completion) = (calls, time, loop, completion)
+        self.calls = calls
+        self.time = time
+        self.loop = loop
+        self.completion = completion
         deadline = wait > 0 ? loop.monotonicNow + wait : 0
         var empty = request
         empty.queues = []

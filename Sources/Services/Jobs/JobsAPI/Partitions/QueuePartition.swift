@@ -56,7 +56,10 @@ actor QueuePartition: LoopActor {
     private static let probation: UInt64 = 5_000
 
     init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
-        (self.id, boundHost, loop, file) = (id, host, host.value.loop, host.value.folder.file(of: id))
+        self.id = id
+        boundHost = host
+        loop = host.value.loop
+        file = host.value.folder.file(of: id)
         divergedFile = file?.diverged
     }
 
@@ -104,12 +107,19 @@ actor QueuePartition: LoopActor {
             guard trouble != nil else { return nil }
             copy.state = .missing
         case .unused:
-            (copy.state, copy.isLeader, copy.isSettled) = (.open, true, true)
-            (copy.members, copy.behind) = (RaftMembers(voters: [host.own]), [0])
+            copy.state = .open
+            copy.isLeader = true
+            copy.isSettled = true
+            copy.members = RaftMembers(voters: [host.own])
+            copy.behind = [0]
         case .open(let store):
             let raft = store.raft
-            (copy.state, copy.isLeader, copy.isSettled) = (.open, raft.role == .leader, raft.isSettled)
-            (copy.term, copy.last, copy.members) = (raft.hardState.term, raft.log.last, raft.members)
+            copy.state = .open
+            copy.isLeader = raft.role == .leader
+            copy.isSettled = raft.isSettled
+            copy.term = raft.hardState.term
+            copy.last = raft.log.last
+            copy.members = raft.members
             if copy.isLeader { copy.behind = raft.members.all.map(raft.behind) }
         }
         return copy
@@ -185,7 +195,12 @@ extension QueuePartition {
             if wanted != origin { return close { [self] in state = .closed(until: 0) } }
             noteHealth(of: store)
         case .closed, .unused, .absent:
-            if wanted != origin { (origin, state, trouble, failures) = (wanted, .closed(until: 0), nil, 0) }
+            if wanted != origin {
+                origin = wanted
+                state = .closed(until: 0)
+                trouble = nil
+                failures = 0
+            }
             guard let origin else { return whenStopped.take()?() ?? () }
             if case .unused = state, !host.isAlone { open(.found) }
             if case .closed(let time) = state, time <= loop.monotonicNow { look(origin) }
@@ -203,7 +218,9 @@ extension QueuePartition {
         guard store != nil, let file else { return }
         close { [self] in
             loop.offload(file.remove) { [self] in
-                (state, trouble, failures) = (.absent, nil, 0)
+                state = .absent
+                trouble = nil
+                failures = 0
                 log(.info, "job partition has moved to other nodes")
             }
         }
@@ -250,7 +267,9 @@ extension QueuePartition {
     }
 
     private func start(_ store: JobStore) {
-        (state, isSuspect, openedAt) = (.open(store), false, loop.monotonicNow)
+        state = .open(store)
+        isSuspect = false
+        openedAt = loop.monotonicNow
         openingCount += 1
         store.adopt(host.clock)
         store.start { [self] event in
@@ -283,13 +302,17 @@ extension QueuePartition {
         hindrance = nil
         switch fault {
         case .missing:
-            (state, failures) = (.absent, 0)
+            state = .absent
+            failures = 0
             if host.isAlone { complain(fault) }
         case .givenUp(let path):
-            (state, failures) = (.absent, 0)
+            state = .absent
+            failures = 0
             log(.warning, "jobs that were given up are still on this disk; they are not used", ["file": "\(path)"])
         case .setAside, .diverged:
-            (state, failures, divergedFile) = (.absent, 0, file?.diverged)
+            state = .absent
+            failures = 0
+            divergedFile = file?.diverged
             complain(fault)
         case .database, .damaged, .file, .laterVersion, .foreign, .thread:
             failures += 1
@@ -316,10 +339,12 @@ extension QueuePartition {
     private func noteHealth(of store: JobStore) {
         let isProven = store.statistics.commits > 0 || loop.monotonicNow >= openedAt + Self.probation
         if trouble != nil, !isSuspect, failures == 0 || isProven {
-            (trouble, failures) = (nil, 0)
+            trouble = nil
+            failures = 0
             log(.info, "jobs can be kept again")
         }
-        let (before, isHung) = (hindrance?.reason, store.read { $0.isDiskHung })
+        let before = hindrance?.reason
+        let isHung = store.read { $0.isDiskHung }
         hindrance =
             isHung
             ? ("the disk has not answered for seconds", "check the disk (dmesg), or stop this node")

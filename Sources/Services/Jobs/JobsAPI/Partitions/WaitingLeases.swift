@@ -39,7 +39,9 @@ final class WaitingLeases {
     private static let gateTime: UInt64 = 100
 
     init(_ partitions: HeldPartitions, breakers: (any BreakerStates)?) {
-        (self.partitions, loop, self.breakers) = (partitions, partitions.loop, breakers)
+        self.partitions = partitions
+        loop = partitions.loop
+        self.breakers = breakers
         gateTimer = LoopTimer(loop: loop) { [unowned self] in lookAtGate() }
     }
 

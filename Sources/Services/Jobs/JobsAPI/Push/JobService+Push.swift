@@ -25,7 +25,8 @@ extension JobService {
     /// After the settings or the roster have changed. Host names take a lookup, so their ports follow a moment later.
     func updateGuard(_ roster: Roster) {
         guard let parts else { return }
-        let (settings, node) = (parts.held.settings, parts.cluster.node)
+        let settings = parts.held.settings
+        let node = parts.cluster.node
         let allowed = settings.jobs.pushAllow.compactMap(IPNetwork.init)
         parts.pusher.addresses.allowed = allowed + (settings.isDevelopment ? AddressGuard.loopback : [])
         guard guardedRoster != roster.version else { return }
@@ -56,7 +57,8 @@ private final class LoopJobs: LoopPart {
     private let loop: EventLoop
 
     init(_ jobs: JobService, _ parts: LoopParts) {
-        (self.jobs, loop) = (jobs, parts.loop)
+        self.jobs = jobs
+        loop = parts.loop
         parts.api.prefixedFronts.append(QStashFront(parts.api))
     }
 

@@ -20,11 +20,14 @@ struct PushCall: Sendable {
         let target: PushTarget
         switch order.destination {
         case .none: return nil
-        case .message(let message): (request, target) = (self.request(of: message, keys, at: now), message.target)
+        case .message(let message):
+            request = self.request(of: message, keys, at: now)
+            target = message.target
         case .queue(let queue):
             var json = JSONWriter(capacity: 256 + job.payload.count)
             job.write(to: &json, withExpiry: false)
-            (request, target) = (HTTPTransfer.Request("POST", queue.url), queue)
+            request = HTTPTransfer.Request("POST", queue.url)
+            target = queue
             request.body = json.bytes
             request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)
             request.headers.append(("Content-Type", "application/json"))
@@ -32,11 +35,11 @@ struct PushCall: Sendable {
         let own = Set(target.headers.map { $0.name.lowercased() })
         request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
         request.headers += target.headers.map { ($0.name, $0.value) }
-        (request.alias, request.timeout) = (target.origin, Int(order.timeout))
+        request.alias = target.origin
+        request.timeout = Int(order.timeout)
         // An error for a long answer would repeat a call that has succeeded.
-        (request.bodyMax, request.cutsLongBody) = (
-            isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax, true
-        )
+        request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
+        request.cutsLongBody = true
         return request
     }
 

@@ -39,7 +39,10 @@ package struct PushKeys: Equatable, Sendable {
         return PushKeys(secret: (0..<32).map { _ in random.next() })
     }
 
-    private init(secret: [UInt8]) { (texts, secrets) = ([Self.prefix + secret.base64], [secret]) }
+    private init(secret: [UInt8]) {
+        texts = [Self.prefix + secret.base64]
+        secrets = [secret]
+    }
 
     /// The fields of Standard Webhooks, with one signature for each key. `time`: seconds since 1970.
     func webhookHeaders(id: String, time: UInt64, body: [UInt8]) -> [(name: String, value: String)] {

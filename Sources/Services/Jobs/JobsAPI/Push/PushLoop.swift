@@ -11,7 +11,10 @@ final class PushLoop: @unchecked Sendable {
     private lazy var client = HTTPClient(loop: loop, requestsMax: callsMax)
     private var tickets: [UInt64: HTTPClient.Ticket] = [:]
 
-    init(index: Int, callsMax: Int) throws { (loop, self.callsMax) = (try EventLoop(index: index), callsMax) }
+    init(index: Int, callsMax: Int) throws {
+        loop = try EventLoop(index: index)
+        self.callsMax = callsMax
+    }
 
     /// Calls `completion` on the push loop, unless the call is aborted.
     ///

@@ -55,7 +55,10 @@ final class Pusher: @unchecked Sendable {
     private static let jobsPerLease = 100
 
     init(_ held: HeldPartitions, _ leases: WaitingLeases, _ calls: JobForwarder, descriptors: Int) {
-        (self.held, self.leases, self.calls, callsMax) = (held, leases, calls, min(1_000, descriptors / 4))
+        self.held = held
+        self.leases = leases
+        self.calls = calls
+        callsMax = min(1_000, descriptors / 4)
         timer = LoopTimer(loop: held.loop) { [unowned self] in tick() }
     }
 
@@ -104,9 +107,9 @@ extension Pusher {
         guard waits[name] == nil, keys != nil, let partition = queues[name] else { return }
         guard room > 0 else { return starved.append(name) }
         var request = LeaseRequest(queues: [name])
-        (request.max, request.time, request.worker) = (
-            min(room, Self.jobsPerLease), Self.leaseTime, "push:\(held.own.id)"
-        )
+        request.max = min(room, Self.jobsPerLease)
+        request.time = Self.leaseTime
+        request.worker = "push:\(held.own.id)"
         latestNumber += 1
         let asker = WaitingLeases.Asker(node: held.own.id, number: latestNumber)
         waits[name] = asker
@@ -144,7 +147,8 @@ extension Pusher {
         guard flights[number] != nil else { return }
         if pushLoop == nil { pushLoop = try? PushLoop(index: held.settings.loops, callsMax: callsMax) }
         guard let pushLoop, let keys else { return end(number, .release(after: Self.extendAfter)) }
-        let (home, now) = (loop, held.clusterTime)
+        let home = loop
+        let now = held.clusterTime
         pushLoop.send(number, call, keys, addresses, at: now) { [self, queue = call.job.queue] outcome, isWebPage in
             home.execute { [self] in
                 if isWebPage, case .complete = outcome { failures.noteWebPage(of: queue, now: home.monotonicNow) }
@@ -217,7 +221,8 @@ extension Pusher {
     }
 
     private func flush() {
-        let (batches, sentAt) = (outbox, loop.monotonicNow)
+        let batches = outbox
+        let sentAt = loop.monotonicNow
         outbox = [:]
         for (partition, all) in batches {
             var rest = all[...]

@@ -21,7 +21,8 @@ extension PushCall {
     }
 
     func request(of message: PushMessage, _ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request {
-        let (id, url) = (QStashName.text(of: job.id), message.target.url)
+        let id = QStashName.text(of: job.id)
+        let url = message.target.url
         let body =
             message.isCallback ? report(isFailure: message.kind == .failureCallback) : message.body(of: job.payload)
         var request = HTTPTransfer.Request(message.method, url)
@@ -58,7 +59,8 @@ extension PushCall {
 
     /// The body of a callback. Times are numbers and `sourceBody` is always there: applications reject anything else.
     private func report(isFailure: Bool) -> [UInt8] {
-        var (kept, attempt) = ("", 1)
+        var kept = ""
+        var attempt = 1
         if let document = try? JSONDocument(job.payload, limits: JSONLimits(bytesMax: job.payload.count + 1)),
             let parent = document.root.member("parent")
         {
@@ -66,7 +68,8 @@ extension PushCall {
             kept = parent.member("error")?.member("detail")?.string ?? result
             attempt = parent.member("attempt")?.integer(as: Int.self) ?? 1
         }
-        let (response, source) = (KeptResponse(kept), parent.flatMap(QStashMessage.init))
+        let response = KeptResponse(kept)
+        let source = parent.flatMap(QStashMessage.init)
         let id = reportedJob.map(QStashName.text) ?? ""
         var json = JSONWriter()
         json.object { json in

@@ -73,7 +73,9 @@ struct QStashFilter: Sendable {
 
     func jobFilter(_ state: JobState?) -> JobFilter {
         var filter = JobFilter()
-        (filter.type, filter.state, filter.queue) = (QStashName.type, state, queues.count == 1 ? queues.first : nil)
+        filter.type = QStashName.type
+        filter.state = state
+        filter.queue = queues.count == 1 ? queues.first : nil
         filter.tag = [scheduleTags, labelTags].first { $0.count == 1 }?.first
         return filter
     }
@@ -102,7 +104,8 @@ extension QStashRequest {
                 if case .jobs(let jobs, let next) = try reply.answer { merging.add(jobs, next: next) }
             }
             let page = merging.page(limit: limit)
-            (ids, next) = (page.0.filter { filter.admits($0, state) }.map(\.id), page.next)
+            ids = page.0.filter { filter.admits($0, state) }.map(\.id)
+            next = page.next
         }
         return (try await messages(ids).filter { filter.admits($0.summary, state) }, next)
     }
@@ -112,7 +115,8 @@ extension QStashRequest {
     func sweep(
         _ filter: QStashFilter, _ state: JobState, done: Int = 0, _ change: ([QStashMessage]) async throws -> Int
     ) async throws -> (count: Int, next: JobPosition?) {
-        var (count, position) = (done, filter.after)
+        var count = done
+        var position = filter.after
         repeat {
             let left = (filter.count ?? .max) - count
             guard left > 0 else { break }

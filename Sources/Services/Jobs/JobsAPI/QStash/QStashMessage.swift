@@ -18,7 +18,8 @@ struct QStashMessage: Sendable {
     /// Nil: the job is no message.
     init?(_ details: JobDetails) {
         guard let message = details.plan?.message else { return nil }
-        (self.details, self.message) = (details, message)
+        self.details = details
+        self.message = message
     }
 
     var summary: JobSummary { details.summary }

@@ -26,7 +26,9 @@ struct QStashOptions {
         var payload = JSONWriter(capacity: body.count + 16)
         payload.string(text ?? body.base64)
         var job = try request(text == nil ? .base64 : .text, "", to: destination, queue: queue)
-        (job.payload, job.start, job.tags) = (payload.bytes, try start(), try labels())
+        job.payload = payload.bytes
+        job.start = try start()
+        job.tags = try labels()
         job.unique = try uniqueKey(of: job, body: body)
         if let limit = try flowControl() { job.plan?.limit = limit }
         let callbacks: [(FollowUp.Trigger, PushMessage.Kind, String)] = [
@@ -75,7 +77,8 @@ struct QStashOptions {
         }
         let redacted = self[prefix + "Redact-Fields"].map(Self.items) ?? []
         message.isRedacted = redacted.contains("body")
-        var (job, plan) = (NewJob(type: QStashName.type, payload: Array("null".utf8)), JobPlan())
+        var job = NewJob(type: QStashName.type, payload: Array("null".utf8))
+        var plan = JobPlan()
         job.attemptsMax = UInt32(try number(prefix + "Retries", in: 0...Int(JobRanges.attemptsMax) - 1) ?? 3) + 1
         job.timeout = try duration(prefix + "Timeout", in: JobRanges.lease) ?? 900_000
         plan.message = message
@@ -133,9 +136,9 @@ struct QStashOptions {
     private func flowControl() throws -> KeyLimit? {
         guard let key = self["Flow-Control-Key"] else { return nil }
         guard JobName.isValid(key) else { throw fault("Flow-Control-Key", "text of 1 to 512 bytes") }
-        var (limit, count, period): (JobLimit, Int?, UInt64) = (
-            JobLimit(concurrency: Self.defaultParallelism), nil, 1_000
-        )
+        var limit: JobLimit = JobLimit(concurrency: Self.defaultParallelism)
+        var count: Int?
+        var period: UInt64 = 1_000
         for item in self["Flow-Control-Value"].map(Self.items) ?? [] {
             let value = String(item.drop { $0 != "=" }.dropFirst())
             switch (item.prefix { $0 != "=" }.lowercased(), Int(value), DurationText.milliseconds(ofSum: value)) {

@@ -34,7 +34,8 @@ extension QStashRequest {
             }
             let isText = item.member("body")?.string != nil || item.member("body")?.isNull ?? true
             let body = (isText ? item.member("body")?.string : item.member("body")?.sourceText) ?? ""
-            let (destination, queue) = (item.member("destination")?.string ?? "", item.member("queue")?.string)
+            let destination = item.member("destination")?.string ?? ""
+            let queue = item.member("queue")?.string
             drafts.append(try draft(to: destination, queue: queue, headers, Array(body.utf8)))
         }
         return drafts

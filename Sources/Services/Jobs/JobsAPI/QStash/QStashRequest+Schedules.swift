@@ -39,7 +39,8 @@ extension QStashRequest {
 
     /// The caller's schedules of messages: all, or those with this id.
     private func schedules(id: String?) async throws -> [ScheduleDetails] {
-        var (all, filter): ([ScheduleDetails], _) = ([], ScheduleFilter(id: id))
+        var all: [ScheduleDetails] = []
+        var filter: _ = ScheduleFilter(id: id)
         while call.exchange.isAnswerable {
             let (page, missing) = try await call.schedules(filter)
             guard missing.count == 0 else { throw missing.problem }
@@ -78,7 +79,8 @@ extension QStashRequest {
     }
 
     private func write(_ details: ScheduleDetails, _ zones: [String: ZoneRules], to json: inout JSONWriter) {
-        let (schedule, job) = (details.schedule, details.schedule.job)
+        let schedule = details.schedule
+        let job = details.schedule.job
         json.member("scheduleId", details.name.id)
         json.member("destination", job.plan?.message?.target.url ?? "")
         json.member(

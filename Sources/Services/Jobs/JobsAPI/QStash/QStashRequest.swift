@@ -18,7 +18,10 @@ struct QStashRequest: Sendable {
 
     init(_ call: JobExchange, body: [UInt8]) {
         let head = call.exchange.head
-        (self.call, self.body, method, rawQuery) = (call, body, head.method, String(copying: head.query))
+        self.call = call
+        self.body = body
+        method = head.method
+        rawQuery = String(copying: head.query)
         headers = (0..<head.fieldCount).map {
             PushTarget.Header(String(copying: head.name(at: $0)), String(copying: head.value(at: $0)))
         }
@@ -43,7 +46,8 @@ struct QStashRequest: Sendable {
 
     func answer() async throws -> Answer {
         let words = segments.filter { !$0.isEmpty }
-        let (id, action) = (words.dropFirst().first ?? "", words.dropFirst(2).joined(separator: "/"))
+        let id = words.dropFirst().first ?? ""
+        let action = words.dropFirst(2).joined(separator: "/")
         let isSwitch = action == "pause" || action == "resume"
         switch (method, segments[0], words.count) {
         case (.post, "publish", _): return try await publish(to: destination(from: 1), queue: nil)
@@ -143,7 +147,8 @@ enum QStashName {
     /// The rules that a queue gets with its first message.
     static func rules(of queue: String) -> QueueRules {
         var rules = QueueRules()
-        (rules.takesMessages, rules.isOrdered) = (true, queue != commonQueue)
+        rules.takesMessages = true
+        rules.isOrdered = queue != commonQueue
         rules.limit.concurrency = queue == commonQueue ? 500 : 1
         return rules
     }

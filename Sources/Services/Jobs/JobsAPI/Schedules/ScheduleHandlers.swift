@@ -55,7 +55,8 @@ enum ScheduleHandlers {
     }
 
     static let list: APIRoute.Handler = { service, exchange, _ in
-        let (call, head) = (JobExchange(service, exchange), exchange.head)
+        let call = JobExchange(service, exchange)
+        let head = exchange.head
         var query = QueryFields(head.query)
         var asked = ScheduleFilter(queue: query.text("queue"))
         asked.limit = query.integer("limit", in: 1...asked.limit) ?? asked.limit
@@ -82,9 +83,11 @@ enum ScheduleHandlers {
     }
 
     static let next: APIRoute.Handler = { service, exchange, _ in
-        let (call, head) = (JobExchange(service, exchange), exchange.head)
+        let call = JobExchange(service, exchange)
+        let head = exchange.head
         var query = QueryFields(head.query)
-        let (text, name) = (query.text("cron") ?? "", query.text("timeZone"))
+        let text = query.text("cron") ?? ""
+        let name = query.text("timeZone")
         let parsed = Result { () throws(CronSpelling.Fault) in try CronSpelling(text, zone: name) }
         if case .failure(let fault) = parsed { query.fault("cron", "\(fault)") }
         guard query.finish(exchange), case .success(let spelling) = parsed else { return }
@@ -116,8 +119,10 @@ enum ScheduleHandlers {
     }
 
     private static func read(_ fields: inout JSONFields) -> (Schedule, isPaused: Bool?)? {
-        let (cron, zone) = (fields.required("cron", .string), fields.optional("timeZone", .string))
-        let (job, misfire) = (fields.required("job", job), fields.optional("misfire", .word as JSONShape<Misfire>))
+        let cron = fields.required("cron", .string)
+        let zone = fields.optional("timeZone", .string)
+        let job = fields.required("job", job)
+        let misfire = fields.optional("misfire", .word as JSONShape<Misfire>)
         let isPaused = fields.optional("paused", .boolean)
         guard let cron else { return nil }
         var spelling: CronSpelling?
@@ -210,11 +215,13 @@ extension JobExchange {
 
     func change(_ name: ScheduleName, _ change: ScheduleRequest.Change) async throws -> JobAnswer {
         let command = JobCommand.schedule(ScheduleRequest(name, change))
-        let (partition, author) = (jobs.partition(of: name.queue), exchange.authorName)
+        let partition = jobs.partition(of: name.queue)
+        let author = exchange.authorName
         let former = try await ask(.schedules(ScheduleFilter(queue: name.queue, id: name.id)), in: partition)
         let reply = await jobs.run([(command, partition)], time: time)[0]
         if case .answer(.refused(.notFound)) = reply { throw Problem.noSuchSchedule }
-        let (answer, key) = (try reply.answer, "queues/\(name.queue)/schedules/\(name.id)")
+        let answer = try reply.answer
+        let key = "queues/\(name.queue)/schedules/\(name.id)"
         if change == .delete {
             node.audit(key, by: author)
         } else if case .schedules(let old) = former, case .schedules(let all) = answer, let new = all.first,
@@ -238,7 +245,9 @@ extension JobExchange {
     /// Reads on until the page is full, because a cursor spells the name of the page's last schedule.
     fileprivate func permittedSchedules(_ asked: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions)
     {
-        var (found, missing, filter): ([ScheduleDetails], _, _) = ([], MissingPartitions(), asked)
+        var found: [ScheduleDetails] = []
+        var missing: _ = MissingPartitions()
+        var filter: _ = asked
         while exchange.isAnswerable {
             let (page, absent) = try await schedules(filter)
             found += page.filter { permits($0.name.queue) }
@@ -246,7 +255,8 @@ extension JobExchange {
             guard found.count < asked.limit, page.count == filter.limit else {
                 return (Array(found.prefix(asked.limit)), missing)
             }
-            (filter.after, filter.limit) = (page.last?.name, JobLimits.schedulesPerPageMax)
+            filter.after = page.last?.name
+            filter.limit = JobLimits.schedulesPerPageMax
         }
         throw Problem(.deadline, "The request timed out.")
     }
@@ -254,7 +264,8 @@ extension JobExchange {
     /// One page from all partitions that may have such schedules, and those that did not answer.
     func schedules(_ filter: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions) {
         let partitions = filter.queue.map { [jobs.partition(of: $0)] } ?? jobs.partitions
-        var (found, missing): ([ScheduleDetails], _) = ([], MissingPartitions())
+        var found: [ScheduleDetails] = []
+        var missing: _ = MissingPartitions()
         for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
             switch reply {
             case .answer(.schedules(let more)): found += more

@@ -17,7 +17,9 @@ final class ScheduleRunner {
         var pauseUntil: UInt64 = 0
 
         init(_ partition: QueuePartition, _ copy: QueuePartition.OpenCopy) {
-            (self.partition, opening, term) = (partition, copy.opening, copy.term)
+            self.partition = partition
+            opening = copy.opening
+            term = copy.term
         }
     }
 

@@ -19,7 +19,8 @@ enum StepHandlers {
 
     static let save: APIRoute.Handler = { service, exchange, body in
         change(JobExchange(service, exchange), body) { fields in
-            let (token, result) = (fields.required("token", .jobToken), readResult(&fields))
+            let token = fields.required("token", .jobToken)
+            let result = readResult(&fields)
             return token.map { .save($0, result: result) }
         }
     }

@@ -113,7 +113,10 @@ extension Alert {
             return nil
         }
         key = Key(rule: rule, labels: labels, node: node)
-        (self.summary, self.severity, self.since, self.value) = (summary, severity, since, value)
+        self.summary = summary
+        self.severity = severity
+        self.since = since
+        self.value = value
         self.notices = notices
     }
 }

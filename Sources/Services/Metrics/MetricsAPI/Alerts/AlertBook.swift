@@ -153,12 +153,16 @@ struct AlertBook {
         let (isWrong, value): (Bool, Double)
         switch reading {
         case .value(let number):
-            (isWrong, value) = (isFiring ? !rule.ends(at: number) : rule.begins(at: number), number)
+            isWrong = isFiring ? !rule.ends(at: number) : rule.begins(at: number)
+            value = number
         case .atLeast(let number):
-            (isWrong, value) = (isFiring ? !rule.ends(at: number) : rule.begins(at: number), number)
+            isWrong = isFiring ? !rule.ends(at: number) : rule.begins(at: number)
+            value = number
             // The true increase may be higher.
             guard isWrong == (rule.comparison == .above) else { return .unknown }
-        case .absent: (isWrong, value) = (true, 0)
+        case .absent:
+            isWrong = true
+            value = 0
         case .present:
             held[instance] = nil
             return .fine
@@ -227,12 +231,19 @@ struct AlertBook {
 extension Alert {
     fileprivate init(_ labels: [AlertLabel], _ rule: AlertRule, _ input: AlertBook.Input) {
         key = Key(rule: rule.id, labels: labels, node: input.own)
-        (summary, severity, since, value) = (rule.summary, rule.severity, input.now.wall, 0)
+        summary = rule.summary
+        severity = rule.severity
+        since = input.now.wall
+        value = 0
     }
 
     /// It may have ended before, and that may still be owed.
     fileprivate mutating func begin(_ rule: AlertRule, _ value: Double, at now: UInt64) {
-        (summary, severity, since, endedAt, announcedAt) = (rule.summary, rule.severity, now, nil, nil)
+        summary = rule.summary
+        severity = rule.severity
+        since = now
+        endedAt = nil
+        announcedAt = nil
         self.value = value
     }
 

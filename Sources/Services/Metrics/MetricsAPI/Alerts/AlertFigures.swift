@@ -8,7 +8,9 @@ struct AlertFigure: Equatable, Sendable {
     let value: Double
 
     init(_ series: String, _ labels: [AlertLabel] = [], _ value: Double) {
-        (self.series, self.labels, self.value) = (series, labels.sorted(), value)
+        self.series = series
+        self.labels = labels.sorted()
+        self.value = value
     }
 }
 

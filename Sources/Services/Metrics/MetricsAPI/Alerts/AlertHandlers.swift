@@ -41,7 +41,8 @@ enum AlertHandlers {
         }
         var json = JSONWriter()
         json.object { changed.writeMembers(to: &$0) }
-        let (node, home) = (service.node, service.loop)
+        let node = service.node
+        let home = service.loop
         service.changeRegistry(AlertDocument.rulePrefix + id, to: json.bytes, reason: reason, for: exchange) {
             pending in
             home.run {
@@ -100,7 +101,8 @@ enum AlertHandlers {
             return time.map { (AlertSilence(id: id, rule: rule, labels: labels), $0, reason) }
         }
         guard let (silence, time, reason) = asked else { return }
-        let (key, until) = (AlertSilence.prefix + silence.id, service.loop.now + time)
+        let key = AlertSilence.prefix + silence.id
+        let until = service.loop.now + time
         let ids = AlertDocument.rules(in: LoopParts.of(service.loop).registry.view).map(\.rule.id)
         let warning = silence.rule.flatMap { rule in
             ids.contains(rule)
@@ -135,7 +137,8 @@ enum AlertHandlers {
     // MARK: Testing
 
     static let test: Handler = { service, exchange, _ in
-        let (home, author) = (service.loop, exchange.authorName)
+        let home = service.loop
+        let author = exchange.authorName
         AlertService.of(service.node).tell { alerts in
             alerts.test(by: author) { results in
                 home.executeHereOrThere {

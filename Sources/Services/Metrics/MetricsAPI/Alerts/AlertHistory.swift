@@ -11,7 +11,11 @@ struct AlertHistory {
         let labels: [AlertLabel]
         let since: UInt64
 
-        init(_ alert: Alert) { (rule, labels, since) = (alert.key.rule, alert.key.labels, alert.since) }
+        init(_ alert: Alert) {
+            rule = alert.key.rule
+            labels = alert.key.labels
+            since = alert.since
+        }
     }
 
     /// As of the last look at the registry.
@@ -23,13 +27,15 @@ struct AlertHistory {
 
     /// Takes the alerts that are in the registry now, and returns those that have ended since the last call.
     mutating func see(_ alerts: [Alert], now: UInt64) -> [Alert] {
-        let (before, known) = (firing, Dictionary(alerts.map { (Episode($0), $0) }) { first, _ in first })
+        let before = firing
+        let known = Dictionary(alerts.map { (Episode($0), $0) }) { first, _ in first }
         firing = alerts.filter { $0.endedAt == nil }
         let over = before.compactMap { alert -> Alert? in
             let present = known[Episode(alert)]
             guard present == nil || present?.endedAt != nil, !goesOn(alert) else { return nil }
             var over = present ?? alert
-            (over.endedAt, over.notices) = (over.endedAt ?? max(now, over.since), [])
+            over.endedAt = over.endedAt ?? max(now, over.since)
+            over.notices = []
             return over
         }
         if !over.isEmpty { add(over, now: now) }

@@ -21,12 +21,17 @@ struct AlertMemory {
 
     /// `present`: the members that are there.
     mutating func adopt(_ present: [NodeID: BootID], isEvaluator: Bool, at now: UInt64) {
-        if present != self.present { (self.present, membersChangedAt) = (present, now) }
+        if present != self.present {
+            self.present = present
+            membersChangedAt = now
+        }
         for (id, boot) in present where starts[id]?.boot != boot {
             starts[id] = (boot, starts[id].map { Array($0.times.suffix(Self.restartsMax - 1)) + [now] } ?? [])
         }
         guard isEvaluator != self.isEvaluator else { return }
         // Trouble that this node saw in its last turn may have ended since, so each rule's wait starts again.
-        (self.isEvaluator, book, figures) = (isEvaluator, AlertBook(), AlertFigures())
+        self.isEvaluator = isEvaluator
+        book = AlertBook()
+        figures = AlertFigures()
     }
 }

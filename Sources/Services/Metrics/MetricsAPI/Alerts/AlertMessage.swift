@@ -16,11 +16,17 @@ struct AlertMessage: Equatable, Sendable {
         let notice: Alert.Notice
 
         init(_ alert: Alert, _ notice: Alert.Notice) {
-            (key, summary, severity, self.notice) = (alert.key, alert.detailedSummary, alert.severity, notice)
+            key = alert.key
+            summary = alert.detailedSummary
+            severity = alert.severity
+            self.notice = notice
         }
 
         init(_ key: Alert.Key, _ rule: AlertRule, _ notice: Alert.Notice) {
-            (self.key, summary, severity, self.notice) = (key, rule.summary, rule.severity, notice)
+            self.key = key
+            summary = rule.summary
+            severity = rule.severity
+            self.notice = notice
         }
     }
 

@@ -46,7 +46,11 @@ struct AlertQueue {
     }
 
     /// The target has taken a message, perhaps one from outside this queue.
-    mutating func recover() { (failures, pausedUntil, brokenUntil) = (0, 0, 0) }
+    mutating func recover() {
+        failures = 0
+        pausedUntil = 0
+        brokenUntil = 0
+    }
 
     /// The message that is done with, delivered or dropped.
     mutating func finish(_ answer: Answer, now: UInt64) -> AlertMessage? {

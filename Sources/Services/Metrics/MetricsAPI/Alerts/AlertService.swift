@@ -50,7 +50,8 @@ package actor AlertService: NodeService {
     }
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
-        (self.node, self.cluster) = (node, cluster)
+        self.node = node
+        self.cluster = cluster
         client = HTTPClient(loop: loop)
         retry = LoopTimer(loop: loop) { [unowned self] in send() }
         let evaluation = LoopTimer(loop: loop) { [unowned self] in evaluate() }
@@ -63,7 +64,8 @@ package actor AlertService: NodeService {
     package func drain() {
         evaluation?.close()
         retry?.close()
-        (evaluation, retry) = (nil, nil)
+        evaluation = nil
+        retry = nil
     }
 
     package func stop() {
@@ -82,7 +84,8 @@ package actor AlertService: NodeService {
     package func clusterChanged(_ view: ClusterView) {
         var present: [NodeID: BootID] = [:]
         for member in view.snapshot.members where member.isPresent { present[member.id] = member.identity?.boot }
-        let (wasEvaluator, isEvaluator) = (memory.isEvaluator, Self.evaluator(in: view) == view.snapshot.own.id)
+        let wasEvaluator = memory.isEvaluator
+        let isEvaluator = Self.evaluator(in: view) == view.snapshot.own.id
         memory.adopt(present, isEvaluator: isEvaluator, at: loop.monotonicNow)
         guard isEvaluator != wasEvaluator else { return }
         queues = [:]
@@ -126,7 +129,8 @@ package actor AlertService: NodeService {
     }
 
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
-        let (now, view) = (Moment(monotonic: loop.monotonicNow, wall: loop.now), cluster.registry.view)
+        let now = Moment(monotonic: loop.monotonicNow, wall: loop.now)
+        let view = cluster.registry.view
         var random = SystemRandom()
         let isSettled = now.monotonic >= memory.membersChangedAt + Self.settlingTime
         let isOneSilent = answers.missing.contains { cluster.view.snapshot[$0]?.isPresent == true }
@@ -173,7 +177,8 @@ package actor AlertService: NodeService {
     }
 
     private func log(_ alert: Alert, isGone: Bool, before: Alert?) {
-        let (wasFiring, isFiring) = (before.map { $0.endedAt == nil } ?? false, !isGone && alert.endedAt == nil)
+        let wasFiring = before.map { $0.endedAt == nil } ?? false
+        let isFiring = !isGone && alert.endedAt == nil
         guard wasFiring != isFiring else { return }
         var metadata: Logger.Metadata = ["rule": "\(alert.key.rule)", "summary": "\(alert.summary)"]
         for label in alert.key.labels { metadata["label.\(label.name)"] = "\(label.value)" }
@@ -198,7 +203,8 @@ package actor AlertService: NodeService {
     private func send(to target: AlertTarget) {
         guard let client, let node, let message = queues[target.name]?.next(now: loop.monotonicNow) else { return }
         client.send(target.request(message, from: sender(node))) { [self] outcome in
-            let (now, answer) = (loop.monotonicNow, AlertQueue.Answer(outcome))
+            let now = loop.monotonicNow
+            let answer = AlertQueue.Answer(outcome)
             if let failure = outcome.alertFailure(at: target.url) {
                 let isDropped = if case .rejected = answer { true } else { false }
                 let rules = Set(message.items.map(\.key.rule)).sorted().joined(separator: ", ")
@@ -252,8 +258,10 @@ package actor AlertService: NodeService {
         guard let url = settings.heartbeatURL, now >= heartbeatAt, !isFailing else { return }
         heartbeatAt = now + Self.heartbeatInterval
         var request = HTTPTransfer.Request("GET", url)
-        (request.alias, request.timeout) = ("alerts.heartbeatURL", AlertTarget.answerTime)
-        (request.bodyMax, request.cutsLongBody) = (AlertTarget.answerBytesMax, true)
+        request.alias = "alerts.heartbeatURL"
+        request.timeout = AlertTarget.answerTime
+        request.bodyMax = AlertTarget.answerBytesMax
+        request.cutsLongBody = true
         client?.send(request) { [logger] outcome in
             guard let failure = outcome.alertFailure(at: url) else { return }
             logger.warning("the heartbeat request failed", metadata: ["reason": "\(failure)"])
@@ -273,7 +281,8 @@ package actor AlertService: NodeService {
         let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in
             AlertMessage(test: UUIDText.v4(using: &random).text, kind, by: author, node.identity.peer.id, loop.now)
         }
-        let (settings, sender) = (settings, sender(node))
+        let settings = settings
+        let sender = sender(node)
         loop.offload {
             AlertTarget.all(of: settings)
         } completion: { [self] targets in

@@ -25,7 +25,9 @@ struct AlertSilence: Equatable, Sendable {
     }
 
     init(id: String, rule: String?, labels: [AlertLabel]) {
-        (self.id, self.rule, self.labels) = (id, rule, labels)
+        self.id = id
+        self.rule = rule
+        self.labels = labels
     }
 
     /// Nil: a later version wrote it in another way.

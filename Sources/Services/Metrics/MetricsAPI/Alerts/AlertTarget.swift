@@ -47,7 +47,8 @@ package struct AlertTarget: Equatable, Sendable {
         var request = HTTPTransfer.Request("POST", url)
         request.alias = name
         request.timeout = Self.answerTime
-        (request.bodyMax, request.cutsLongBody) = (Self.answerBytesMax, true)
+        request.bodyMax = Self.answerBytesMax
+        request.cutsLongBody = true
         // A target that gets a message twice can tell by its id.
         request.headers = [("Content-Type", "application/json"), ("webhook-id", message.id)]
         request.body =

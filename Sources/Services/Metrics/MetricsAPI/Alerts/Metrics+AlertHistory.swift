@@ -22,7 +22,8 @@ extension Metrics {
     /// This node's part of the history. The argument is the earliest end that is wanted.
     func endedAlerts(for request: MemberDocuments.Request) -> [UInt8]? {
         let argument = request.argument
-        var (reader, writer) = (WireReader(argument.span), WireWriter())
+        var reader = WireReader(argument.span)
+        var writer = WireWriter()
         guard let time = try? reader.number(UInt64.self) else { return nil }
         writer.append(list: alertHistory.ended.filter { $0.endedAt ?? 0 >= time }) { $0.append(data: $1.json) }
         return writer.bytes

@@ -11,7 +11,8 @@ final class LiveStreams: LoopPart {
 
     /// `start`: names this start of the node.
     init(_ loop: EventLoop, metrics: Metrics, start: UInt64) {
-        (self.loop, self.metrics) = (loop, metrics)
+        self.loop = loop
+        self.metrics = metrics
         // A client that reconnects needs the latest state, not the events it missed.
         streams = EventStreams(loop: loop, start: start, keeping: 1)
     }

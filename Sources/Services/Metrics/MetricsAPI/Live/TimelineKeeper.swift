@@ -99,7 +99,8 @@ final class TimelineKeeper {
         guard let file else { return completion() }
         self.file = nil
         for minute in timeline.latestMinutes(1) { file.keep(minute) }
-        let (loop, end) = (loop, LoopBound(completion, on: loop))
+        let loop = loop
+        let end = LoopBound(completion, on: loop)
         file.close { loop.executeHereOrThere { end.value() } }
     }
 }

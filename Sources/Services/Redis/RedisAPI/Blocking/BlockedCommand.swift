@@ -74,7 +74,8 @@ final class BlockedCommand: @unchecked Sendable {
         _ bound: QueuedCommand, _ call: BlockingCall, client: RESPConnection?, executor: CommandExecutor,
         completion: @escaping @Sendable (Reply) -> Void
     ) {
-        (command, list) = (bound.command, bound.list)
+        command = bound.command
+        list = bound.list
         self.call = call
         self.client = client
         self.executor = executor
@@ -153,14 +154,16 @@ extension BlockedCommand {
 
     /// Replaces each `$` by the stream's last id. Every later try must mean the same entries.
     private func resolve(_ keys: [Int]) {
-        let (list, lastID) = (list, CommandTable.lastStreamID)
+        let list = list
+        let lastID = CommandTable.lastStreamID
         let calls = keys.map { lastID.call([list.arguments.bytes(call.places.lowerBound + $0)]).list }
         executor.runEach(lastID, calls) { [self] replies in
             for case .error(let error) in replies { return tried(.error(error)) }
             guard let (resolved, words) = call.resolving(to: replies, in: list.arguments) else {
                 return finish(.error(.peerUnreadable))
             }
-            (call, self.list) = (resolved, words)
+            call = resolved
+            self.list = words
             start()
         }
     }
@@ -182,7 +185,8 @@ extension BlockedCommand {
     }
 
     private func rest() {
-        (state, isBlocked) = (.resting, true)
+        state = .resting
+        isBlocked = true
         setTimer(now + Self.restTime)
     }
 
@@ -209,7 +213,10 @@ extension BlockedCommand {
         surveyCount += 1
         if client != nil { setTimer(now + Self.surveyTime, ignoresDeadline: true) }
         let idle = shares.indices.filter { !shares[$0].isAsking }
-        for index in idle { (shares[index].isAsking, shares[index].ready) = (true, nil) }
+        for index in idle {
+            shares[index].isAsking = true
+            shares[index].ready = nil
+        }
         for index in idle { ask(.survey, index) }
     }
 
@@ -227,9 +234,11 @@ extension BlockedCommand {
             switch answer {
             case .ready(let target): shares[index].ready = shares[index].keys[target]
             case .nothing:
-                (shares[index].askAt, hasReachedPrimary) = (mode == .wait ? askedAt + Self.restTime : 0, true)
+                shares[index].askAt = mode == .wait ? askedAt + Self.restTime : 0
+                hasReachedPrimary = true
             case .failed(let error):
-                (shares[index].askAt, hasReachedPrimary) = (now + Self.restTime, false)
+                shares[index].askAt = now + Self.restTime
+                hasReachedPrimary = false
                 if client == nil || !error.isTransient { return interrupt(with: .error(error)) }
             }
             if case .ready = answer, state == .waiting { advance() } else { goOnSoon() }

@@ -33,7 +33,8 @@ final class LoopWaits {
     func send(
         _ request: WaitRequest, to partition: PartitionID, completion: @escaping @Sendable (WaitRequest.Answer) -> Void
     ) {
-        let (owner, home) = (executor.node.group.loops[executor.cache.loopIndex(of: partition)], executor.loop)
+        let owner = executor.node.group.loops[executor.cache.loopIndex(of: partition)]
+        let home = executor.loop
         owner.executeHereOrThere {
             LoopRedis.of(owner).waits.submit(request, partition) { answer in
                 home.executeHereOrThere { completion(answer) }

@@ -22,7 +22,8 @@ struct KeySearch {
     let position: KeyspacePosition?
 
     init(_ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits) async throws(WalkFault) {
-        var (walk, shown) = (walk, 0)
+        var walk = walk
+        var shown = 0
         while walk.position != nil, shown < limits.entries, walk.stepCount < limits.steps, byteCount < limits.bytes {
             let findings = try await walk.step(filter, WalkLimits(entries: limits.entries - shown))
             shown += findings.shown

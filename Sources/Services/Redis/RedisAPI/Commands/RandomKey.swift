@@ -18,7 +18,9 @@ struct RandomKey {
     }
 
     func find() async throws(WalkFault) -> [UInt8]? {
-        let (loop, database, askedAt) = (context.loop, context.database, context.loop.now)
+        let loop = context.loop
+        let database = context.database
+        let askedAt = context.loop.now
         if isForwarded, let sizes = LoopRedis.of(loop).partitionSizes[database], sizes.isRecent(at: askedAt),
             let key = try await draw(sizes.counts)
         {
@@ -45,7 +47,8 @@ struct RandomKey {
             rest -= counts[part]
             part += 1
         }
-        let (node, database) = (context.node, context.database)
+        let node = context.node
+        let database = context.database
         guard isForwarded else { return await node.cache.shards[part].randomKey(in: database, using: &random) }
         let partition = database.partition ?? PartitionID(rawValue: UInt16(part))
         let work = WalkWork(partition: partition, task: .draw, database: database)

@@ -22,9 +22,11 @@ struct WatchedKey: Sendable {
     init(_ key: [UInt8], stamp: Version?) {
         self.key = key
         if let stamp, stamp.time & Self.absentBit != 0 {
-            (version, absentAt) = (nil, stamp.time & ~Self.absentBit)
+            version = nil
+            absentAt = stamp.time & ~Self.absentBit
         } else {
-            (version, absentAt) = (stamp, nil)
+            version = stamp
+            absentAt = nil
         }
     }
 

@@ -20,7 +20,8 @@ enum BorrowingRun {
         let keys = distinctKeys(of: command, list.arguments)
         guard keys.count - 1 <= keysMax else { throw .tooMuchToCopy }
         // Keys and their encoded entries in turn. Absent keys are left out.
-        var (copies, bytesLeft) = ([[UInt8]](), bytesMax)
+        var copies = [[UInt8]]()
+        var bytesLeft = bytesMax
         for key in keys.dropFirst() {
             if let entry = try await executor.reply(to: lend.call([key, Array(String(bytesLeft).utf8)])).bytesOrNil {
                 copies += [key, entry]

@@ -21,14 +21,17 @@ extension CommandExecutor {
     }
 
     func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {
-        let (command, list, database) = (queued.command, queued.list, queued.database)
+        let command = queued.command
+        let list = queued.list
+        let database = queued.database
         guard command.needsBinding(in: database, caller) else { return queued }
         let arguments = list.arguments
         if command.isScript { return ScriptScope.bind(queued, caller) }
         guard let transfer = Transfer(command, arguments, from: database, node.live) else {
             return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
         }
-        let (source, target) = (transfer.source, transfer.target)
+        let source = transfer.source
+        let target = transfer.target
         let isForwarded = [database, DatabaseID(of: target.span)].contains(where: coordinator.needsForwarder)
         let isApart = isForwarded && shard.partition(of: source.span) != shard.partition(of: target.span)
         return transfer.call(isApart ? TransferCommands.inSteps : TransferCommands.atOnce)

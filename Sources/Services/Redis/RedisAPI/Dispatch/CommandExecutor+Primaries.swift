@@ -72,7 +72,8 @@ extension CommandExecutor {
         _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
-        let (owner, home) = (node.group.loops[cache.loopIndex(of: partition)], loop)
+        let owner = node.group.loops[cache.loopIndex(of: partition)]
+        let home = loop
         let time = node.live.requestTime
         owner.executeHereOrThere {
             let coordinator = LoopRedis.of(owner).executor.coordinator
@@ -116,7 +117,8 @@ extension CommandExecutor {
     }
 
     private func isRefusedInTransaction(_ bound: QueuedCommand) -> Bool {
-        let (command, list) = (bound.command, bound.list)
+        let command = bound.command
+        let list = bound.list
         return command.spread.joining == nil
             && command.partitions(of: list.arguments) { shard.partition(of: $0) }.count > 1
     }
@@ -128,7 +130,8 @@ extension CommandExecutor {
         guard !hasOthers, node.live.hasDurableGroups else { return hasOthers }
         return watched.contains { needsForwarder($0.key) }
             || bound.contains { queued in
-                let (command, list) = (queued.command, queued.list)
+                let command = queued.command
+                let list = queued.list
                 if command.name == "swapdb" {
                     return (1...2).contains { (try? list.arguments.database($0))?.isGroup == true }
                 }
@@ -143,7 +146,8 @@ extension CommandExecutor {
     func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
         guard hasOthers else { return }
         let bound = bound()
-        let (command, list) = (bound.command, bound.list)
+        let command = bound.command
+        let list = bound.list
         let arguments = list.arguments
         let partitions = command.partitions(of: arguments) { shard.partition(of: $0) }
         guard partitions.count <= 1 || command.spread.joining != nil else { throw command.crossSlot }

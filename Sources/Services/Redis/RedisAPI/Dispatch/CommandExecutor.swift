@@ -42,10 +42,12 @@ final class CommandExecutor: @unchecked Sendable {
     var commandPool: CommandPool
 
     init(_ coordinator: Coordinator) {
-        (node, loop) = (coordinator.node, coordinator.loop)
+        node = coordinator.node
+        loop = coordinator.loop
         self.coordinator = coordinator
         commandPool = CommandPool(coordinator)
-        (redis, cache) = (node.redis, node.cache)
+        redis = node.redis
+        cache = node.cache
         shard = cache.shards[loop.index]
         keyspace = shard.lendKeyspace()
         statistics = CommandStatistics(rows: table.rows.count)
@@ -111,7 +113,8 @@ final class CommandExecutor: @unchecked Sendable {
         completion: @escaping @Sendable (Reply) -> Void
     ) {
         let bound = bind(QueuedCommand(command: command, list: list, database: requester.database), requester.caller)
-        let (command, list) = (bound.command, bound.list)
+        let command = bound.command
+        let list = bound.list
         switch command.handler {
         case .keyed, .get, .set:
             let isWatching = requester.client?.watched.keys.isEmpty == false
@@ -191,7 +194,8 @@ extension CommandExecutor {
         let byLoop = Dictionary(grouping: keys) { cache.loopIndex(of: $0.span) }
         let found = Collected<WatchedKey>(from: byLoop.count, completion: completion)
         for (owner, keys) in byLoop {
-            let (shard, home) = (cache.shards[owner], loop)
+            let shard = cache.shards[owner]
+            let home = loop
             shard.tell { shard in
                 shard.whenFree(Array(Set(keys.map { shard.partition(of: $0.span) }))) { shard in
                     let keyspace = shard.keyspace

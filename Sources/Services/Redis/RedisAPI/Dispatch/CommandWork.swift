@@ -73,7 +73,8 @@ struct CommandWork: CoordinatedWork {
     }
 
     func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
-        let (keyspace, account) = (coordinator.keyspace, coordinator.node.cache.account)
+        let keyspace = coordinator.keyspace
+        let account = coordinator.node.cache.account
         guard isChange, areWatchedKeysUnchanged(in: keyspace) else {
             return coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
         }

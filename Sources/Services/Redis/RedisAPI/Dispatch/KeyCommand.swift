@@ -38,7 +38,8 @@ final class KeyCommand: Work {
     private(set) var traits = WorkTraits(isChange: false, byteCount: 0)
 
     fileprivate func prepare(_ place: Int, _ partition: PartitionID, byteCount: Int, orderedKey: UInt64?) {
-        (self.place, self.partition) = (place, partition)
+        self.place = place
+        self.partition = partition
         traits = WorkTraits(
             isChange: !pool.table.plans[place].has(.readonly), byteCount: byteCount, orderedKey: orderedKey)
     }
@@ -70,7 +71,8 @@ final class KeyCommand: Work {
     }
 
     func run(as number: ForwardNumber) {
-        let (pool, list) = (pool, words)
+        let pool = pool
+        let list = words
         let arguments = list.arguments
         let isChange = traits.isChange
         // SET makes no structure, so it needs the gate only if it may replace one.
@@ -84,7 +86,8 @@ final class KeyCommand: Work {
     }
 
     private func runChange(as number: ForwardNumber, _ arguments: Arguments) {
-        let (pool, place) = (pool, place)
+        let pool = pool
+        let place = place
         let handler = pool.table.keyedHandlers[place]
         pool.gate.run(as: number, in: partition) {
             pool.gate.involvement(of: pool.table.rows[place], arguments)
@@ -128,7 +131,9 @@ final class CommandPool: CommandDecoder {
     private static let spareFootprintMax = 2 << 10
 
     init(_ coordinator: Coordinator) {
-        (forwarder, shard, node) = (coordinator.forwarder, coordinator.shard, coordinator.node)
+        forwarder = coordinator.forwarder
+        shard = coordinator.shard
+        node = coordinator.node
         keyspace = coordinator.keyspace
         gate = StructureGate(coordinator)
         account = coordinator.node.cache.account

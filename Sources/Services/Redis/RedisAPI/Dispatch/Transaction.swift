@@ -217,7 +217,8 @@ extension Transaction {
     }
 
     private func runGathered() {
-        let (keys, events) = (gathered, KeyEventMark())
+        let keys = gathered
+        let events = KeyEventMark()
         let outcome = runAtOnce(on: keys)
         executor.keyspace.count(hits: keys.hits, misses: keys.misses)
         apply(keys, to: stops, isLast: true, events: events) { transaction, isDone in
@@ -248,7 +249,8 @@ extension Transaction {
         }
         for stop in stops {
             let changes = stop.keys.map { ($0, keys.change(of: $0)) }
-            let (shard, home) = (shards[stop.loop], home)
+            let shard = shards[stop.loop]
+            let home = home
             shard.tell { shard in
                 let keyspace = shard.keyspace
                 keyspace.apply(changes, hasReservedRoom: isDone && room > 0)
@@ -372,7 +374,8 @@ extension Transaction {
             next(gathered)
         }
         for stop in stops {
-            let (shard, home) = (shards[stop.loop], home)
+            let shard = shards[stop.loop]
+            let home = home
             shard.tell { [self] shard in
                 let keyspace = shard.keyspace
                 let found = stop.keys.map { (key: $0, entry: copy(of: $0, in: keyspace)) }

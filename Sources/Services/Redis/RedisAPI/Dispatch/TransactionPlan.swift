@@ -60,7 +60,8 @@ struct TransactionPlan: Sendable {
                 if parts.count > first { schedule(first..<parts.count, queued.command.name) }
             } else if queued.command.asksEveryNode {
                 rounds.append(.everyNode(number))
-                (open, beginning) = ([:], "")
+                open = [:]
+                beginning = ""
             }
         }
         guard !watched.isEmpty else { return }

@@ -30,7 +30,9 @@ extension RESPConnection {
         var batch = scriptBatch.take() ?? ScriptBatch()
         batch.items.append((call, ArgumentList(arguments), order.appendWaiting()))
         batch.byteCount += arguments.byteCount
-        (scriptBatch, hasOrder, hasBatches) = (batch, true, true)
+        scriptBatch = batch
+        hasOrder = true
+        hasBatches = true
         return true
     }
 

@@ -73,7 +73,8 @@ final class KeyEventPublisher {
 
     private func publish() {
         let events = pending
-        (pending, pendingBytes) = ([], 0)
+        pending = []
+        pendingBytes = 0
         for event in events {
             let key = event.key
             let partition = LoopRedis.of(hub.loop).executor.shard.partition(of: key.span)
@@ -84,7 +85,8 @@ final class KeyEventPublisher {
 
     private func send(_ event: KeyEvent) {
         let key = event.key
-        let (database, name) = (DatabaseID(of: key.span).shown.number, [UInt8](span: DatabaseID.name(of: key.span)))
+        let database = DatabaseID(of: key.span).shown.number
+        let name = [UInt8](span: DatabaseID.name(of: key.span))
         if types.contains(.byKey) { send(Array(event.name.utf8), to: Array("__keyspace@\(database)__:".utf8) + name) }
         if types.contains(.byEvent) { send(name, to: Array("__keyevent@\(database)__:\(event.name)".utf8)) }
     }

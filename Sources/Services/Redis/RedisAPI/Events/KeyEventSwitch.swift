@@ -58,7 +58,8 @@ final class KeyEventSwitch: @unchecked Sendable {
 
     private func update() {
         oneLoop.assertSame()
-        let (old, new) = (types, isStopped ? [] : ofRegistry ?? ofSettings)
+        let old = types
+        let new = isStopped ? [] : ofRegistry ?? ofSettings
         guard old != new else { return }
         active.store(new.rawValue, ordering: .relaxed)
         if old.isOn != new.isOn { Self.nodesOn.add(new.isOn ? 1 : -1, ordering: .relaxed) }

@@ -43,7 +43,8 @@ extension PubSubHub {
     }
 
     private func sendLines() {
-        let (lines, bytes) = (linesToSend, linesToSendBytes)
+        let lines = linesToSend
+        let bytes = linesToSendBytes
         linesToSend = []
         linesToSendBytes = 0
         guard !lines.isEmpty else { return }

@@ -142,7 +142,8 @@ extension PubSubHub {
             completion(Self.sum([receipt] + receipts))
         }
         for other in others {
-            let (other, home) = (node.group.loops[other], loop)
+            let other = node.group.loops[other]
+            let home = loop
             other.execute {
                 let receipt = PubSubHub.of(other).deliver(message)
                 home.execute { collected.add([receipt]) }
@@ -261,7 +262,8 @@ extension PubSubHub {
             .sorted { ($0.unread, $1.id.rawValue) > ($1.unread, $0.id.rawValue) }
         for output in slowest {
             guard excess > 0 else { return }
-            let (unread, shared) = (output.unread, output.sharedUnread)
+            let unread = output.unread
+            let shared = output.sharedUnread
             excess -= unread
             output.drop()
             isLeaving(shared)

@@ -15,7 +15,8 @@ struct SubscriberQuestion: Sendable {
 
     /// The places of the channels, in groups that each fit one message.
     fileprivate var pages: [[Int]] {
-        var (pages, room): ([[Int]], Int) = ([], 0)
+        var pages: [[Int]] = []
+        var room = 0
         for (place, channel) in channels.enumerated() where channel.count <= Self.bytesMax {
             if channel.count + 4 > room {
                 pages.append([])

@@ -12,7 +12,8 @@ extension RESPConnection {
     func chargeInput(_ count: Int) -> Bool {
         // An array that is appended to doubles.
         let bytes = count > Self.unchargedInputMax ? 2 * (count + decoder.slotBytes) : 0
-        let (held, budget) = (inputCharge, server.budget)
+        let held = inputCharge
+        let budget = server.budget
         if bytes > held {
             guard budget.reserveArriving(bytes - held, held: held, expected: bytes) else { return false }
         } else if bytes < held {

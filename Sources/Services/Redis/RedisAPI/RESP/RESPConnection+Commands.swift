@@ -79,7 +79,8 @@ extension RESPConnection {
     /// Runs a command by itself: when all before it are answered, and before all behind it. False: not yet.
     func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard !hasOrder else { return false }
-        let (command, mayUseKeys) = (call.command, session.watched.keys.isEmpty || isSolo)
+        let command = call.command
+        let mayUseKeys = session.watched.keys.isEmpty || isSolo
         if let found = executor.replyAtOnce(command, arguments, Requester(session), mayUseKeys: mayUseKeys) {
             let reply = charged(found)
             note(call, reply, arguments)

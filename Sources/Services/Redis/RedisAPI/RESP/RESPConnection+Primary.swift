@@ -49,7 +49,8 @@ extension RESPConnection {
     private func beginBatch(for owner: Int) -> PrimaryBatch {
         let batch = server.spareBatches.popLast() ?? PrimaryBatch(for: connection.loop)
         batch.begin(self, for: executor.node.group.loops[owner])
-        (primaryBatches[owner], hasBatches) = (batch, true)
+        primaryBatches[owner] = batch
+        hasBatches = true
         return batch
     }
 
@@ -97,7 +98,8 @@ extension RESPConnection: CommandAsker {
     private static var placeBits: Int { 16 }
 
     func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void) {
-        let (number, place) = (tag >> Self.placeBits, tag & (1 << Self.placeBits - 1))
+        let number = tag >> Self.placeBits
+        let place = tag & (1 << Self.placeBits - 1)
         if let error { noteFailure(error, of: place) }
         guard connection.isOpen else { return }
         if !mayKeep(copied, of: place) {
@@ -174,7 +176,8 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     /// Sees to all commands, on the loop of their keys.
     func run(by executor: CommandExecutor) {
         loop.assertInLoop()
-        let (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
+        let coordinator = executor.coordinator
+        let commandPool = executor.commandPool
         let arguments = arguments
         for (index, item) in items.enumerated() {
             guard coordinator.mayRun(item.partition, isRead: item.isRead, isLocal: readsCopies) else {
@@ -229,7 +232,8 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         items.removeLast()
         replies.parts.removeLast()
         replies.output.reset()
-        (connection, spareReplies) = (nil, replies)
+        connection = nil
+        spareReplies = replies
         server.spareBatches.append(self)
     }
 }

@@ -85,7 +85,8 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         keyspace = executor.keyspace
         hasOneLoop = executor.hasOneLoop
         decoder = RESPDecoder(limits: Self.limits(of: session, server))
-        (coordinator, commandPool) = (executor.coordinator, executor.commandPool)
+        coordinator = executor.coordinator
+        commandPool = executor.commandPool
         primaryBatches = Array(repeating: nil, count: executor.cache.shards.count)
         isLimitedAsStranger = isStranger
         updateGrant()
@@ -139,14 +140,16 @@ extension RESPConnection {
 
     /// Runs the commands in `bytes`; returns how many bytes are done with, and how many behind them are to be kept.
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
-        (isDecoding, decodingCount) = (true, bytes.count)
+        isDecoding = true
+        decodingCount = bytes.count
         isSolo = coordinator.isSolo
         // A local one is not checked for exclusive use at each of several calls a command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
         defer {
             swap(&decoder, &self.decoder)
-            (isDecoding, decodingCount) = (false, 0)
+            isDecoding = false
+            decodingCount = 0
             if hasBatches { sendBatches() }
             if countedCalls > 0 { settleCount() }
         }

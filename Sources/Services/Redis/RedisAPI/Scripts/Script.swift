@@ -85,7 +85,9 @@ struct ScriptName: Hashable, Sendable {
 
     init(_ digest: SHA1Digest) {
         func number(_ range: Range<Int>) -> UInt64 { digest.bytes[range].reduce(0) { $0 << 8 | UInt64($1) } }
-        (high, middle, low) = (number(0..<8), number(8..<16), number(16..<20))
+        high = number(0..<8)
+        middle = number(8..<16)
+        low = number(16..<20)
     }
 
     /// Nil: these are not 40 hexadecimal digits, in any case.

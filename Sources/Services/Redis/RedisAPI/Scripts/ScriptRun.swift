@@ -62,7 +62,8 @@ final class ScriptRun {
         events = KeyEventMark()
         keyspace.beginBatch()
         if flags.contains(.noWrites) { self.scope.isReadOnly = true }
-        (isInPlace, hasAllLoops) = (keyspace.isInPlace, type(of: keyspace) == NodeKeyspace.self)
+        isInPlace = keyspace.isInPlace
+        hasAllLoops = type(of: keyspace) == NodeKeyspace.self
         mayUseUndeclared = !scope.isConfined && !flags.contains(.declaresAllKeys)
         // An empty name does not count for routing, so its partition may be on another node.
         for place in names where !DatabaseID.name(of: arguments[place]).isEmpty {
@@ -93,22 +94,29 @@ final class ScriptRun {
         } else if hasMadeUpKeys || executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
         }
-        (hasMadeUpKeys, needsAllLoops, wasRefused) = (false, false, false)
+        hasMadeUpKeys = false
+        needsAllLoops = false
+        wasRefused = false
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
         if written.count > Self.reusedMax {
-            (written, writtenLater) = (ArgumentList(), [])
+            written = ArgumentList()
+            writtenLater = []
         } else {
             written.removeAll()
         }
         replaced.removeAll(keepingCapacity: replaced.count <= Self.reusedMax)
-        (keyspace, lookup, heldBytes) = (nil, nil, 0)
+        keyspace = nil
+        lookup = nil
+        heldBytes = 0
     }
 
     /// Messages wait for the script's writes, so that a subscriber finds those at any node.
     private func publishMessages() {
-        let (messages, context, list) = (messages, context, declared)
+        let messages = messages
+        let context = context
+        let list = declared
         self.messages = []
         let partition =
             scope.database.partition ?? (list.count > 0 ? executor.shard.partition(of: list.arguments[0]) : nil)

@@ -66,7 +66,8 @@ extension ScriptRunner {
         if isSpread, script.startsOnAllLoops, type(of: keyspace) != NodeKeyspace.self { throw .needsAllLoops }
         let lua = try state()
         run.begin(script.flags, scope, names: places.keys, of: arguments, on: keyspace)
-        let (text, digits) = (script.text, script.digits)
+        let text = script.text
+        let digits = script.digits
         let ending = lua.run(text.span.extracting(script.headerCount...), name: digits.span, arguments, at: places)
         if isSpread { script.noteRun(madeUpKeys: run.hasMadeUpKeys) }
         defer { run.end() }
@@ -82,7 +83,9 @@ extension ScriptRunner {
     private func result(of ending: LuaState.Ending) throws(CommandError) -> LuaValue {
         defer {
             if watch != nil { node.redis.scripts.end() }
-            (watch, isKilled, isOverdue) = (nil, false, false)
+            watch = nil
+            isKilled = false
+            isOverdue = false
         }
         if run.needsAllLoops {
             if ending == .outOfMemory || lua?.isStained == true { lua = nil }
@@ -115,7 +118,8 @@ extension ScriptRunner {
 
     /// Whether the script of this call has the flag `no-writes`. False for one that is unknown or malformed.
     func declaresNoWrites(_ command: Command, _ arguments: Arguments) -> Bool {
-        let (isByName, word) = (Self.commandsWithText[command.name] != nil, arguments[1])
+        let isByName = Self.commandsWithText[command.name] != nil
+        let word = arguments[1]
         let script = isByName ? try? known(word) : try? Script(word, digest: SHA1Digest(of: word))
         return script?.flags.contains(.noWrites) ?? false
     }
@@ -186,7 +190,8 @@ extension ScriptRunner {
 
     func read(_ text: Span<UInt8>, _ digest: SHA1Digest) throws(CommandError) -> Script {
         let script = try Script(text, digest: digest)
-        let (body, digits) = (script.text, script.digits)
+        let body = script.text
+        let digits = script.digits
         let lua = try state()
         let value = try result(
             of: lua.compile(body.span.extracting(script.headerCount...), name: digits.span))

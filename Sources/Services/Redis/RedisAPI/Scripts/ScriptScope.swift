@@ -32,7 +32,8 @@ struct ScriptScope {
     }
 
     static func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {
-        let (list, database) = (queued.list, queued.database)
+        let list = queued.list
+        let database = queued.database
         let arguments = list.arguments
         // With a wrong number of keys the handler fails before it runs anything.
         guard let places = try? ScriptRunner.keyPlaces(arguments) else { return queued }
@@ -65,7 +66,8 @@ struct ScriptScope {
 
     /// Reads the scope from a bound call and returns the places of the words that the client sent.
     private mutating func read(from arguments: Arguments) throws(CommandError) -> ScriptWords {
-        let (places, last) = (try ScriptRunner.keyPlaces(arguments), arguments.count - 1)
+        let places = try ScriptRunner.keyPlaces(arguments)
+        let last = arguments.count - 1
         let scope = arguments.bytes(last)
         guard scope.count == 3, let database = DatabaseID(stored: scope[0]), places.upperBound <= last,
             !database.isGroup || !places.isEmpty, places.allSatisfy({ DatabaseID(of: arguments[$0]) == database })

@@ -46,7 +46,9 @@ struct ScriptSearch {
         _ filter: KeyFilter, from start: KeyspacePosition, count: Int
     ) throws(CommandError) -> (names: [Reply], next: KeyspacePosition?) {
         var names: [Reply] = []
-        var (next, shown, bytes) = (Optional(start), 0, 0)
+        var next = Optional(start)
+        var shown = 0
+        var bytes = 0
         while let position = next, shown < count, bytes < KeyspaceCommands.keysBytesMax {
             guard !host.mustEnd else { throw .scriptKilled }
             let limits = ScanLimits(entries: min(count - shown, WalkWork.entriesMax), visits: Self.stepVisits)

@@ -48,6 +48,10 @@ struct ScriptTrace {
     mutating func forget() {
         for row in calledRows { calls[row] = 0 }
         calledRows.removeAll(keepingCapacity: true)
-        if heldBytes > 0 { (failures, shown, heldBytes) = ([], [], 0) }
+        if heldBytes > 0 {
+            failures = []
+            shown = []
+            heldBytes = 0
+        }
     }
 }

@@ -15,7 +15,10 @@ struct MasterAnnouncer {
 
     /// Returns true if the master has changed. Call `announce` once it has stayed the same for `delay`.
     mutating func see(_ master: SentinelMaster?) -> Bool {
-        defer { (current, announced) = (master, announced ?? master) }
+        defer {
+            current = master
+            announced = announced ?? master
+        }
         return master != current
     }
 

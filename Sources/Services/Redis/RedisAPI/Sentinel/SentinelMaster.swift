@@ -13,8 +13,12 @@ struct SentinelMaster: Equatable {
         guard view.hasMajority, let id = view.partitions.master, let node = view.snapshot.roster[id] else {
             return nil
         }
-        (host, port) = (node.host, node.resp)
+        host = node.host
+        port = node.resp
     }
 
-    init(host: String, port: Int) { (self.host, self.port) = (host, port) }
+    init(host: String, port: Int) {
+        self.host = host
+        self.port = port
+    }
 }

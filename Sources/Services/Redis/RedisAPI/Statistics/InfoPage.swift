@@ -86,7 +86,8 @@ extension InfoPage {
 
     private var memory: [Line] {
         let account = node.cache.account
-        let (used, resident) = (account.used, HostProcess.residentBytes)
+        let used = account.used
+        let resident = HostProcess.residentBytes
         let peak = max(used, readings.map(\.usedPeak).max() ?? 0)
         let dataset = sum { $0.cache.use.pages + $0.cache.use.blobs + $0.cache.use.trees }
         let startup = sum { $0.cache.use.fixed }
@@ -111,7 +112,8 @@ extension InfoPage {
     /// Snapshots count as RDB saves. Nothing counts changes, so any key counts as one.
     private var persistence: [Line] {
         let snapshots = readings[0].snapshots
-        let (savedAt, since) = (snapshots?.time ?? 0, snapshots?.runningSince)
+        let savedAt = snapshots?.time ?? 0
+        let since = snapshots?.runningSince
         let runningSeconds = since.map { max(0, Int(HostProcess.wallMilliseconds) - Int($0)) / 1_000 }
         return [
             ("loading", "0"), ("async_loading", "0"),

@@ -16,7 +16,8 @@ extension ClientCommands {
     }
 
     static let kill: StepsHandler = { context, list in
-        let (caller, isOldForm) = (context.client?.id ?? 0, list.count == 3)
+        let caller = context.client?.id ?? 0
+        let isOldForm = list.count == 3
         var filter =
             try isOldForm
             ? ClientFilter(address: list.arguments.text(2))

@@ -93,7 +93,8 @@ struct ScanRequest {
         var index = 2
         while index < arguments.count {
             if arguments.has("withtype", at: index) {
-                (filter.wantsFacts, index) = (true, index + 1)
+                filter.wantsFacts = true
+                index += 1
                 continue
             }
             guard index + 1 < arguments.count else { throw .syntax }

@@ -116,7 +116,8 @@ enum PubSubCommands {
         let arguments = list.arguments
         let lengthMax = Subscriptions.Limits().channelLengthMax
         let pattern = arguments.count == 3 ? GlobPattern(arguments[2], textMax: lengthMax) : nil
-        let (permitted, isSharded) = (context.caller.patterns, arguments.has("shardchannels", at: 1))
+        let permitted = context.caller.patterns
+        let isSharded = arguments.has("shardchannels", at: 1)
         let names = await context.node.group.gather { loop in
             PubSubHub.of(loop).channelNames(isSharded: isSharded).filter { name in
                 (permitted?.contain(name.span) ?? true) && (pattern?.matches(name.span) ?? true)

@@ -91,19 +91,23 @@ private struct Sentinel {
 
     init(_ context: CommandContext) throws(CommandError) {
         let view = LoopParts.of(context.loop).cluster.view
-        (name, quorum) = (context.node.settings.cluster, view.snapshot.members.count / 2 + 1)
+        name = context.node.settings.cluster
+        quorum = view.snapshot.members.count / 2 + 1
         others = ClusterNode.serving(view).filter { !$0.isOwn }
         guard view.snapshot.roster.nodes.map(\.id) != [view.snapshot.own.id] else {
             let own = ClusterNode.own(view)
             // Unlike cluster clients, these do not take an empty host for the one that they have dialled.
             let host = own.host.isEmpty ? ClusterNode.split(context.client?.localAddress ?? "").host : own.host
-            (address, runID) = (SentinelMaster(host: host, port: own.port), own.id)
+            address = SentinelMaster(host: host, port: own.port)
+            runID = own.id
             isUp = NodeReadiness(context.node, view).isReady
             return
         }
         guard let master = SentinelMaster(view) else { throw .noMaster }
         let identity = view.snapshot.members.first { $0.id == view.partitions.master }?.identity
-        (address, runID, isUp) = (master, identity.map { ClusterNode.id(of: $0.uid) } ?? "", true)
+        address = master
+        runID = identity.map { ClusterNode.id(of: $0.uid) } ?? ""
+        isUp = true
     }
 
     var master: Reply {

@@ -82,7 +82,8 @@ enum ConfigCommands {
             if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
         }
         if let events {
-            let (keyEvents, author) = (context.node.redis.keyEvents, context.caller.userName)
+            let keyEvents = context.node.redis.keyEvents
+            let author = context.caller.userName
             let onlyAdds = !context.caller.roles.contains(.admin)
             guard await awaitCallback({ keyEvents.set(events, onlyAdds: onlyAdds, by: author, completion: $0) }) else {
                 throw registryFull

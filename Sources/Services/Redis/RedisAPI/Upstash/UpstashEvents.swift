@@ -228,7 +228,8 @@ extension UpstashFront {
     private func makeEvents(_ exchange: HTTPExchange, _ command: Command) throws(CommandError) -> UpstashEvents {
         let head = exchange.head
         try reader.readSegments(head.commandPath)
-        let (words, caller) = (reader.words, caller(of: exchange))
+        let words = reader.words
+        let caller = caller(of: exchange)
         if let refusal = caller.refusal(of: command, words.arguments, in: .zero) { throw refusal }
         return UpstashEvents(front: self, command, words, caller)
     }

@@ -81,7 +81,8 @@ final class UpstashPipeline: @unchecked Sendable {
     }
 
     private func way(of arguments: Arguments) -> Way {
-        let (executor, table) = (front.executor, front.executor.table)
+        let executor = front.executor
+        let table = front.executor.table
         guard arguments.count > 1, CommandExecutor.isShort(arguments), let place = table.place(of: arguments[0])
         else { return .alone }
         if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey }
@@ -165,7 +166,9 @@ final class UpstashPipeline: @unchecked Sendable {
         weight += reply.weight
         underWay -= 1
         if underWay == 0 {
-            (hasWritesUnderWay, isBarred, scriptTags) = (false, false, [])
+            hasWritesUnderWay = false
+            isBarred = false
+            scriptTags = []
             window.ended(at: EventLoop.nanoseconds, weight: weight)
         }
         guard isWaiting else { return }

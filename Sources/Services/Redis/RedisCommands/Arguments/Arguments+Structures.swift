@@ -28,10 +28,12 @@ extension Arguments {
 
     /// Read as Redis reads it: `strtoul` takes a sign, wraps what is below zero, and stops at a zero byte.
     package func cursor(_ place: Int) throws(CommandError) -> UInt64 {
-        let (word, invalid) = (self[place], CommandError("ERR invalid cursor"))
+        let word = self[place]
+        let invalid = CommandError("ERR invalid cursor")
         let isNegative = word.count > 0 && word[0] == UInt8(ascii: "-")
         let first = isNegative || word.count > 0 && word[0] == UInt8(ascii: "+") ? 1 : 0
-        var (index, number) = (first, UInt64(0))
+        var index = first
+        var number = UInt64(0)
         while index < word.count, word[index] != 0 {
             guard (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(word[index]) else { throw invalid }
             let (tenfold, isTooLarge) = number.multipliedReportingOverflow(by: 10)

@@ -4,7 +4,8 @@ import Reactor
 extension Span<UInt8> {
     /// How many of the bits in `range` are set.
     func bitCount(in range: ClosedRange<Int>) -> Int {
-        let (first, last) = (range.lowerBound / 8, range.upperBound / 8)
+        let first = range.lowerBound / 8
+        let last = range.upperBound / 8
         // Whole bytes first, then without what the outer two have beyond the range.
         var count = 0
         var index = first

@@ -36,7 +36,8 @@ extension BitmapCommands {
         var range = length > 0 ? 0...length * 8 - 1 : nil
         if arguments.count > 2 {
             guard arguments.count == 4 || arguments.count == 5 else { throw .syntax }
-            let (start, end) = (try arguments.integer(2), try arguments.integer(3))
+            let start = try arguments.integer(2)
+            let end = try arguments.integer(3)
             guard !PlaceRange.isCrossed(start, end) else { return .integer(0) }
             let isInBits = arguments.count == 5 ? try isInBits(arguments, 4) : false
             range = bits(from: start, through: end, isInBits: isInBits, length)
@@ -53,7 +54,8 @@ extension BitmapCommands {
         guard bit == 0 || bit == 1 else { throw CommandError("ERR The bit argument must be 1 or 0.") }
         // An absent key has no bits that are set, and all that are not.
         guard let length = try keys.stringLength(key, isCounted: true) else { return .integer(-bit) }
-        var (start, end) = (Int64(0), Int64(length) - 1)
+        var start = Int64(0)
+        var end = Int64(length) - 1
         var isInBits = false
         if arguments.count > 3 {
             guard arguments.count <= 6 else { throw .syntax }

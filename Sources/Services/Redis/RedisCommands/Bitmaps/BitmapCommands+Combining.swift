@@ -29,10 +29,12 @@ extension BitmapCommands {
         guard operation != .not || arguments.count == 4 else {
             throw CommandError("ERR BITOP NOT must be called with a single source key.")
         }
-        var (length, total) = (0, 0)
+        var length = 0
+        var total = 0
         for index in 3..<arguments.count {
             let count = try keys.stringLength(arguments[index], isCounted: true) ?? 0
-            (length, total) = (max(length, count), total + count)
+            length = max(length, count)
+            total += count
         }
         guard total <= combinedMax, length * (arguments.count - 3) <= 4 * combinedMax else {
             throw CommandError("ERR BITOP takes sources of \(combinedMax >> 20) MB together at most")

@@ -28,11 +28,15 @@ package struct BlockingCall: Sendable {
         switch name {
         case "blpop", "brpop", "bzpopmin", "bzpopmax":
             form = .pop(name.hasPrefix("bz") ? .members : .items)
-            (places, timeout) = (1..<arguments.count - 1, try arguments.timeout(seconds: arguments.count - 1))
+            places = 1..<arguments.count - 1
+            timeout = try arguments.timeout(seconds: arguments.count - 1)
         case "blmove", "brpoplpush":
-            (form, places, timeout) = (.move, 1..<2, try arguments.timeout(seconds: arguments.count - 1))
+            form = .move
+            places = 1..<2
+            timeout = try arguments.timeout(seconds: arguments.count - 1)
         case "lmpop", "zmpop", "blmpop", "bzmpop":
-            let (shift, isList) = (name.hasPrefix("b") ? 1 : 0, name.hasSuffix("lmpop"))
+            let shift = name.hasPrefix("b") ? 1 : 0
+            let isList = name.hasSuffix("lmpop")
             let plain = arguments.selecting(shift..<arguments.count)
             let request = try MultiPopRequest(
                 plain.arguments, start: isList ? "left" : "min", end: isList ? "right" : "max")
@@ -41,7 +45,9 @@ package struct BlockingCall: Sendable {
             timeout = shift == 1 ? try arguments.timeout(seconds: 1) : nil
         case "xread", "xreadgroup":
             let read = try StreamRead(arguments, isGroup: name == "xreadgroup")
-            (form, places, timeout) = (.streams(read), read.places, read.timeout)
+            form = .streams(read)
+            places = read.places
+            timeout = read.timeout
             for (key, place) in read.places.enumerated() {
                 if try read.cursor(place, arguments) == .end { unresolvedKeys.append(key) }
             }

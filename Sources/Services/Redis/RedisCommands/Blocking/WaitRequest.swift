@@ -32,7 +32,10 @@ package struct WaitRequest: Sendable {
     private static let name = Array("wait-for-keys".utf8)
 
     package init(mode: Mode, id: UInt64, since: UInt64, targets: [WaitTarget]) {
-        (self.mode, self.id, self.since, self.targets) = (mode, id, since, targets)
+        self.mode = mode
+        self.id = id
+        self.since = since
+        self.targets = targets
     }
 
     package var byteCount: Int { targets.reduce(64) { $0 + 8 + $1.key.count + $1.condition.count } }

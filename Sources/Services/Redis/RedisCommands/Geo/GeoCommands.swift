@@ -77,7 +77,8 @@ package enum GeoCommands {
     private static func reply(
         _ matches: [GeoRequest.Match], to request: GeoRequest, in set: SortedSetValue
     ) throws(CommandError) -> Reply {
-        var (items, copied) = ([Reply](), 0)
+        var items = [Reply]()
+        var copied = 0
         for match in matches {
             var fields: [Reply] = []
             set.forEach(in: match.rank..<match.rank + 1) { member, score in

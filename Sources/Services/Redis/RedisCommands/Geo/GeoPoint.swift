@@ -23,7 +23,8 @@ struct GeoPoint {
 
     /// Reads the longitude at `index` and the latitude behind it.
     init(_ arguments: Arguments, at index: Int) throws(CommandError) {
-        (longitude, latitude) = (try arguments.double(index), try arguments.double(index + 1))
+        longitude = try arguments.double(index)
+        latitude = try arguments.double(index + 1)
         guard abs(longitude) <= 180, abs(latitude) <= Self.latitudeMax else {
             throw CommandError("ERR invalid longitude,latitude pair \(longitude.fixed(6)),\(latitude.fixed(6))")
         }
@@ -48,7 +49,8 @@ struct GeoPoint {
 
     /// The standard geohash, whose latitudes reach the poles. The eleventh character is always 0.
     var text: [UInt8] {
-        let (hash, alphabet) = (hash(latitudeMax: 90), Array("0123456789bcdefghjkmnpqrstuvwxyz".utf8))
+        let hash = hash(latitudeMax: 90)
+        let alphabet = Array("0123456789bcdefghjkmnpqrstuvwxyz".utf8)
         return (1...10).map { alphabet[Int(hash >> UInt64(52 - 5 * $0) & 0x1F)] } + [alphabet[0]]
     }
 
@@ -57,7 +59,8 @@ struct GeoPoint {
     /// In metres, by the haversine formula.
     func distance(to other: GeoPoint) -> Double {
         let across = sin((other.longitude * Self.radiansPerDegree - longitude * Self.radiansPerDegree) / 2)
-        let (from, to) = (latitude * Self.radiansPerDegree, other.latitude * Self.radiansPerDegree)
+        let from = latitude * Self.radiansPerDegree
+        let to = other.latitude * Self.radiansPerDegree
         guard across != 0 else { return Self.earthRadius * abs(to - from) }
         let along = sin((to - from) / 2)
         let haversine = along * along + cos(from) * cos(to) * across * across

@@ -88,7 +88,8 @@ struct GeoRequest {
             return 2
         }
         if arguments.has("fromlonlat", at: index), left >= 2, origin != .member {
-            (origin, centre) = (.coordinates, try GeoPoint(arguments, at: index + 1))
+            origin = .coordinates
+            centre = try GeoPoint(arguments, at: index + 1)
             return 3
         }
         if arguments.has("byradius", at: index), left >= 2, !isBox {
@@ -117,7 +118,8 @@ struct GeoRequest {
     }
 
     private mutating func readMember(_ member: Span<UInt8>, in set: SortedSetValue) throws(CommandError) {
-        (origin, centre) = (.member, set.point(of: member))
+        origin = .member
+        centre = set.point(of: member)
         guard centre != nil || set.count == 0 else { throw CommandError("ERR could not decode requested zset member") }
     }
 

@@ -66,7 +66,8 @@ package enum FieldExpiryCommands {
     package static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
         var request = FieldRequest("hgetex", keys, from: 2)
         let deadline = request.read("persist", arguments) ? 0 : try request.readTimeOption(arguments)
-        let (fields, bytesMax) = (try request.readFields(arguments), keys.repeatedBytesMax)
+        let fields = try request.readFields(arguments)
+        let bytesMax = keys.repeatedBytesMax
         return try request.change(arguments) { hash throws(CommandError) in
             let values = try HashCommands.values(in: hash, arguments, from: fields.lowerBound, bytesMax: bytesMax)
             guard let deadline else { return .array(values) }
@@ -121,7 +122,9 @@ private struct FieldRequest {
     private static let deadlineEnd: Int64 = 1 << 46
 
     init(_ name: String, _ keys: any Keyspace, from place: Int) {
-        (self.name, self.keys, self.place) = (name, keys, place)
+        self.name = name
+        self.keys = keys
+        self.place = place
     }
 
     mutating func read(_ word: StaticString, _ arguments: Arguments) -> Bool {
@@ -139,7 +142,8 @@ private struct FieldRequest {
         guard number >= 0 else { throw CommandError("ERR invalid expire time, must be >= 0") }
         let time = try ExpireTime(number, unit, after: isRelative ? keys.now : 0, name: name)
         guard time.moment < Self.deadlineEnd else { throw .invalidExpire(name) }
-        (place, addsDeadlines) = (place + 1, !time.isPast(keys.now))
+        place += 1
+        addsDeadlines = !time.isPast(keys.now)
         return max(1, UInt64(time.moment))
     }
 
@@ -168,7 +172,8 @@ private struct FieldRequest {
         guard place + 1 < arguments.count, arguments.has("fields", at: place) else {
             throw CommandError("ERR FIELDS and their number must follow the options, of which each kind may stand once")
         }
-        let (count, rest) = (try arguments.integer(place + 1), place + 2..<arguments.count)
+        let count = try arguments.integer(place + 1)
+        let rest = place + 2..<arguments.count
         guard count > 0, rest.count.isMultiple(of: width), count == rest.count / width else {
             throw CommandError("ERR the number after FIELDS must be that of the fields, and at least 1")
         }

@@ -98,7 +98,8 @@ package enum HashCommands {
     static func values(in hash: HashValue, _ arguments: Arguments, from start: Int, bytesMax: Int)
         throws(CommandError) -> [Reply]
     {
-        var (items, copied) = ([Reply](), 0)
+        var items = [Reply]()
+        var copied = 0
         items.reserveCapacity(arguments.count - start)
         for index in start..<arguments.count {
             let value = hash.value(of: arguments[index])

@@ -32,7 +32,8 @@ struct HyperLogLog {
             dense = [UInt8](span: string)
             return
         }
-        var (offset, index) = (Self.headerBytes, 0)
+        var offset = Self.headerBytes
+        var index = 0
         while offset < string.count, index < Self.registerCount {
             let code = string[offset]
             if code & 0x80 != 0 {
@@ -96,7 +97,8 @@ struct HyperLogLog {
 
     @inline(__always)
     private func denseRegister(_ index: Int) -> UInt8 {
-        let (offset, shift) = (Self.headerBytes + index * 6 / 8, index * 6 % 8)
+        let offset = Self.headerBytes + index * 6 / 8
+        let shift = index * 6 % 8
         return (dense[offset] >> shift | (shift > 2 ? dense[offset + 1] << (8 - shift) : 0)) & 0x3F
     }
 
@@ -104,12 +106,14 @@ struct HyperLogLog {
         if value > Self.sparseValueMax || sparse.count > Self.sparseBytesMax { makeDense() }
         guard dense.isEmpty else {
             guard denseRegister(index) < value else { return false }
-            let (offset, shift) = (Self.headerBytes + index * 6 / 8, index * 6 % 8)
+            let offset = Self.headerBytes + index * 6 / 8
+            let shift = index * 6 % 8
             dense[offset] = dense[offset] & ~(0x3F << shift) | value << shift
             if shift > 2 { dense[offset + 1] = dense[offset + 1] & ~(0x3F >> (8 - shift)) | value >> (8 - shift) }
             return true
         }
-        var (low, high) = (0, sparse.count)
+        var low = 0
+        var high = sparse.count
         while low < high {
             let middle = (low + high) / 2
             if sparse[middle].index < index { low = middle + 1 } else { high = middle }

@@ -29,7 +29,8 @@ package enum KeyCommands {
     package static func rename(
         _ keys: any Keyspace, _ arguments: Arguments, overwrites: Bool
     ) throws(CommandError) -> Bool {
-        let (old, new) = (arguments[1], arguments[2])
+        let old = arguments[1]
+        let new = arguments[2]
         guard let entry = keys.copy(of: old, isCounted: false) else { throw .noSuchKey }
         guard !isSame(old, new) else { return overwrites }
         guard overwrites || keys.facts(of: new) == nil else { return false }
@@ -39,7 +40,8 @@ package enum KeyCommands {
     }
 
     package static let copy: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (source, destination) = (arguments[1], arguments[2])
+        let source = arguments[1]
+        let destination = arguments[2]
         let overwrites = try copyOptions(arguments).overwrites
         guard !isSame(source, destination) else { throw .sameObjects }
         guard let entry = keys.copy(of: source), overwrites || keys.facts(of: destination) == nil else {

@@ -50,7 +50,8 @@ package enum ListCommands {
     private static func moveItem(
         _ keys: any Keyspace, _ arguments: Arguments, fromEnd: Bool, toEnd: Bool
     ) throws(CommandError) -> Reply {
-        let (source, destination) = (arguments[1], arguments[2])
+        let source = arguments[1]
+        let destination = arguments[2]
         guard !source.isEqual(to: destination) else {
             return try keys.change(source) { (list: inout ListValue) in
                 guard let item = list.pop(fromEnd: fromEnd) else { return .null }
@@ -81,7 +82,8 @@ package enum ListCommands {
     }
 
     package static let range: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (start, stop) = (try arguments.integer(2), try arguments.integer(3))
+        let start = try arguments.integer(2)
+        let stop = try arguments.integer(3)
         let list = try keys.read(ListValue.self, arguments[1])
         return try list.items(in: Range(from: start, through: stop, among: list.count))
     }
@@ -113,7 +115,8 @@ package enum ListCommands {
     }
 
     package static let trim: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (start, stop) = (try arguments.integer(2), try arguments.integer(3))
+        let start = try arguments.integer(2)
+        let stop = try arguments.integer(3)
         return try keys.change(arguments[1]) { (list: inout ListValue) in
             let kept = Range(from: start, through: stop, among: list.count)
             list.elements.remove(kept.upperBound..<list.count)
@@ -125,7 +128,8 @@ package enum ListCommands {
     package static let remove: KeyedHandler = { keys, arguments throws(CommandError) in
         let wanted = try arguments.integer(2)
         return try keys.change(arguments[1]) { (list: inout ListValue) in
-            var (runs, found) = ([Range<Int>](), 0)
+            var runs = [Range<Int>]()
+            var found = 0
             list.search(arguments[3], fromEnd: wanted < 0) { position in
                 if let last = runs.last, last.upperBound == position || last.lowerBound == position + 1 {
                     runs[runs.count - 1] = min(last.lowerBound, position)..<max(last.upperBound, position + 1)
@@ -146,7 +150,8 @@ package enum ListCommands {
         let request = try PositionRequest(arguments)
         let list = try keys.read(ListValue.self, arguments[1])
         let wanted = request.count == 0 ? Int.max : request.count ?? 1
-        var (found, skipped) = ([Reply](), 0)
+        var found = [Reply]()
+        var skipped = 0
         list.search(arguments[2], fromEnd: request.rank < 0, length: request.length) { position in
             if skipped < abs(request.rank) - 1 { skipped += 1 } else { found.append(.integer(position)) }
             return found.count < wanted && found.count <= Reply.itemsMax

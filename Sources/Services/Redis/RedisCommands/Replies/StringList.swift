@@ -19,7 +19,8 @@ package struct StringList: Sendable {
     private static let capacityMin = 480
 
     package init(_ shape: Shape, bytesMax: Int = Reply.copiedMax) {
-        (self.shape, self.bytesMax) = (shape, Int32(bytesMax))
+        self.shape = shape
+        self.bytesMax = Int32(bytesMax)
     }
 
     package var byteCount: Int { bytes.count }

@@ -22,7 +22,9 @@ package enum SetCommands {
 
     /// Adds before it removes, so a destination without room loses nothing.
     package static let move: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (source, destination, member) = (arguments[1], arguments[2], arguments[3])
+        let source = arguments[1]
+        let destination = arguments[2]
+        let member = arguments[3]
         let isMember = try keys.change(source) { (set: inout SetValue) in set.count > 0 ? set.contains(member) : nil }
         guard let isMember else { return .integer(0) }
         guard keys.facts(of: destination)?.kind ?? .set == .set else { throw .wrongType }
@@ -128,7 +130,8 @@ extension SetCommands {
         guard keyCount <= arguments.count - 2 else {
             throw CommandError("ERR Number of keys can't be greater than number of args")
         }
-        var (limit, count) = (0, 0)
+        var limit = 0
+        var count = 0
         for index in stride(from: 2 + keyCount, to: arguments.count, by: 2) {
             guard arguments.has("limit", at: index), index + 1 < arguments.count else { throw .syntax }
             limit = try arguments.count(index + 1, .negativeLimit)

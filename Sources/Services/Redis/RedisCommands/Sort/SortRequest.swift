@@ -25,7 +25,8 @@ package struct SortRequest {
             } else if arguments.has("alpha", at: index) {
                 isAlphabetic = true
             } else if arguments.has("limit", at: index), left >= 2 {
-                (offset, limit) = (Int(try arguments.integer(index + 1)), Int(try arguments.integer(index + 2)))
+                offset = Int(try arguments.integer(index + 1))
+                limit = Int(try arguments.integer(index + 2))
                 index += 2
             } else if mayStore, arguments.has("store", at: index), left >= 1 {
                 index += 1

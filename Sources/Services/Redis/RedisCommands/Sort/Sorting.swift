@@ -36,7 +36,8 @@ package struct Sorting {
 
     /// In their final order, and within the limit.
     private mutating func items(of key: Span<UInt8>) throws(CommandError) -> [[UInt8]] {
-        let (request, kind) = (request, keys.facts(of: key)?.kind)
+        let request = request
+        let kind = keys.facts(of: key)?.kind
         // A set has no order of its own to store.
         let sortsAnyway = !request.sorts && kind == .set && request.destination != nil
         let sorts = request.sorts || sortsAnyway
@@ -45,7 +46,8 @@ package struct Sorting {
             let range = sorts ? 0..<count : request.range(among: count)
             return isReversed ? count - range.upperBound..<count - range.lowerBound : range
         }
-        var (items, copied) = ([[UInt8]](), 0)
+        var items = [[UInt8]]()
+        var copied = 0
         func keep(_ item: Span<UInt8>) -> Bool {
             items.append([UInt8](span: item))
             copied += item.count + Self.copyOverhead

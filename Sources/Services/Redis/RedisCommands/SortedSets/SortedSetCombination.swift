@@ -103,7 +103,8 @@ private struct Combination {
         case .union:
             for source in sources {
                 source.forEachMember { member, score in
-                    let (old, weighted) = (result.find(member), Self.zeroForNaN(score * source.weight))
+                    let old = result.find(member)
+                    let weighted = Self.zeroForNaN(score * source.weight)
                     result.set(member, to: old.map { joined($0.score, weighted) } ?? weighted, replacing: old)
                     return true
                 }

@@ -25,7 +25,8 @@ package struct SortedSetRange {
         switch unit {
         case .rank: bounds = .ranks(try arguments.integer(lower), try arguments.integer(upper))
         case .score:
-            let (low, high) = (try Self.score(arguments[lower]), try Self.score(arguments[upper]))
+            let low = try Self.score(arguments[lower])
+            let high = try Self.score(arguments[upper])
             bounds = .scores(low.bits + (low.isIncluded ? 0 : 1), high.bits + (high.isIncluded ? 1 : 0))
         case .name: bounds = .names(try Self.name(arguments[lower]), try Self.name(arguments[upper]))
         }
@@ -40,9 +41,12 @@ package struct SortedSetRange {
             let count = set.count
             let ranks = Range(from: first, through: last, among: count)
             return reversed ? count - ranks.upperBound..<count - ranks.lowerBound : ranks
-        case .scores(let low, let high): (start, end) = (set.rank(ofBits: low), set.rank(ofBits: high))
+        case .scores(let low, let high):
+            start = set.rank(ofBits: low)
+            end = set.rank(ofBits: high)
         case .names(let low, let high):
-            (start, end) = (Self.rank(of: low, in: set, isUpper: false), Self.rank(of: high, in: set, isUpper: true))
+            start = Self.rank(of: low, in: set, isUpper: false)
+            end = Self.rank(of: high, in: set, isUpper: true)
         }
         return start..<max(start, end)
     }
@@ -90,13 +94,18 @@ struct RangeRequest {
     init(
         _ arguments: Arguments, key: Int, unit: SortedSetRange.Unit?, isReversed: Bool?, stores: Bool
     ) throws(CommandError) {
-        var (chosen, isReversed, withScores, offset, limit) = (unit, isReversed, false, 0, -1)
+        var chosen = unit
+        var isReversed = isReversed
+        var withScores = false
+        var offset = 0
+        var limit = -1
         var index = key + 3
         while index < arguments.count {
             if !stores, arguments.has("withscores", at: index) {
                 withScores = true
             } else if arguments.has("limit", at: index), index + 2 < arguments.count {
-                (offset, limit) = (Int(try arguments.integer(index + 1)), Int(try arguments.integer(index + 2)))
+                offset = Int(try arguments.integer(index + 1))
+                limit = Int(try arguments.integer(index + 2))
                 index += 2
             } else if isReversed == nil, arguments.has("rev", at: index) {
                 isReversed = true

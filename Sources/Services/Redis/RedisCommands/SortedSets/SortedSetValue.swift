@@ -83,7 +83,8 @@ struct SortedSetValue: StructureValue {
 
     /// The rank of the first member that is not `isBelow`, if the members are in the order of their names.
     func firstRank(notBelow isBelow: (Span<UInt8>) -> Bool) -> Int {
-        var (low, high) = (0, count)
+        var low = 0
+        var high = count
         while low < high {
             let middle = (low + high) / 2
             let isLower = elements.withElement(at: middle + 1) {
@@ -153,7 +154,8 @@ struct SortedSetValue: StructureValue {
         let indexed = isHashed ? indexEntries(of: ranks) : []
         elements.remove(ranks.lowerBound + 1..<ranks.upperBound + 1)
         for (hash, bits) in indexed {
-            var (position, isFound) = (elements.position(ofHash: hash), false)
+            var position = elements.position(ofHash: hash)
+            var isFound = false
             elements.forEach(in: position..<elements.count) { element in
                 guard element.bigEndian(UInt32.self, at: 0) == hash else { return false }
                 isFound = element.bigEndian(UInt64.self, at: 4) == bits

@@ -21,7 +21,8 @@ struct StreamClaim {
     private static let countMax = Int64.max / 16
 
     init(_ arguments: Arguments, _ command: String, now: UInt64) throws(CommandError) {
-        (groupName, consumer) = (arguments.bytes(2), arguments.bytes(3))
+        groupName = arguments.bytes(2)
+        consumer = arguments.bytes(3)
         idleMin = try arguments.integer(4, CommandError("ERR Invalid min-idle-time argument for \(command)"))
         self.now = now
         deliveredAt = now
@@ -64,7 +65,8 @@ struct StreamClaim {
         let growth = growth(min(count, pendingCount ?? 0))
         return try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
             let group = try group(in: stream, arguments)
-            var (position, attempts) = (stream.pending(of: group, from: start).lowerBound, count * Self.attemptsFactor)
+            var position = stream.pending(of: group, from: start).lowerBound
+            var attempts = count * Self.attemptsFactor
             var deleted: [Reply] = []
             while attempts > 0, claimed.count + deleted.count < count, renderer.byteCount < StreamRead.deliveryBytesMax,
                 let entry = next(at: position, stream, group)
@@ -121,7 +123,8 @@ struct StreamClaim {
 
     /// Returns the id given with LASTID, or zero.
     private mutating func readOptions(_ arguments: Arguments, from start: Int) throws(CommandError) -> StreamID {
-        var (lastID, index) = (StreamID.zero, start)
+        var lastID = StreamID.zero
+        var index = start
         while index < arguments.count {
             if arguments.has("force", at: index) {
                 isForced = true
@@ -157,7 +160,8 @@ struct StreamClaim {
 
     /// Returns the count.
     private mutating func readScanOptions(_ arguments: Arguments) throws(CommandError) -> Int {
-        var (count, index) = (Self.countDefault, 6)
+        var count = Self.countDefault
+        var index = 6
         while index < arguments.count {
             if arguments.has("count", at: index), index + 1 < arguments.count {
                 index += 1

@@ -46,7 +46,9 @@ package enum StreamCommands {
 
     /// `XADD key [NOMKSTREAM] [trimming] id field value …`
     package static let add: KeyedHandler = { keys, arguments throws(CommandError) in
-        var (trim, creates, index) = (StreamTrim(), true, 2)
+        var trim = StreamTrim()
+        var creates = true
+        var index = 2
         while index < arguments.count {
             if try trim.read(arguments, at: &index) { continue }
             guard arguments.has("nomkstream", at: index) else { break }
@@ -60,7 +62,8 @@ package enum StreamCommands {
         if case .explicit(.zero) = wanted {
             throw CommandError("ERR The ID specified in XADD must be greater than 0-0")
         }
-        let (now, growth) = (keys.now, arguments.byteCount + arguments.count + overhead)
+        let now = keys.now
+        let growth = arguments.byteCount + arguments.count + overhead
         return try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
             guard creates || stream.exists else { return .null }
             let id = try wanted.resolve(after: stream.header.lastID, now: now)
@@ -72,7 +75,8 @@ package enum StreamCommands {
 
     /// `XTRIM key MAXLEN|MINID [=|~] threshold [LIMIT count]`
     package static let trim: KeyedHandler = { keys, arguments throws(CommandError) in
-        var (trim, index) = (StreamTrim(), 2)
+        var trim = StreamTrim()
+        var index = 2
         while index < arguments.count {
             guard try trim.read(arguments, at: &index) else { throw .syntax }
         }
@@ -84,7 +88,8 @@ package enum StreamCommands {
     package static let delete: KeyedHandler = { keys, arguments throws(CommandError) in
         try keys.editStream(arguments[1], growth: 0) { stream throws(CommandError) in
             guard stream.exists else { return .integer(0) }
-            var (header, count) = (stream.header, 0)
+            var header = stream.header
+            var count = 0
             for id in try arguments.streamIDs(from: 2) {
                 guard let position = stream.entry(id) else { continue }
                 stream.elements.remove(position..<position + 1)
@@ -143,7 +148,8 @@ package enum StreamCommands {
     private static func setIDOptions(
         _ arguments: Arguments, _ id: StreamID
     ) throws(CommandError) -> (added: Int64?, maxDeleted: StreamID) {
-        var (added, maxDeleted) = (Int64?.none, StreamID.zero)
+        var added: Int64?
+        var maxDeleted = StreamID.zero
         for index in stride(from: 3, to: arguments.count, by: 2) {
             guard index + 1 < arguments.count else { throw .syntax }
             if arguments.has("entriesadded", at: index) {

@@ -46,7 +46,8 @@ package enum StreamGroupCommands {
     package static let createConsumer: KeyedHandler = { keys, arguments throws(CommandError) in
         let now = keys.now
         return try keys.editStream(arguments[2], growth: arguments.byteCount) { stream throws(CommandError) in
-            let (group, consumer) = (try group(arguments, in: stream), arguments.bytes(4))
+            let group = try group(arguments, in: stream)
+            let consumer = arguments.bytes(4)
             guard !stream.has(consumer, in: group) else { return .integer(0) }
             stream.noteSeen(consumer, in: group, now: now)
             return .integer(1)
@@ -74,7 +75,9 @@ package enum StreamGroupCommands {
     private static func options(
         _ arguments: Arguments, isCreate: Bool
     ) throws(CommandError) -> (createsStream: Bool, entriesRead: Int64?) {
-        var (createsStream, entriesRead, index) = (false, Int64(-1), 5)
+        var createsStream = false
+        var entriesRead = Int64(-1)
+        var index = 5
         while index < arguments.count {
             if isCreate, arguments.has("mkstream", at: index) {
                 createsStream = true
@@ -138,7 +141,8 @@ extension StreamGroupCommands {
             throw .noGroup(name, orKey: arguments[1])
         }
         guard let query else { return summary(of: group, in: stream) }
-        var (rows, renderer) = ([Reply](), EntryRenderer())
+        var rows = [Reply]()
+        var renderer = EntryRenderer()
         let now = keys.now
         for position in stream.pending(of: group, consumer: query.consumer, from: query.start, through: query.end) {
             guard rows.count < query.count, let entry = stream.pendingEntry(at: position, of: group) else { break }

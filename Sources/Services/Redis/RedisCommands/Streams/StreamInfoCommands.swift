@@ -9,7 +9,8 @@ package enum StreamInfoCommands {
     /// `XINFO STREAM key [FULL [COUNT count]]`
     package static let stream: KeyedHandler = { keys, arguments throws(CommandError) in
         let stream = try existing(keys, arguments)
-        let (header, entries) = (stream.header, stream.entries)
+        let header = stream.header
+        let entries = stream.entries
         // There is no radix tree. Clients expect its fields, so they count the batches in which `~` trims.
         let batches = (entries.count + StreamTrim.batchSize - 1) / StreamTrim.batchSize
         var fields: [Reply] = [
@@ -47,7 +48,9 @@ package enum StreamInfoCommands {
     }
 
     package static let consumers: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (stream, name, now) = (try existing(keys, arguments), arguments.bytes(3), keys.now)
+        let stream = try existing(keys, arguments)
+        let name = arguments.bytes(3)
+        let now = keys.now
         guard let group = stream.group(named: name) else { throw .noGroup(name, forKey: arguments[2]) }
         return .array(
             stream.consumers(of: group).map { consumer in

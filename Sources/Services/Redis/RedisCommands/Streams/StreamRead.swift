@@ -88,7 +88,8 @@ struct StreamRead: Sendable {
     }
 
     func read(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
-        var (results, renderer) = ([Reply](), EntryRenderer(bytesMax: keys.repeatedBytesMax))
+        var results = [Reply]()
+        var renderer = EntryRenderer(bytesMax: keys.repeatedBytesMax)
         for place in places {
             let stream = try keys.stream(arguments[place])
             let cursor = try cursor(place, arguments)
@@ -128,7 +129,8 @@ extension StreamRead {
             steps.append(
                 (cursor, Self.growth(deliveries: min(new, count), group: name.count, consumer: consumer.count)))
         }
-        var (results, renderer) = ([Reply](), EntryRenderer())
+        var results = [Reply]()
+        var renderer = EntryRenderer()
         let now = keys.now
         for (place, step) in zip(places, steps) {
             do throws(CommandError) {
@@ -152,7 +154,8 @@ extension StreamRead {
         _ stream: inout StoredStream, _ group: ConsumerGroup, _ consumer: [UInt8], _ renderer: inout EntryRenderer,
         now: UInt64
     ) -> Reply {
-        var (group, entries) = (group, [Reply]())
+        var group = group
+        var entries = [Reply]()
         let positions = stream.entries(after: group.lastID).prefix(count)
         guard !positions.isEmpty else { return .null }
         stream.noteSeen(consumer, in: group, now: now)

@@ -54,7 +54,8 @@ struct CommonSubsequence {
     /// Walks from the last cell to the first: of two ways that are as good, the one that shortens the second string.
     private mutating func trace(_ table: Span<UInt32>, _ first: Span<UInt8>, _ second: Span<UInt8>) {
         let width = second.count + 1
-        var (row, column) = (first.count, second.count)
+        var row = first.count
+        var column = second.count
         // How many bytes of the run that is being walked have been seen; it begins at `row` and `column`.
         var run = 0
         func match() -> Match {

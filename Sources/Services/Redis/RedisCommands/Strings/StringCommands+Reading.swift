@@ -27,7 +27,8 @@ extension StringCommands {
     }
 
     package static let getAndExpire: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (key, options) = (arguments[1], try StringOptions(getex: arguments))
+        let key = arguments[1]
+        let options = try StringOptions(getex: arguments)
         guard let value = try keys.string(key) else { return .null }
         if let expiresAt = try options.expiresAt(arguments, now: keys.now, "getex") {
             try keys.renew(key, Deadlines(expiresAt: expiresAt))
@@ -60,7 +61,8 @@ extension StringCommands {
     }
 
     package static let range: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (start, end) = (try arguments.integer(2), try arguments.integer(3))
+        let start = try arguments.integer(2)
+        let end = try arguments.integer(3)
         var reply = Reply.bytes([])
         guard !PlaceRange.isCrossed(start, end) else {
             _ = try keys.stringLength(arguments[1], isCounted: true)

@@ -89,7 +89,8 @@ extension StringCommands {
 /// Commands that change a part of a string.
 extension StringCommands {
     package static let append: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (key, suffix) = (arguments[1], arguments[2])
+        let key = arguments[1]
+        let suffix = arguments[2]
         guard let length = try keys.stringLength(key) else {
             try keys.putPlain(key, arguments.value(2))
             return .integer(suffix.count)
@@ -99,7 +100,8 @@ extension StringCommands {
     }
 
     package static let setRange: KeyedHandler = { keys, arguments throws(CommandError) in
-        let (key, bytes) = (arguments[1], arguments[3])
+        let key = arguments[1]
+        let bytes = arguments[3]
         let offset = try arguments.integer(2)
         guard offset >= 0 else { throw CommandError("ERR offset is out of range") }
         let length = try keys.stringLength(key) ?? 0

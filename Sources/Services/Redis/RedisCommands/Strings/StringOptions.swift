@@ -46,7 +46,8 @@ package struct StringOptions {
             } else if arguments.has("keepttl", at: index), expiry == nil {
                 keepsDeadlines = true
             } else if comparison == nil, let found = try ValueComparison(arguments, at: index) {
-                (comparison, index) = (found, index + 1)
+                comparison = found
+                index += 1
             } else {
                 try readExpiry(arguments, &index)
             }
@@ -102,7 +103,8 @@ struct ValueComparison {
         guard !arguments.has("ifdeq", at: index), !arguments.has("ifdne", at: index) else {
             throw CommandError("ERR IFDEQ and IFDNE are not supported: use IFEQ or IFNE")
         }
-        (wantsEqual, place) = (arguments.has("ifeq", at: index), index + 1)
+        wantsEqual = arguments.has("ifeq", at: index)
+        place = index + 1
         guard wantsEqual || arguments.has("ifne", at: index), place < arguments.count else { return nil }
     }
 

@@ -25,7 +25,8 @@ struct MemberScan {
         var index = 3
         while index < arguments.count {
             if isHash, arguments.has("novalues", at: index) {
-                (omitsValues, index) = (true, index + 1)
+                omitsValues = true
+                index += 1
                 continue
             }
             guard index + 1 < arguments.count else { throw .syntax }
@@ -51,7 +52,8 @@ struct MemberScan {
             next = cursor
             return false
         }
-        (self.left, latest) = (left - 1, cursor)
+        self.left = left - 1
+        latest = cursor
         return true
     }
 

@@ -75,7 +75,8 @@ struct NameTable {
             put(name, value, at: slot)
             return !slot.isFound
         }
-        let (hash, hasValues) = (header.hash(of: name), hasValues)
+        let hash = header.hash(of: name)
+        let hasValues = hasValues
         let probe = ElementHead(hash: hash)
         var head = probe
         if hasValues { head.append(length: name.count) }
@@ -108,7 +109,8 @@ struct NameTable {
     /// Removes all members and starts again in `layout`.
     mutating func begin(_ layout: StructureHeader.Layout) {
         elements.remove(0..<elements.count)
-        (header, deadlineCount) = (StructureHeader(layout), 0)
+        header = StructureHeader(layout)
+        deadlineCount = 0
         header.write(to: &elements)
     }
 
@@ -146,7 +148,8 @@ struct NameTable {
 
     @inline(__always)
     private func nameRange(in element: Span<UInt8>) -> Range<Int> {
-        var (start, length) = (isHashed ? 4 : 0, element.count)
+        var start = isHashed ? 4 : 0
+        var length = element.count
         if hasValues {
             length = Int(element.bigEndian(UInt8.self, at: start))
             start += 1

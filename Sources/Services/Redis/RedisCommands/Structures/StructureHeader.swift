@@ -33,7 +33,9 @@ struct StructureHeader {
 
     @inline(__always)
     init(of elements: borrowing Elements) {
-        var (layout, salt, times) = (UInt8(0), UInt64(0), FieldTimes())
+        var layout = UInt8(0)
+        var salt = UInt64(0)
+        var times = FieldTimes()
         if !elements.isEmpty {
             elements.withElement(at: 0) { header in
                 layout = header.bigEndian(UInt8.self, at: 1)
@@ -42,7 +44,8 @@ struct StructureHeader {
             }
         }
         self.layout = Layout(rawValue: layout) ?? .small
-        (self.salt, self.times) = (salt, times)
+        self.salt = salt
+        self.times = times
     }
 
     /// Adds or replaces element 0.

@@ -55,8 +55,11 @@ package struct BackupHeader: Hashable, Sendable {
     package let hasCache: Bool
 
     package init(cluster: String, version: String, time: UInt64, jobPartitions: Int, hasCache: Bool) {
-        (self.cluster, self.version, self.time) = (cluster, version, time)
-        (self.jobPartitions, self.hasCache) = (jobPartitions, hasCache)
+        self.cluster = cluster
+        self.version = version
+        self.time = time
+        self.jobPartitions = jobPartitions
+        self.hasCache = hasCache
     }
 }
 
@@ -153,9 +156,9 @@ extension BackupBlock {
                     jobPartitions: Int(try reader.number(UInt16.self)), hasCache: try reader.flag()))
         case .jobs:
             var piece = JobPiece()
-            (piece.partition, piece.offset, piece.size) = (
-                try reader.number(), try reader.number(), try reader.number()
-            )
+            piece.partition = try reader.number()
+            piece.offset = try reader.number()
+            piece.size = try reader.number()
             piece.queues = try Self.count(&reader)
             for _ in 0..<(try reader.number(UInt32.self)) {
                 let state = try reader.text()

@@ -52,7 +52,8 @@ package struct BackupReader: Sendable {
     /// Returns the blocks that are whole now.
     package mutating func read(_ bytes: Span<UInt8>) throws(BackupFault) -> [BackupBlock] {
         buffer.append(span: bytes)
-        var (blocks, place): ([BackupBlock], Int) = ([], 0)
+        var blocks: [BackupBlock] = []
+        var place = 0
         if passed == 0 {
             guard try hasStart else { return [] }
             place = Self.startBytes
@@ -117,7 +118,8 @@ package struct BackupReader: Sendable {
                 piece.offset == 0 || piece.offset == known?.offset && piece.size == known?.size,
                 piece.offset + UInt64(piece.bytes.count) <= piece.size
             else { return false }
-            (piece.offset, piece.bytes) = (piece.offset + UInt64(piece.bytes.count), [])
+            piece.offset = piece.offset + UInt64(piece.bytes.count)
+            piece.bytes = []
             partitions[piece.partition] = piece
         case .settings(let more): settings += more.count
         case .cache(let entries): cacheEntries += entries.count

@@ -77,7 +77,8 @@ package struct ClusterStatus {
     }
 
     package func write(to json: inout JSONWriter) {
-        let (snapshot, issues) = (view.snapshot, issues)
+        let snapshot = view.snapshot
+        let issues = issues
         json.object { json in
             json.member("status", issues.isEmpty ? "ok" : "degraded")
             json.array("issues") { json in for issue in issues { json.string(issue) } }

@@ -54,7 +54,8 @@ package final class NodeCluster: @unchecked Sendable {
         let links = try PeerLinks(
             loop: loop, claim: claim, secrets: secrets?.texts, own: node.identity.peer.id
         ) { [unowned shell] in shell.linkInput($0) }
-        (self.shell, self.links) = (shell, links)
+        self.shell = shell
+        self.links = links
         if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
         if registry.view.isGateOpen { reviewGate() }
         shell.start(links)

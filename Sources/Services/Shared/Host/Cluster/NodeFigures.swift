@@ -84,7 +84,9 @@ extension NodeFigures {
         else { return nil }
         self.version = version
         self.isReady = isReady
-        (reasons, warnings, issues) = (texts("reasons"), texts("warnings"), texts("issues"))
+        reasons = texts("reasons")
+        warnings = texts("warnings")
+        issues = texts("issues")
         for kind in Compared.allCases { hashes[kind] = value.member(kind.rawValue + "Hash")?.string }
         var settings = value.member("settingHashes")?.members
         while let setting = settings?.next() { settingHashes[setting.name.string ?? ""] = setting.value.string }

@@ -14,7 +14,8 @@ package struct NodeReadiness {
 
     package init(_ node: NodeContext, _ view: ClusterView) {
         let snapshot = view.snapshot
-        let (draining, joined) = (node.isDraining || view.partitions.isLeaving, snapshot.isJoined)
+        let draining = node.isDraining || view.partitions.isLeaving
+        let joined = snapshot.isJoined
         let refusal: String? =
             if snapshot.isStranger {
                 "refused: not in the other nodes' roster"

@@ -50,7 +50,10 @@ struct FillingGate {
 
     /// Looks again, while it is closed.
     mutating func look(lacking: Int, now: UInt64) -> Look {
-        if lacking < leastLacking { (leastLacking, progressAt) = (lacking, now) }
+        if lacking < leastLacking {
+            leastLacking = lacking
+            progressAt = now
+        }
         isOpen = lacking == 0 || now >= progressAt + Self.patience
         return lacking == 0 ? .opens : isOpen ? .givesUp(lacking: lacking) : .closed
     }

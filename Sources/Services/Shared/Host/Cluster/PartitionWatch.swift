@@ -43,7 +43,8 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// `tell` is called on the first loop, never within a call.
     init(_ node: NodeContext, _ replication: any ReplicatedPartitions, tell: @escaping (News) -> Void) {
-        (group, services) = (node.group, node.services)
+        group = node.group
+        services = node.services
         self.replication = replication
         self.tell = tell
         summary = node.clusterAtStart.partitions
@@ -83,7 +84,8 @@ final class PartitionWatch: @unchecked Sendable {
             revisionSeen = replication.revision
             var census = summary.census ?? PartitionCensus()
             census.update(from: statesSeen, to: states)
-            (summary.census, statesSeen) = (census, states)
+            summary.census = census
+            statesSeen = states
             nextCensusAt = start + (Self.now - start) * Self.restMin
         }
         if let states = replication.partitions {
@@ -104,7 +106,9 @@ final class PartitionWatch: @unchecked Sendable {
     private func count() {
         guard !isCounting else { return }
         isCounting = true
-        let (first, round, start) = (group.loops[0], round, Self.now)
+        let first = group.loops[0]
+        let round = round
+        let start = Self.now
         let counted = Collected<ReplicaHoldings?>(from: group.loops.count) { [self] holdings in
             isCounting = false
             nextCountAt = start + (Self.now - start) * Self.restMin / 4

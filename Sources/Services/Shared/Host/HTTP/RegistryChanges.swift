@@ -34,7 +34,9 @@ extension APIService {
         _ key: String, to value: [UInt8]?, reason: String = "", until: UInt64? = nil, for exchange: HTTPExchange,
         completion: @escaping @Sendable (_ pending: [NodeID]) -> Void
     ) {
-        let (home, first, author) = (loop, node.group.loops[0], exchange.authorName)
+        let home = loop
+        let first = node.group.loops[0]
+        let author = exchange.authorName
         first.executeHereOrThere {
             let registry = LoopParts.of(first).nodeCluster.registry
             registry.change(key, to: value, by: author, reason: reason, until: until) { outcome in

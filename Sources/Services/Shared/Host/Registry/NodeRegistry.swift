@@ -58,7 +58,8 @@ package final class NodeRegistry: @unchecked Sendable {
         } catch {
             return completion(.refused(error))
         }
-        var (failure, pending): (String?, [NodeID]) = (nil, [])
+        var failure: String?
+        var pending: [NodeID] = []
         let countdown = Countdown(from: 2) { [unowned self] in
             if let newer = registry[key], newer.version > record.version, newer.author != author {
                 completion(.overtaken(by: newer.author))

@@ -77,7 +77,8 @@ package final class RegistryPeers {
     ) {
         let snapshot = cluster.view.snapshot
         let others = snapshot.members.filter { $0.id != snapshot.own.id && $0.state != .left }.map(\.id)
-        var (answers, missing): ([Answer], [NodeID]) = ([], [])
+        var answers: [Answer] = []
+        var missing: [NodeID] = []
         let countdown = Countdown(from: others.count) { completion(answers, missing.sorted()) }
         for id in others {
             ask(id, question) { answer in

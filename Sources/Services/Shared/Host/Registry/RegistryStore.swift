@@ -63,7 +63,8 @@ final class RegistryStore {
         isWriting = true
         let told = waiting
         waiting = []
-        let ((registry, changes), path) = (current(), path)
+        let (registry, changes) = current()
+        let path = path
         loop.offload { [marker] in
             do throws(HostFile.Fault) {
                 try HostFile.replace(path, with: RegistryFile.write(registry, changes))

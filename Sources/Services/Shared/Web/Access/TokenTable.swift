@@ -106,7 +106,8 @@ private enum TokenShapes {
 
     /// A name or digest that stands twice would make it chance which entry counts.
     private static func checkOnce(_ elements: inout JSONElements, _ faults: JSONFaults) {
-        var (names, digests): (Set<String>, Set<String>) = ([], [])
+        var names: Set<String> = []
+        var digests: Set<String> = []
         while let element = elements.next() {
             if let member = element.member("name"), let name = member.string, !names.insert(name).inserted {
                 faults.add(.invalidValue, at: member, "an earlier token has the name \"\(name)\"")
