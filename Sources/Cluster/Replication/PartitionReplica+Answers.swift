@@ -14,7 +14,7 @@ extension PartitionReplica {
         switch message.body {
         case .record(let record): learn(record, from: copy.node)
         case .replicate, .compare, .exchange, .offer, .dismiss, .poll:
-            guard record?.primary == copy, message.reign <= record?.reign ?? .none else {
+            guard record?.primary == copy, message.reign <= (record?.reign ?? .none) else {
                 return answerRecord(to: copy.node)
             }
             if case .poll(let number, let until) = message.body {
@@ -26,7 +26,7 @@ extension PartitionReplica {
             lend(keyHash, from: start, pullNumber: number, to: copy.node, &store)
         case .part(let part): received(part, from: copy, &store)
         case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender, .polled:
-            guard let since = reigning?.since, message.reign >= since, message.reign <= record?.reign ?? .none else {
+            guard let since = reigning?.since, message.reign >= since, message.reign <= (record?.reign ?? .none) else {
                 return answerRecord(to: copy.node)
             }
             if case .exchanged(let session, _) = message.body, isCurrent(session, with: copy.node),

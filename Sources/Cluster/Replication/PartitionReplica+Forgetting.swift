@@ -119,7 +119,7 @@ extension PartitionReplica {
 
     /// Whether all of `nodes`, apart from this one, have been found equal or empty since `time`.
     private func areConfirmed(_ nodes: [NodeID], _ time: UInt64) -> Bool {
-        nodes.allSatisfy { $0 == own.node || reigning?.confirmed[$0] ?? 0 >= time }
+        nodes.allSatisfy { $0 == own.node || (reigning?.confirmed[$0] ?? 0) >= time }
     }
 
     /// Restarts the round if a copy has supplied a tombstone old enough to be forgotten in it, because the other nodes

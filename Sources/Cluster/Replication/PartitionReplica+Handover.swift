@@ -28,7 +28,7 @@ extension PartitionReplica {
                 let peer = view.peer(id), peer.suspectSince == nil,
                 record.isComplete(follower.copy), !follower.isLagging
             else { continue }
-            if id == first || view.isLeaving && !peer.isLeaving { return follower.copy }
+            if id == first || (view.isLeaving && !peer.isLeaving) { return follower.copy }
         }
         return nil
     }

@@ -78,12 +78,12 @@ extension PartitionReplica {
         guard needsMajority, isPrimary else { return false }
         let wasWanted = isLeaseWanted
         reigning?.lease.wantedUntil = moment.monotonic + settings.leaseTime / 2
-        guard !wasWanted || moment.monotonic >= reigning?.lease.nextPollAt ?? .max else { return false }
+        guard !wasWanted || moment.monotonic >= (reigning?.lease.nextPollAt ?? .max) else { return false }
         isReviewDue = true
         return true
     }
 
-    var isLeaseWanted: Bool { now < reigning?.lease.wantedUntil ?? 0 || writes.hasSecond }
+    var isLeaseWanted: Bool { now < (reigning?.lease.wantedUntil ?? 0) || writes.hasSecond }
 
     mutating func endLease() {
         reigning?.lease.staleThrough = lastNumber
@@ -148,7 +148,7 @@ extension PartitionReplica {
     }
 
     private mutating func poll(_ heard: [NodeID], _ record: PartitionRecord) {
-        guard now >= reigning?.lease.nextPollAt ?? .max else { return }
+        guard now >= (reigning?.lease.nextPollAt ?? .max) else { return }
         let left = structureGrant.until - min(structureGrant.until, wall)
         guard left <= settings.leaseTime / 2 else {
             reigning?.lease.nextPollAt = now + min(left, settings.leaseTime) - settings.leaseTime / 2
@@ -157,7 +157,7 @@ extension PartitionReplica {
         lastNumber += 1
         reigning?.lease.nextPollAt = now + settings.retryTime
         for id in heard {
-            let isInformed = writes.follower(id) != nil || reigning?.lease.voters[id]?.grantedUntil ?? 0 > 0
+            let isInformed = writes.follower(id) != nil || (reigning?.lease.voters[id]?.grantedUntil ?? 0) > 0
             if !isInformed { send(.record(record), to: id) }
             send(.poll(number: lastNumber, until: wall + settings.leaseTime), to: id)
         }
@@ -201,14 +201,14 @@ extension PartitionReplica {
     mutating func makeWayForReading() {
         guard let reigning, reigning.phase == .serving else { return }
         for session in reigning.sessions where isUnread(session.peer) {
-            let isOld = session.number <= reigning.lease.voters[session.peer]?.readAfter ?? 0
-            guard isOld || session.mode == .equalise && session.isDetailed else { continue }
+            let isOld = session.number <= (reigning.lease.voters[session.peer]?.readAfter ?? 0)
+            guard isOld || (session.mode == .equalise && session.isDetailed) else { continue }
             self.reigning?.sessions.removeAll { $0.number == session.number }
         }
     }
 
     mutating func noteRead(in session: SyncSession) {
-        guard session.number > reigning?.lease.voters[session.peer]?.readAfter ?? .max else { return }
+        guard session.number > (reigning?.lease.voters[session.peer]?.readAfter ?? .max) else { return }
         reigning?.lease.voters[session.peer]?.isRead = true
     }
 

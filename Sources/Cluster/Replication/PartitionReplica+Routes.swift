@@ -19,7 +19,7 @@ extension PartitionReplica {
 
     /// Whether this node has every acknowledged write: it is serving, or is a complete copy.
     package var isWhole: Bool {
-        isServing || !isMistrusted && reigning == nil && source != nil && record?.isComplete(own) ?? false
+        isServing || (!isMistrusted && reigning == nil && source != nil && record?.isComplete(own) ?? false)
     }
 
     var isFull: Bool { writes.pending.count >= ReplicationLimits.pendingMax && isServing }

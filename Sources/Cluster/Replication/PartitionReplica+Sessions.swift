@@ -67,7 +67,7 @@ extension PartitionReplica {
             let isToBeFilled = isToStay(id) || now >= follower.since + settings.fillAfter
             if isToBeFilled { return .equalise }
         }
-        if record.missed.contains(id) || reigning.volunteers.contains(id) && follower == nil { return .pull }
+        if record.missed.contains(id) || (reigning.volunteers.contains(id) && follower == nil) { return .pull }
         guard isDue else { return nil }
         if isComplete { return .equalise }
         return tombstoneCount > 0 ? .pull : nil

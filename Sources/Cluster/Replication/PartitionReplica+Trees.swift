@@ -63,7 +63,8 @@ extension PartitionReplica {
         for entry in entries {
             if case .edit(let base, _) = entry.content, let tree = bases[base] {
                 _ = store.install(tree, as: entry)
-            } else if !store.apply(entry), entry.needsTree, store.version(of: entry.keyHash) ?? .zero < entry.version {
+            } else if !store.apply(entry), entry.needsTree, (store.version(of: entry.keyHash) ?? .zero) < entry.version
+            {
                 // The tree was removed before it could be pulled, so any older value here is obsolete.
                 let drop = ReplicaEntry.Content.drop(.deleted, leavesTombstone: false)
                 _ = store.apply(ReplicaEntry(keyHash: entry.keyHash, version: entry.version, content: drop))
@@ -87,7 +88,7 @@ extension PartitionReplica {
                 if case .edit(let base, _) = entry.content {
                     let stored = store.version(of: base.keyHash) ?? .zero
                     let found = known[base.keyHash].flatMap { $0.version > stored ? $0 : nil }
-                    if found ?? (stored, true) != (base.version, true) { lacking.insert(entry.keyHash) }
+                    if (found ?? (stored, true)) != (base.version, true) { lacking.insert(entry.keyHash) }
                 } else if case .stub = entry.content {
                     lacking.insert(entry.keyHash)
                 }
@@ -115,7 +116,7 @@ extension PartitionReplica {
         }
         backlogs[sender.node]?.messages.append(message)
         backlogs[sender.node]?.byteCount += message.body.records.joined().reduce(64) { $0 + $1.byteCount }
-        if backlogs[sender.node]?.byteCount ?? 0 > ReplicationLimits.backlogBytesMax {
+        if (backlogs[sender.node]?.byteCount ?? 0) > ReplicationLimits.backlogBytesMax {
             giveUpBacklog(of: sender.node)
         } else if backlogs[sender.node]?.wanted.isEmpty == true {
             pullNext(from: sender.node, &store)
@@ -148,7 +149,7 @@ extension PartitionReplica {
         else { return }
         backlogs[id]?.heardAt = now
         keepSessionAlive(with: id)
-        if part.bytes.isEmpty || part.version < backlogs[id]?.namedVersion ?? .zero {
+        if part.bytes.isEmpty || part.version < (backlogs[id]?.namedVersion ?? .zero) {
             // The sender has flushed its stream, so whatever replaced the tree is in the backlog.
             let version = backlogs[id]?.newest(of: keyHash) ?? .zero
             backlogs[id]?.pulled[keyHash] = Backlog.Pulled(version: version, tree: nil)

@@ -138,7 +138,7 @@ extension PartitionReplica {
         guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
         var follower = before
         follower.acknowledge(sequence, pressure: pressure)
-        if before.isLagging && !follower.isLagging || before.isPressed != follower.isPressed { isReviewDue = true }
+        if (before.isLagging && !follower.isLagging) || before.isPressed != follower.isPressed { isReviewDue = true }
         writes.followers[index] = follower
         grantIfHeld(index)
     }

@@ -291,7 +291,7 @@ package struct PartitionReplica: Sendable {
     private mutating func finish(_ store: inout some ReplicaStore & ~Copyable) -> [ReplicaDirective] {
         recent.forget(before: now - min(now, settings.memoryTime))
         // Any step may settle the writes that a handover waits for, or leave new tombstones to forget.
-        if isPrimary, !isInServingPhase || store.tombstoneCount > 0 && reigning?.forgetting == nil {
+        if isPrimary, !isInServingPhase || (store.tombstoneCount > 0 && reigning?.forgetting == nil) {
             isReviewDue = true
         }
         if now >= reviewAt || wasBehind != isBehind { isReviewDue = true }

@@ -81,7 +81,7 @@ package struct RecentWrites: Sendable {
     package mutating func insert(_ receipt: WriteReceipt, now: UInt64) {
         if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
         while heads.count == countMax
-            || heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.receiptTimeMin <= now
+            || (heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.receiptTimeMin <= now)
         {
             forgottenThrough = max(forgottenThrough, heads[0].executedAt)
             removeFirst()

@@ -168,7 +168,7 @@ extension ReplicationCore {
             outbox.append(.show(PartitionID.all.filter { table[$0] != nil }))
             tellHashes(to: new.linked)
         }
-        if new.isRefused != before?.isRefused ?? false {
+        if new.isRefused != (before?.isRefused ?? false) {
             if new.isRefused { outbox.append(.mistrust) }
             beginRound()
         }

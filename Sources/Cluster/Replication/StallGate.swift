@@ -100,7 +100,7 @@ package struct StallGate: Sendable {
         wait.left -= min(now - wait.lookedAt, Self.lookMax, wait.left)
         wait.lookedAt = now
         self.wait = wait
-        let isTold = isAlone || hasSoundAnswer && linked.allSatisfy { answered[$0] != nil }
+        let isTold = isAlone || (hasSoundAnswer && linked.allSatisfy { answered[$0] != nil })
         guard isTold || wait.left == 0, !isAstray else { return false }
         self.wait = nil
         return true

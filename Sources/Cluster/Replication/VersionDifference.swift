@@ -16,7 +16,7 @@ struct VersionDifference {
         while left < mine.count, right < theirs.count {
             let here = mine[left]
             let there = theirs[right]
-            if here.keyHash < there.keyHash || here.keyHash == there.keyHash && here.isNewer(than: there) {
+            if here.keyHash < there.keyHash || (here.keyHash == there.keyHash && here.isNewer(than: there)) {
                 newerHere.append(here.keyHash)
             } else if there.keyHash < here.keyHash || there.isNewer(than: here) {
                 newerThere.append(there.keyHash)

@@ -123,7 +123,7 @@ struct WriteStream: Sendable {
             ended.append((write.token, .held(copies: followers.count + 1)))
         }
         // Records that no answer waits for may not have been sent yet.
-        if held == sequence || !pending.isEmpty && pending[0].first <= held + 1 { trimLog() }
+        if held == sequence || (!pending.isEmpty && pending[0].first <= held + 1) { trimLog() }
     }
 
     /// Whether a change of a structure may be answered without a second node (Cache rule 31). A follower that is still

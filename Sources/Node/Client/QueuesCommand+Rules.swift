@@ -113,7 +113,7 @@ extension QueuesCommand {
         func validate() throws {
             let faults = [
                 (
-                    concurrency ?? rate ?? ordered ?? breaker == nil,
+                    (concurrency ?? rate ?? ordered ?? breaker) == nil,
                     "Give --concurrency, --rate, --ordered or --breaker."
                 ),
                 (concurrency.map { $0 != "off" && Int($0) == nil } ?? false, "--concurrency takes a number, or off."),

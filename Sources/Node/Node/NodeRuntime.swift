@@ -82,7 +82,7 @@ final class NodeRuntime: Sendable {
             try Self.start(nodeCluster, peerClaim, kept: kept?.roster, kept?.company ?? [], files?.secrets)
         }
         // Until it knows that it is alone, a node refuses commands over several partitions, as a cluster does.
-        let isAlone = settings.roster.count <= 1 && kept?.roster?.nodes.count ?? 1 == 1
+        let isAlone = settings.roster.count <= 1 && (kept?.roster?.nodes.count ?? 1) == 1
         if isAlone {
             try join()
             Self.waitUntilAlone(context)

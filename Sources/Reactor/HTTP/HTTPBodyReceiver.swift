@@ -39,8 +39,8 @@ final class HTTPBodyReceiver {
         case .stream(let sink):
             return .success(Self(exchange, length: length, target: .sink(sink), budget: server.budget, now: now))
         case .collect(let max):
-            guard length ?? 0 <= max else { return .failure(.bodyTooLarge(max: max)) }
-            guard length ?? 0 <= server.budget.bytesMax else { return .failure(.beyondMemory) }
+            guard (length ?? 0) <= max else { return .failure(.bodyTooLarge(max: max)) }
+            guard (length ?? 0) <= server.budget.bytesMax else { return .failure(.beyondMemory) }
             return .success(
                 Self(exchange, length: length, target: .unused(max: max), budget: server.budget, now: now))
         }

@@ -17,7 +17,7 @@ package struct CapturedAnswer: Hashable, Sendable {
         guard bytes.count >= 10, let status = HTTPStatus(known: UInt16(number(at: 0, size: 2))) else { return nil }
         let end = 6 + number(at: 2, size: 4)
         guard end + 4 <= bytes.count, number(at: end, size: 4) == bytes.count - end - 4,
-            end == 6 || end >= 8 && bytes[end - 2] == 0x0D && bytes[end - 1] == 0x0A
+            end == 6 || (end >= 8 && bytes[end - 2] == 0x0D && bytes[end - 1] == 0x0A)
         else { return nil }
         self.bytes = bytes
         self.status = status

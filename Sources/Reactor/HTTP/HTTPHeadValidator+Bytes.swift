@@ -20,7 +20,7 @@ extension UInt8 {
 
     /// `field-vchar`, space and tab; bytes above ASCII are `obs-text` and opaque.
     @inline(__always)
-    var isFieldValue: Bool { self >= 0x20 && self != 0x7F || self == .tab }
+    var isFieldValue: Bool { (self >= 0x20 && self != 0x7F) || self == .tab }
 
     @inline(__always)
     var isDigit: Bool { self &- 0x30 < 10 }

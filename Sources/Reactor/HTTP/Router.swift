@@ -209,7 +209,7 @@ extension RoutePattern.Kind {
 
     private static func isWord(_ byte: UInt8) -> Bool {
         let lower = byte | 0x20
-        return isDigit(byte) || lower >= UInt8(ascii: "a") && lower <= UInt8(ascii: "z") || byte == UInt8(ascii: "_")
+        return isDigit(byte) || (lower >= UInt8(ascii: "a") && lower <= UInt8(ascii: "z")) || byte == UInt8(ascii: "_")
             || byte == UInt8(ascii: "-")
     }
 }

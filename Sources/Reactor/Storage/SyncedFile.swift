@@ -48,7 +48,7 @@ package final class SyncedFile: Sendable {
         var written: Int
         repeat {
             written = unsafe pwrite(descriptor, buffer, count, offset)
-        } while written < 0 && (errno == EINTR || errno == EINVAL && stopBypassingCache())
+        } while written < 0 && (errno == EINTR || (errno == EINVAL && stopBypassingCache()))
         guard written == count else {
             throw written < 0 ? HostFile.fault(path) : HostFile.Fault(path: path, reason: "a write was cut short")
         }

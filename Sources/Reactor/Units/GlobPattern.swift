@@ -86,7 +86,7 @@ package struct GlobPattern: Sendable {
             }
         }
         return attempt.element == elements.count
-            || attempt.element == elements.count - 1 && elements[attempt.element] == .star
+            || (attempt.element == elements.count - 1 && elements[attempt.element] == .star)
     }
 
     @inline(__always)

@@ -131,7 +131,7 @@ extension Timestamp {
         if isSigned { place += 1 }
         let hasColon = text.count == place + 5 && text[place + 2] == UInt8(ascii: ":")
         // In a query string, a plus that was not encoded arrives as a space.
-        guard isSigned || isSpaced && hasColon, hasColon || [2, 4].contains(text.count - place),
+        guard isSigned || (isSpaced && hasColon), hasColon || [2, 4].contains(text.count - place),
             let hours = number(text, place, 2), hours < 24,
             let minutes = text.count == place + 2 ? 0 : number(text, text.count - 2, 2), minutes < 60
         else { throw .malformed }

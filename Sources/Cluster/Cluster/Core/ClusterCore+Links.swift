@@ -11,7 +11,7 @@ extension ClusterCore {
         }
         guard case .send(let messages) = input else { return nil }
         send(messages, at: moment)
-        if links.nextDeadline < wakeAsked ?? .max { plan() }
+        if links.nextDeadline < (wakeAsked ?? .max) { plan() }
         return takeOutbox()
     }
 

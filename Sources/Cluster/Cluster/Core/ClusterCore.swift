@@ -373,7 +373,7 @@ package struct ClusterCore: Sendable {
 
     /// Records which clocks a member, possibly this node, reports as ahead.
     private mutating func setAhead(_ ids: [NodeID], of id: NodeID) {
-        guard ids != ahead[id] ?? [] else { return }
+        guard ids != (ahead[id] ?? []) else { return }
         ahead[id] = ids.isEmpty ? nil : ids
         judgeClocks()
     }

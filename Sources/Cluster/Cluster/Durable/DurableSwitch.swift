@@ -35,7 +35,7 @@ package struct DurableSwitch: Sendable {
 
     /// The mode to report to peers. They rely on it, so it never runs ahead of the disk.
     package func reported(at now: UInt64) -> DurableMode {
-        if saved == .complete || saved == .switched && now >= quietAt { return saved }
+        if saved == .complete || (saved == .switched && now >= quietAt) { return saved }
         return isWanted || goal >= .switched ? .willing : .off
     }
 
@@ -55,6 +55,6 @@ package struct DurableSwitch: Sendable {
 
     /// The nodes that the next step waits for.
     package func awaited(of others: [NodeID]) -> [NodeID] {
-        others.filter { peers[$0] ?? .off < max(goal, .willing) }
+        others.filter { (peers[$0] ?? .off) < max(goal, .willing) }
     }
 }

@@ -117,7 +117,7 @@ package struct FrameDecoder: Sendable {
         guard frame.type.mayBeCut, frame.flags != 0 else { return frame }
         guard frame.flags == Frame.part || frame.flags == Frame.lastPart else { throw .reserved }
         let isLast = frame.flags == Frame.lastPart
-        guard joinedType == frame.type || joinedType == nil && !isLast, !frame.payload.isEmpty else {
+        guard joinedType == frame.type || (joinedType == nil && !isLast), !frame.payload.isEmpty else {
             throw .strayPart
         }
         guard joined.count + frame.payload.count <= Frame.messageMax else {
@@ -147,7 +147,7 @@ package struct FrameDecoder: Sendable {
         guard let type = FrameType(rawValue: waiting[4]) else { throw .unknownType(waiting[4]) }
         guard waiting[6] == 0, waiting[7] == 0 else { throw .reserved }
         let opened = try openedKind(type, flags: waiting[5])
-        guard length <= kind?.payloadMax ?? Self.helloMax else { throw .tooLong(length) }
+        guard length <= (kind?.payloadMax ?? Self.helloMax) else { throw .tooLong(length) }
         let size = FrameCodec.headerSize + length
         guard waiting.count >= size else { return nil }
         let payload = waiting.extracting(FrameCodec.headerSize..<size)

@@ -94,7 +94,7 @@ extension RequestTable {
         precondition(streams[token] == nil, "the token \(token) is in use")
         precondition(payload.count <= Self.payloadMax, "a request of \(payload.count) bytes")
         guard deadline > moment.monotonic else { return [.answered(token, .timedOut)] }
-        guard counts[peer]?.asked ?? 0 < Self.perPeerMax else { return [.answered(token, .refused)] }
+        guard (counts[peer]?.asked ?? 0) < Self.perPeerMax else { return [.answered(token, .refused)] }
         let stream = nextStream(to: peer)
         asked[stream] = Asked(token: token, deadline: deadline)
         streams[token] = stream
@@ -144,7 +144,7 @@ extension RequestTable {
         var reader = WireReader(frame.payload.span)
         let stream = Stream(peer: peer.id, number: frame.stream)
         guard let time = try? reader.number(UInt32.self), let payload = try? reader.raw(reader.remaining),
-            servingStreams[stream] == nil, counts[peer.id]?.serving ?? 0 < Self.perPeerMax
+            servingStreams[stream] == nil, (counts[peer.id]?.serving ?? 0) < Self.perPeerMax
         else {
             return outbox.append(
                 .send(Frame(type: .response, flags: Self.refusal, stream: frame.stream), to: peer.id))

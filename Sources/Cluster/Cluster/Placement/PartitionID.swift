@@ -30,7 +30,7 @@ package struct PartitionID: Hashable, Comparable, Sendable {
         self.rawValue = rawValue
     }
 
-    package static func exists(_ number: Int) -> Bool { number >= 0 && number < count || durable.contains(number) }
+    package static func exists(_ number: Int) -> Bool { (number >= 0 && number < count) || durable.contains(number) }
 
     package var isDurable: Bool { rawValue >= Self.count }
 

@@ -31,7 +31,7 @@ extension WireReader {
         let parts = try number(UInt8.self)
         guard parts < 4 else { throw .invalid }
         let until: UInt64? = parts & 1 == 0 ? nil : try number()
-        guard until ?? 0 <= RegistryLimits.timeMax else { throw .invalid }
+        guard (until ?? 0) <= RegistryLimits.timeMax else { throw .invalid }
         let value = parts & 2 == 0 ? nil : try counted(max: RegistryLimits.valueBytes)
         return RegistryRecord(
             key: key, value: value, version: version, author: author, reason: reason, until: until)

@@ -181,7 +181,7 @@ package struct RosterKeeper: Sendable {
                         \(String(used, radix: 16)) is used; write generation \(generationToWrite)
                         """))
         }
-        if now >= doubted[peer] ?? 0, beginFetch(of: version, from: peer, at: now) {
+        if now >= (doubted[peer] ?? 0), beginFetch(of: version, from: peer, at: now) {
             outbox.append(.send(.want(version, part: 0), to: peer))
         }
         return take()

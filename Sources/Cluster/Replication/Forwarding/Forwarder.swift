@@ -215,7 +215,7 @@ extension Forwarder {
     package func tick() -> Bool {
         call {
             for request in slots.all(where: isOverdue) {
-                let mayStand = request.mayStand || request.state == .executing && !request.head.isRead
+                let mayStand = request.mayStand || (request.state == .executing && !request.head.isRead)
                 finish(request, now >= request.deadline ? .unanswered(mayStand: mayStand) : .answered(.reroute))
             }
             resumeHeldReads()
@@ -402,7 +402,7 @@ extension Forwarder {
         var remembered = [UInt8](repeating: tag, count: isShort ? outcome.count + 1 : 1)
         if isShort { remembered.replaceSubrange(1..., with: outcome) }
         var demand = AckDemand.usual
-        if isStructure || request.head.acks ?? 0 > 0 {
+        if isStructure || (request.head.acks ?? 0) > 0 {
             // Wait for demanded copies as long as the answer can still reach the client in time.
             let margin = request.isOwn ? 2 * Self.tickInterval : ForwardDeadline.margin
             let deadline = max(now + 1, request.deadline - min(request.deadline, margin))

@@ -101,7 +101,7 @@ package struct RestoreCommand: ParsableCommand {
             usleep(Self.restartPause)
             return try upload(backup, client, restarts: restarts + 1)
         } catch let refusal as Refusal {
-            guard refusal.status == 413 || refusal.status == 409 && refusal.offset > 0 else { throw refusal.failure }
+            guard refusal.status == 413 || (refusal.status == 409 && refusal.offset > 0) else { throw refusal.failure }
             let advice = "All pieces must reach the same node. If the URL is a load balancer, name one node with --url."
             throw CommandFailure(kind: .negative, message: refusal.failure.message + "\n" + advice)
         }

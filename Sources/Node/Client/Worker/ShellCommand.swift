@@ -55,7 +55,7 @@ final class ShellCommand {
         child?.send(.terminate)
         let deadline = loop.monotonicNow + Self.graceTime
         grace = LoopTimer(loop: loop) { [self] in
-            guard loop.monotonicNow >= deadline || end != nil && child?.hasOpenOutput == false else { return }
+            guard loop.monotonicNow >= deadline || (end != nil && child?.hasOpenOutput == false) else { return }
             lifeline.cut()
             // The command may have killed its watcher.
             if loop.monotonicNow >= deadline + Self.graceTime { child?.send(.kill) }

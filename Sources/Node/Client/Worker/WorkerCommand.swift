@@ -172,7 +172,7 @@ struct WorkerPlan: Sendable {
         while let more = cursor {
             let answer = try client.request("GET", "/v1/jobs?limit=1&" + filter + more)
             guard let page = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
-            if page.root.member("items")?.elements?.count ?? 0 > 0 { return true }
+            if (page.root.member("items")?.elements?.count ?? 0) > 0 { return true }
             cursor = page.root.member("next")?.string.map { "&cursor=" + NodeClient.percentEncoded($0) }
         }
         return false

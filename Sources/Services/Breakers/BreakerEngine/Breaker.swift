@@ -28,7 +28,7 @@ package struct Breaker: Sendable {
     package init() {}
 
     /// Nothing is being counted, and no time runs.
-    var isIdle: Bool { verdict.state == .halfOpen || verdict.state == .closed && reporters.isEmpty }
+    var isIdle: Bool { verdict.state == .halfOpen || (verdict.state == .closed && reporters.isEmpty) }
 
     // MARK: Epochs
 

@@ -116,7 +116,7 @@ final class LoopBreaker {
         case .halfOpen:
             guard !report.wasRunning else { return }
             let result = isCallerError ? .success : outcome
-            let outcome = report.isRunning || isSlow && result == .success ? .failure : result
+            let outcome = report.isRunning || (isSlow && result == .success) ? .failure : result
             if let probe = report.token?.probe {
                 news.settle(probe, outcome)
             } else if !report.isLocal, report.duration <= now - heldSince {

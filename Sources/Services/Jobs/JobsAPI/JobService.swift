@@ -119,7 +119,7 @@ package actor JobService: NodeService {
         guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
         let own = parts.held.own
         let isStopping = parts.cluster.node.isDraining
-        return parts.held.groups.count { $0.needs(own) || !isStopping && $0.dependsOn(own) }
+        return parts.held.groups.count { $0.needs(own) || (!isStopping && $0.dependsOn(own)) }
     }
 
     package var holdsOnlyCopies: Bool {

@@ -158,7 +158,7 @@ extension Health {
         // At night a cron route that takes its time may be the only request, or outweigh the few others.
         let count = figures.application.requests.count
         let median = figures.application.durations.percentile(0.5)
-        guard milliseconds > 1_000, count >= 100 || count >= 3 && median > 1e6 else { return check }
+        guard milliseconds > 1_000, count >= 100 || (count >= 3 && median > 1e6) else { return check }
         let seconds = (milliseconds / 100).rounded() / 10
         let issue = Issue("requests take \(seconds) s on average", rule: "slow-responses")
         if milliseconds > 5_000 { check.fail(40, issue) } else { check.warn(15, issue) }

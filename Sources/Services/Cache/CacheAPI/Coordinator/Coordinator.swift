@@ -48,7 +48,7 @@ package final class Coordinator: @unchecked Sendable {
     ///
     /// - Parameter isLocal: any complete copy will do.
     package func mayRead(_ partition: PartitionID, isLocal: Bool = false, usesLease: Bool = true) -> Bool {
-        guard isLocal && replicas.holds(partition) || forwarder.mayRead(partition, usesLease: usesLease),
+        guard (isLocal && replicas.holds(partition)) || forwarder.mayRead(partition, usesLease: usesLease),
             !keyspace.isReserved(partition)
         else { return false }
         commitDropsAtEndOfTurn()

@@ -58,7 +58,7 @@ struct WalkPlan {
         var count = 0
         var used = 0
         for (place, answer) in zip(open, answers) {
-            guard !isOrdered || taken.isEmpty && (used == 0 || count < wanted) else { break }
+            guard !isOrdered || (taken.isEmpty && (used == 0 || count < wanted)) else { break }
             used += 1
             count += answer.count
             if let next = answer.next { taken.append(ScanCursor(partition: place.partition, hash: next)) }

@@ -110,7 +110,7 @@ extension KeyFilter {
         let isShort = patternText.count <= Self.patternMax
         writer.append(pattern != nil && isShort)
         if pattern != nil, isShort { writer.append(key: patternText) }
-        writer.append(isOpen || pattern != nil && !isShort)
+        writer.append(isOpen || (pattern != nil && !isShort))
     }
 
     fileprivate static func read(_ reader: inout WireReader) throws(WireFault) -> KeyFilter {
@@ -217,7 +217,7 @@ extension WalkAnswer {
         let expiresAt = try reader.number(UInt64.self)
         let staleUntil = try reader.number(UInt64.self)
         guard expiresAt <= Deadlines.latest, staleUntil <= Deadlines.latest,
-            staleUntil == 0 || expiresAt > 0 && staleUntil >= expiresAt
+            staleUntil == 0 || (expiresAt > 0 && staleUntil >= expiresAt)
         else { throw .invalid }
         return WalkRow.Facts(
             kind: kind, size: size, version: version, deadlines: Deadlines(expiresAt: expiresAt, staleUntil: staleUntil)

@@ -11,7 +11,7 @@ package struct Deadlines: Equatable, Sendable {
 
     package init(expiresAt: UInt64 = 0, staleUntil: UInt64 = 0) {
         precondition(expiresAt <= Self.latest && staleUntil <= Self.latest, "a deadline past the year 10889")
-        precondition(staleUntil == 0 || staleUntil >= expiresAt && expiresAt > 0, "stale before it expires")
+        precondition(staleUntil == 0 || (staleUntil >= expiresAt && expiresAt > 0), "stale before it expires")
         self.expiresAt = expiresAt
         self.staleUntil = staleUntil
     }

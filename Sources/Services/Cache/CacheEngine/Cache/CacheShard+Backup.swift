@@ -59,7 +59,8 @@ extension CacheShard {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
         return EntryPlace(
-            partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty, isLaterPart: parts.part?.start ?? 0 > 0,
+            partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
+            isLaterPart: (parts.part?.start ?? 0) > 0,
             isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
     }
 

@@ -15,7 +15,7 @@ extension CacheShard {
     /// - Parameter database: nil for all of them.
     package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
         // Only database 0 has refresh leases.
-        if database ?? .zero == .zero { voidLeases(prefix: []) }
+        if (database ?? .zero) == .zero { voidLeases(prefix: []) }
         let version = stamp()
         box.contents.table.voidAll(of: database, before: version)
         clear(database, before: version, from: loop.index, completion: completion)
@@ -24,7 +24,7 @@ extension CacheShard {
     /// Clears a partition so that no copy can bring its entries back, and returns how many it had. The caller must
     /// replicate the change. With `database`, entries of other databases stay but are still counted.
     package func clear(_ partition: PartitionID, of database: DatabaseID? = nil) -> Int {
-        if database ?? .zero == .zero { voidLeases(of: partition) }
+        if (database ?? .zero) == .zero { voidLeases(of: partition) }
         let count = box.contents.table.entries(in: partition)
         box.contents.table.clear(partition, of: database, before: stamp())
         return count

@@ -161,7 +161,7 @@ extension CacheShard {
     }
 
     package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
-        guard box.contents.facts(of: key, now: loop.now)?.kind ?? .bytes == .bytes else { throw .wrongKind }
+        guard (box.contents.facts(of: key, now: loop.now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
         return try box.contents.touch(key, deadlines, now: loop.now)
     }
 

@@ -20,7 +20,7 @@ extension CacheTable {
     }
 
     private mutating func appendDeparture(of record: CacheRecord, isEvicted: Bool) {
-        guard departures?.byteCount ?? 0 < Departures.bytesMax else { return }
+        guard (departures?.byteCount ?? 0) < Departures.bytesMax else { return }
         let key = [UInt8](span: record.key)
         departures?.keys.append((key, isEvicted))
         departures?.byteCount += key.count + Departures.overhead

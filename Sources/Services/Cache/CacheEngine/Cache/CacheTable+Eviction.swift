@@ -94,7 +94,7 @@ extension CacheTable {
 
     /// Checks the next eviction candidate. Evicts only from this node's own partitions, limited to `wanted` if given.
     private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: Set<PartitionID>? = nil) -> Verdict {
-        let isSmall = queues.isSmallNext || foreignCount >= queues.main.count && queues.small.count > 0
+        let isSmall = queues.isSmallNext || (foreignCount >= queues.main.count && queues.small.count > 0)
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
         let record = arena.record(ref)
         let key = key(record.key)

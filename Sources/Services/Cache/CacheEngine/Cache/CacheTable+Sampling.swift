@@ -75,7 +75,7 @@ extension CacheTable {
         let start = isWhole ? 0 : UInt64(UInt32.random(in: .min ... .max, using: &generator))
         collectNeighbours(at: place, from: start)
         // Wrap around to the lowest hash.
-        if collected.isEmpty || !isWhole && collected.count < Self.sampleMax { collectNeighbours(at: place, from: 0) }
+        if collected.isEmpty || (!isWhole && collected.count < Self.sampleMax) { collectNeighbours(at: place, from: 0) }
     }
 
     private mutating func collectNeighbours(at place: Int, from hash: UInt64) {

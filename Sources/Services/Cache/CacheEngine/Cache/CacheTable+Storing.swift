@@ -8,7 +8,7 @@ extension CacheTable {
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         over ref: UInt32, now: UInt64, version: Version
     ) throws(CacheFault) {
-        if metadata.kind != .bytes || ref != 0 && arena.record(ref).isStructure {
+        if metadata.kind != .bytes || (ref != 0 && arena.record(ref).isStructure) {
             account.noteStructure()
             hasTouchedStructure = true
         }

@@ -52,7 +52,7 @@ extension CacheTable {
     }
 
     private func mayExpire(at place: Int) -> Bool {
-        (partitions[place].deadlines > 0 || hasFieldDeadlines && partitions[place].index.count > 0) && isOwn(place)
+        (partitions[place].deadlines > 0 || (hasFieldDeadlines && partitions[place].index.count > 0)) && isOwn(place)
     }
 
     /// Voids every entry that was written before `version`; `clear` gives their memory back, partition by partition.

@@ -85,7 +85,7 @@ struct EvictionQueues {
 
     /// Whether the next eviction candidate comes from the small queue.
     var isSmallNext: Bool {
-        main.count == 0 || small.count > 0 && small.bytes * Self.smallFraction > bytes
+        main.count == 0 || (small.count > 0 && small.bytes * Self.smallFraction > bytes)
     }
 
     /// `bytes` is the size of the record and its blob.

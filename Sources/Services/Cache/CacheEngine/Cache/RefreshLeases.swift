@@ -151,7 +151,7 @@ extension RefreshLeases {
         guard flights[flight].isOf(key) else { return otherwise }
         // The answer with the lease was lost. A new token keeps a late return of the old one from ending this load.
         let isRepeat = request.loadName != nil && request.loadName == flights[flight].loadName
-        if isRepeat || flights[flight].firstWaiter == nil && flights[flight].expiresAt <= moment.now {
+        if isRepeat || (flights[flight].firstWaiter == nil && flights[flight].expiresAt <= moment.now) {
             flights[flight].loadName = request.loadName
             return .granted(grant(flight, lease: request.lease, at: moment, using: &generator))
         }

@@ -55,6 +55,6 @@ package struct TreeEntry: ReplicaTree {
             total = part.total
         }
         guard part.total == total, parts.key.isEqual(to: key.span), part.start <= elements.count else { return false }
-        return part.start < elements.count || elements.append(run: parts.value) && elements.count <= total
+        return part.start < elements.count || (elements.append(run: parts.value) && elements.count <= total)
     }
 }

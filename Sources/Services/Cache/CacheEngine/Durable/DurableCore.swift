@@ -120,7 +120,7 @@ package struct DurableCore<Waiter> {
         let isDue = home.isHere && isNeeded(table)
         stuckSince = isDue && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
-        if phase == .idle && mayClaim || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
+        if (phase == .idle && mayClaim) || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
             phase = .claiming
             call = nil
         } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
@@ -203,12 +203,12 @@ package struct DurableCore<Waiter> {
     /// A standby that has caught up once stays close enough.
     private var lacksStandby: Bool {
         guard hasAsked else { return !home.isHere }
-        guard wantsStandby, fault == nil, known?.state.size.bytes ?? 0 >= limits.coldBytesMin else { return false }
+        guard wantsStandby, fault == nil, (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }
         return phase != .following || load?.hasCaughtUp != true
     }
 
     private func hasKeys(_ table: borrowing CacheTable) -> Bool {
-        table.entries(of: database.shown) > 0 || known?.state.size.keys ?? 0 > 0
+        table.entries(of: database.shown) > 0 || (known?.state.size.keys ?? 0) > 0
     }
 
     private func trouble(_ table: borrowing CacheTable, now: UInt64) -> DurableReport.Trouble? {
@@ -290,9 +290,9 @@ package struct DurableCore<Waiter> {
         defer { isLogReplaced = false }
         switch phase {
         case .idle, .dropping: break
-        case .following: if isLogReplaced || home == .away && !isOwner { giveUp(&table, now: now) }
+        case .following: if isLogReplaced || (home == .away && !isOwner) { giveUp(&table, now: now) }
         case .claiming, .loading, .movingIn, .rewriting, .serving:
-            guard home == .away && waiting.isEmpty || phase == .movingIn && home == .unsure else { return }
+            guard (home == .away && waiting.isEmpty) || (phase == .movingIn && home == .unsure) else { return }
             stepBack(&table, now: now)
         }
     }

@@ -126,7 +126,7 @@ final class DurableHost {
         case .execute, .full:
             core.home = .here(isWhole: replicas.structureAccess(of: home) == .open)
             core.mayHaveRival = replicas.mayHaveRival(in: home)
-            if core.known?.state.sealed ?? 0 == 0 {
+            if (core.known?.state.sealed ?? 0) == 0 {
                 if core.isNeeded(keyspace.box.contents.table) { replicas.wantStructures(in: home) }
             } else if keyspace.box.contents.table.entries(of: old) > 0 {
                 _ = keyspace.shard.assumeIsolated { $0.clear(home, of: old) }

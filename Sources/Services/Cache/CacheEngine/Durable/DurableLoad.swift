@@ -111,8 +111,8 @@ package struct DurableLoad {
             guard chunks.popFirst().map(Anchor.init) == anchor else { throw .outdated }
             needed += 1
         }
-        let needsSameBase = lane == .base || isUnchecked && anchor == nil
-        guard hasSameBase || !needsSameBase && page.state.start <= needed else { throw .outdated }
+        let needsSameBase = lane == .base || (isUnchecked && anchor == nil)
+        guard hasSameBase || (!needsSameBase && page.state.start <= needed) else { throw .outdated }
         // A new base has only current hashes, as does the tail after it.
         if !hasSameBase {
             bytes = (page.state.size.bytes, 0)

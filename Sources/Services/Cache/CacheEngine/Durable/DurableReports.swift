@@ -35,7 +35,7 @@ package struct DurableReport: Equatable, Sendable {
     var bytesElsewhere = 0
 
     /// This node should serve the group and does not, although it may have keys or a log that cannot be loaded.
-    package var isDown: Bool { trouble.map { $0.isUnloadable || !isServedHere && !isKnownEmpty } ?? false }
+    package var isDown: Bool { trouble.map { $0.isUnloadable || (!isServedHere && !isKnownEmpty) } ?? false }
 }
 
 package typealias DurableReportHandler = (DatabaseID, _ old: DurableReport, _ new: DurableReport) -> Void

@@ -104,7 +104,7 @@ package final class GatheredKeyspace: Keyspace {
 
     /// Stores an entry, or removes the key if the entry has already expired.
     private func set(_ key: Span<UInt8>, _ entry: StoredEntry) {
-        if entry.kind != .bytes || self.entry(key)?.kind ?? .bytes != .bytes { hasTouchedStructure = true }
+        if entry.kind != .bytes || (self.entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }
         let isPast = entry.deadlines.expiresAt != 0 && entry.deadlines.expiresAt <= now
         slots[[UInt8](span: key)] =
             isPast ? Slot(entry: nil, change: .remove) : Slot(entry: entry, change: .store(entry))
@@ -186,7 +186,7 @@ extension GatheredKeyspace {
 
     package func remove(_ key: Span<UInt8>) -> Bool {
         let isThere = entry(key) != nil
-        if entry(key)?.kind ?? .bytes != .bytes { hasTouchedStructure = true }
+        if (entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }
         slots[[UInt8](span: key)] = Slot(entry: nil, change: .remove)
         return isThere
     }
@@ -200,7 +200,7 @@ extension GatheredKeyspace {
 
     package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
         let old = entry(key)
-        guard old?.kind ?? .bytes == .bytes else { throw .wrongKind }
+        guard (old?.kind ?? .bytes) == .bytes else { throw .wrongKind }
         var number: Int64? = 0
         old?.withBytes { number = DecimalText.parse($0) }
         guard let number else { throw .notAnInteger }
@@ -243,7 +243,7 @@ extension GatheredKeyspace {
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
     ) throws(CacheFault) {
         let old = entry(key)
-        guard old?.kind ?? kind == kind else { throw .wrongKind }
+        guard (old?.kind ?? kind) == kind else { throw .wrongKind }
         hasTouchedStructure = true
         if growth > 0 { try charge(growth) }
         var elements = old?.structure ?? Elements()

@@ -75,7 +75,7 @@ package final class ObservedKeyspace: ForwardingKeyspace {
     }
 
     package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
-        let hadDeadline = base.facts(of: key)?.deadlines.expiresAt ?? 0 != 0
+        let hadDeadline = (base.facts(of: key)?.deadlines.expiresAt ?? 0) != 0
         guard try base.setDeadlines(key, deadlines) else { return false }
         if deadlines.expiresAt != 0 {
             note(key, isAbsent(key) ? .removed : .deadlineSet)

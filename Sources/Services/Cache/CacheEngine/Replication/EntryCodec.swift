@@ -140,7 +140,7 @@ enum EntryCodec {
             let staleUntil = presence.contains(.staleDeadline) ? try reader.number(UInt64.self) : 0
             guard presence.contains(.deadline) == (expiresAt != 0),
                 presence.contains(.staleDeadline) == (staleUntil != 0), expiresAt <= Deadlines.latest,
-                staleUntil <= Deadlines.latest, staleUntil == 0 || expiresAt > 0 && staleUntil >= expiresAt
+                staleUntil <= Deadlines.latest, staleUntil == 0 || (expiresAt > 0 && staleUntil >= expiresAt)
             else { throw .invalid }
             return Deadlines(expiresAt: expiresAt, staleUntil: staleUntil)
         }

@@ -369,7 +369,7 @@ extension ReplicaHost {
         } else {
             pressed.remove(partition)
         }
-        let (isShort, postponed) = ask(place) { ($0.record?.complete.count ?? wanted < wanted, $0.postponed) }
+        let (isShort, postponed) = ask(place) { (($0.record?.complete.count ?? wanted) < wanted, $0.postponed) }
         comparisons.changed(
             place, from: before.compared, to: after.compared, isShort: isShort, postponed: postponed, now: ranAt)
         goOnComparing()

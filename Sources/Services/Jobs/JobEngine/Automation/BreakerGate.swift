@@ -29,7 +29,7 @@ package struct BreakerGate: Sendable {
         admitted.queues = request.queues.filter { queue in
             switch passage(queue) {
             case .all: return true
-            case .trickle where nextAt[queue] ?? 0 <= now:
+            case .trickle where (nextAt[queue] ?? 0) <= now:
                 nextAt[queue] = now + Self.trickleInterval
                 turns.append(queue)
                 return true
@@ -50,7 +50,7 @@ package struct BreakerGate: Sendable {
     /// The barred queues whose workers should look again.
     package mutating func reopened(at now: UInt64, _ passage: (String) -> Passage) -> [String] {
         nextAt = nextAt.filter { $0.value > now }
-        let open = barred.filter { passage($0) == .all || passage($0) == .trickle && nextAt[$0] == nil }
+        let open = barred.filter { passage($0) == .all || (passage($0) == .trickle && nextAt[$0] == nil) }
         barred.subtract(open)
         return open.sorted()
     }

@@ -52,7 +52,7 @@ final class DurableTables {
             row.state.epoch = max(row.state.epoch + 1, time)
             try save(row, of: call.group)
         case .append(let append):
-            guard append.epoch == row.state.epoch, append.seals ?? 0 <= append.number else { return nil }
+            guard append.epoch == row.state.epoch, (append.seals ?? 0) <= append.number else { return nil }
             guard append.number != row.state.last else { break }
             guard append.number == row.state.last + 1 else { return nil }
             try store(append, in: call.group, &row)

@@ -105,7 +105,7 @@ package struct JobBootstrap: Sendable {
     package var missing: [NodeID] { manifest == nil || isUnconfirmed ? others.filter { linked[$0] == nil } : [] }
 
     private var isProposing: Bool {
-        givenUp != nil || manifest == nil && roster.nodes.map(\.id).min() ?? own.id == own.id
+        givenUp != nil || (manifest == nil && (roster.nodes.map(\.id).min() ?? own.id) == own.id)
     }
 }
 
@@ -295,7 +295,7 @@ extension JobBootstrap {
         let since = worthlessSince ?? now
         outrankedBy = []
         worthlessSince = nil
-        if isAlone || use[own.id] == .used && !isRenamed || manifests.count > rivals.count { isUnconfirmed = false }
+        if isAlone || (use[own.id] == .used && !isRenamed) || manifests.count > rivals.count { isUnconfirmed = false }
         if !isUnconfirmed { isRenamed = false }
         guard !rivals.isEmpty else { return [] }
         let allies = (manifests.keys.filter { rivals[$0] == nil } + [own.id]).sorted()

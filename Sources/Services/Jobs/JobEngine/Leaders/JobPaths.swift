@@ -19,7 +19,7 @@ package struct JobPaths: Sendable {
     package init() {}
 
     /// Whether reports of that node arrive over its link.
-    package func hears(_ node: NodeID) -> Bool { silence[node] ?? .max < Self.silenceMax }
+    package func hears(_ node: NodeID) -> Bool { (silence[node] ?? .max) < Self.silenceMax }
 
     package mutating func heard(_ node: NodeID) { silence[node] = 0 }
 

@@ -81,7 +81,7 @@ extension JobRequestTable {
 
     /// A node has answered. False: nobody waits for that, or the request has gone on to the next leader.
     package mutating func answered(_ number: UInt64, by node: NodeID) -> Bool {
-        requests[number]?.sentTo ?? node == node && remove(number) != nil
+        (requests[number]?.sentTo ?? node) == node && remove(number) != nil
     }
 
     /// The node doesn't lead, or has stopped leading with the request in its log.

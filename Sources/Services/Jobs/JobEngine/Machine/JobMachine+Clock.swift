@@ -104,7 +104,7 @@ extension JobMachine {
         var oldest: JobPosition?
         for state in [JobState.completed, .cancelled] where row[state] > 0 {
             guard let first = try tables.first(1, state, in: row.id).first else { continue }
-            if first.rank < oldest?.rank ?? .max { oldest = first }
+            if first.rank < (oldest?.rank ?? .max) { oldest = first }
         }
         return oldest
     }

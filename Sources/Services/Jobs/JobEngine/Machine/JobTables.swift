@@ -131,7 +131,7 @@ extension JobTables {
     func payload(of id: JobID) throws(DatabaseFault) -> [UInt8]? {
         let body = try selectBody.bind(id.rawValue).first { (checksum: $0.uint(0), payload: $0.blob(1)) }
         if let body, body.checksum == Self.checksum(of: body.payload) { return body.payload }
-        guard !hasOtherCopies || body?.checksum == Self.lostChecksum && body?.payload == [] else {
+        guard !hasOtherCopies || (body?.checksum == Self.lostChecksum && body?.payload == []) else {
             throw Self.damaged(id)
         }
         return nil

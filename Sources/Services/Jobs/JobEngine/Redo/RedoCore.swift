@@ -249,7 +249,7 @@ extension RedoCore {
         demand.tick(limits)
         underWay?.ticks += 1
         if underWay?.ticks == limits.hangTicks { isHangUntold = true }
-        if underWay?.ticks ?? 0 >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
+        if (underWay?.ticks ?? 0) >= limits.hangTicks { dropRing(resting: limits.failureTicks) }
         if demand.isIdle(limits) { dropRing() }
     }
 

@@ -115,7 +115,7 @@ extension JobDatabase {
     package func commit() throws(DatabaseFault) {
         guard database.isInTransaction else { return }
         try log.saveEntries()
-        if needsSave || checkpoint != nil && checkpoint != storedCheckpoint { machine.noteChange() }
+        if needsSave || (checkpoint != nil && checkpoint != storedCheckpoint) { machine.noteChange() }
         if machine.isChanged {
             try log.save()
             if checkpoint != storedCheckpoint { try RedoCheckpoint.store(checkpoint, in: database) }

@@ -153,7 +153,7 @@ extension JobTimekeeper {
             gap = Gap(isAhead: isAhead, since: moment.monotonic, time: time)
         }
         let isOverdue = gap.map { !$0.isAhead && $0.since + Self.gapTime <= moment.monotonic } ?? false
-        guard isOverdue || isUnchecked && cluster.trust != .unchecked else { return }
+        guard isOverdue || (isUnchecked && cluster.trust != .unchecked) else { return }
         clock = JobClock(wall, last: time, at: moment)
         isUnchecked = false
         leasesFrom = moment.monotonic + settings.leaseGrace

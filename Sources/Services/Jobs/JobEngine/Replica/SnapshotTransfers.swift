@@ -28,7 +28,7 @@ struct SnapshotTransfers: Sendable {
 
     /// The number of the transfer. Nil: not now.
     mutating func begin(for member: RaftMember, at now: UInt64) -> UInt64? {
-        guard pauses[member.id] ?? 0 <= now, !all.values.contains(where: { $0.member == member }) else { return nil }
+        guard (pauses[member.id] ?? 0) <= now, !all.values.contains(where: { $0.member == member }) else { return nil }
         pauses[member.id] = nil
         latest &+= 1
         all[latest] = Transfer(member: member, deadline: now + Self.partTime)

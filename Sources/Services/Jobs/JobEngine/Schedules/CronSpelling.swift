@@ -40,7 +40,7 @@ package struct CronSpelling: Sendable {
 
     private static func rewritten(_ words: [String]) -> [String] {
         guard words.first?.lowercased() == "@every" else {
-            return words.enumerated().map { $0 == 0 && $1 == "*/60" || $0 == 1 && $1 == "*/24" ? "0" : $1 }
+            return words.enumerated().map { ($0 == 0 && $1 == "*/60") || ($0 == 1 && $1 == "*/24") ? "0" : $1 }
         }
         let sum = words.dropFirst().joined()
         // `1h30` could mean minutes or seconds.

@@ -96,9 +96,9 @@ extension JobMachine {
         let known = rows.first { $0.step.isNamed(name) }
         if let known, !known.step.events.isEmpty { return .refused(.nameOfWait) }
         if let known, known.step.state != .waiting { return .steps([known.step]) }
-        let isLate = known?.step.until ?? .max <= time
+        let isLate = (known?.step.until ?? .max) <= time
         // The size of such a job is part of its queue's `settledBytes`, and must not change.
-        guard isLate || job.state != .completed && job.state != .cancelled else { return .refused(.conflict) }
+        guard isLate || (job.state != .completed && job.state != .cancelled) else { return .refused(.conflict) }
 
         let step = JobStep(
             name: name, state: isLate ? .elapsed : .notified, at: time, until: known?.step.until,
@@ -107,7 +107,7 @@ extension JobMachine {
         guard case .steps = answer else { return answer }
         for row in rows where row.step.state == .waiting && row.step.isEnded(by: step) {
             var wait = row.step
-            wait.end(by: wait.until ?? .max <= time ? nil : name, at: time)
+            wait.end(by: (wait.until ?? .max) <= time ? nil : name, at: time)
             _ = try store(wait, over: row, in: try namedJob(id))
         }
         return answer

@@ -386,7 +386,7 @@ extension JobDiskWorker {
 
     private func backupPart(at offset: UInt64, _ copy: JobDatabase) throws(DatabaseFault) -> JobAnswer {
         if offset == 0, let frozen, frozen.state.applied != copy.log.state.applied { return .refused(.busy) }
-        guard file != nil, offset == 0 || offset < frozen?.figures.size ?? 0 else { return .refused(.notFound) }
+        guard file != nil, offset == 0 || offset < (frozen?.figures.size ?? 0) else { return .refused(.notFound) }
         var part = try freeze(copy).figures
         part.bytes = try copy.database.readFile(at: Int(offset), min(Int(part.size - offset), JobFilePart.bytesMax))
         return .filePart(part)

@@ -43,7 +43,7 @@ extension JobFile {
     /// A torn end is cut off, so that its frames cannot mix with those of the next crash.
     private func rewriteLog(keeping count: Int) throws(HostFile.Fault) {
         let old = try StoredFile(log)
-        let copy = DiskSpace.free(at: path) ?? .max > count + Self.copyStep ? try DraftFile(of: log) : nil
+        let copy = (DiskSpace.free(at: path) ?? .max) > count + Self.copyStep ? try DraftFile(of: log) : nil
         for offset in stride(from: 0, to: count, by: Self.copyStep) {
             let piece = try readLog(old, at: offset, count: min(Self.copyStep, count - offset))
             if let copy { try copy.append(piece.span) } else { try HostFile.overwrite(log, at: offset, with: piece) }

@@ -73,7 +73,7 @@ package struct JobOpening: Sendable {
             wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.
             let isOrphan = copy.log.state.log == nil && copy.machine.last.number > 0
-            guard purpose == .upgrade || purpose == .found && !isOrphan else { return nil }
+            guard purpose == .upgrade || (purpose == .found && !isOrphan) else { return nil }
             try copy.found(log, as: own)
             try copy.database.checkpoint()
             return copy

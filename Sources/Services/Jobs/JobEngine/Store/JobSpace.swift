@@ -43,7 +43,7 @@ struct JobSpace {
 
     /// - Parameter idle: seconds since the last change.
     func emptiesLog(ofBytes bytes: Int, idle: Int) -> Bool {
-        bytes > (isTight ? logLimit : 2 * logLimit) || idle >= Self.idleTime && bytes > Self.idleLogBytes
+        bytes > (isTight ? logLimit : 2 * logLimit) || (idle >= Self.idleTime && bytes > Self.idleLogBytes)
     }
 
     func step(fileBytes: Int, usedBytes: Int, canShrink: Bool, idle: Int) -> Step? {

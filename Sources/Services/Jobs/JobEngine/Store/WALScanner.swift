@@ -50,7 +50,7 @@ struct WALScanner {
     mutating func take(frame: Span<UInt8>) {
         precondition(frame.count == frameBytes, "a frame of \(frame.count) bytes")
         let salts = Self.pair(frame, at: 8)
-        let isSound = salts == headerSalts ?? salts && followsPrevious(frame)
+        let isSound = salts == (headerSalts ?? salts) && followsPrevious(frame)
         previousChecksum = Self.pair(frame, at: 16)
         offset += frameBytes
 

@@ -30,7 +30,7 @@ package final class JobRestore: RestoreSink {
     }
 
     private var held: HeldPartitions { parts.held }
-    private var hasDurableGroups: Bool { parts.cluster.protocolFloor ?? 0 >= Hello.versionWithGroups }
+    private var hasDurableGroups: Bool { (parts.cluster.protocolFloor ?? 0) >= Hello.versionWithGroups }
 
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {

@@ -41,7 +41,7 @@ final class JobFolder {
         } catch {
             // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
             let reason =
-                bytes.first ?? 0 > Self.format
+                (bytes.first ?? 0) > Self.format
                 ? "a later release of Tribe wrote it: run that release or a newer one"
                 : "it is damaged: move it away, and the node learns it again from the others"
             throw HostFile.Fault(path: file, reason: reason)

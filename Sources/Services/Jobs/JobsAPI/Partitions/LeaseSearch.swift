@@ -114,6 +114,6 @@ final class LeaseSearch {
 
     private func haveOneLeader(_ one: LeaseCall.Part, _ other: LeaseCall.Part) -> Bool {
         let leader = calls.leader(of: one.partition)
-        return one.partition == other.partition || leader != nil && leader == calls.leader(of: other.partition)
+        return one.partition == other.partition || (leader != nil && leader == calls.leader(of: other.partition))
     }
 }

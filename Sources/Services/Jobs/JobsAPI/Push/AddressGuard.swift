@@ -26,7 +26,7 @@ struct AddressGuard: Sendable {
         // NAT64 leads to the IPv4 address in the last 32 bits.
         let bits = Self.nat64.contain(address.bits) ? 0xFFFF << 32 | address.bits & 0xFFFF_FFFF : address.bits
         let isLocal = Self.loopback.contain(bits) || Self.unspecified.contain(bits)
-        if isLocal && ownPorts.contains(address.port)
+        if (isLocal && ownPorts.contains(address.port))
             || nodes.contains(where: { $0.bits == bits && $0.port == address.port })
         {
             return "\(address) is a port of the cluster itself, which is never called"

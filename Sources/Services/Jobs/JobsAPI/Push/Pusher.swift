@@ -197,7 +197,7 @@ extension Pusher {
         isTicking = false
         let now = loop.monotonicNow
         for (number, flight) in flights {
-            if now >= draining?.deadline ?? .max {
+            if now >= (draining?.deadline ?? .max) {
                 abort(number, .release(after: nil))
             } else if now >= flight.renewedAt + Self.leaseTime {
                 abort(number)

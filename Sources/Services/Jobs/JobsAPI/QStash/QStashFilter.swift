@@ -31,7 +31,7 @@ struct QStashFilter: Sendable {
             case "label":
                 let labels = value.split(separator: ",", omittingEmptySubsequences: false)
                 labelTags.formUnion(labels.map { QStashName.label + $0 })
-            case "count" where Int(value) ?? 0 > 0: count = Int(value)
+            case "count" where (Int(value) ?? 0) > 0: count = Int(value)
             case "state" where takesState && QStashMessage.states.contains(value): eventStates.insert(value)
             case "cursor" where !takeCursor(value): throw Problem.invalid("This cursor is not from this list.")
             case "cursor": break
@@ -44,7 +44,7 @@ struct QStashFilter: Sendable {
         if !request.body.isEmpty, let listed = try Self.ids(in: try request.json(), idsName) {
             texts = (texts ?? []) + listed
         }
-        guard texts?.count ?? 0 <= Self.idsMax else { throw Problem.invalid("At most \(Self.idsMax) ids at once.") }
+        guard (texts?.count ?? 0) <= Self.idsMax else { throw Problem.invalid("At most \(Self.idsMax) ids at once.") }
         ids = texts.map { Set($0.compactMap(QStashName.id)).sorted(by: >) }
     }
 
@@ -95,7 +95,7 @@ extension QStashRequest {
     ) async throws -> (messages: [QStashMessage], next: JobPosition?) {
         let (ids, next): ([JobID], JobPosition?)
         if let listed = filter.ids {
-            let rest = listed.filter { $0 < position?.id ?? JobID(rawValue: .max) }
+            let rest = listed.filter { $0 < (position?.id ?? JobID(rawValue: .max)) }
             ids = Array(rest.prefix(limit))
             next = rest.count > limit ? JobPosition(rank: 0, id: rest[limit - 1]) : nil
         } else {

@@ -42,7 +42,7 @@ struct QStashOptions {
             if self[name + "-Retries"] == nil { callback.attemptsMax = job.attemptsMax }
             job.plan?.followUps.append(FollowUp(on: trigger, callback))
         }
-        guard job.plan?.bytes.count ?? 0 <= JobLimits.planBytesMax else {
+        guard (job.plan?.bytes.count ?? 0) <= JobLimits.planBytesMax else {
             throw Problem(.payloadTooLarge, "The URLs and headers of a message may take 64 KiB together.")
         }
         return job

@@ -112,7 +112,7 @@ enum ScheduleHandlers {
 
     private static let job = JSONShape<NewJob>.object { fields in
         let job = JobBody.readJob(&fields, as: .scheduled)
-        if job?.payload.count ?? 0 > JobLimits.planBytesMax {
+        if (job?.payload.count ?? 0) > JobLimits.planBytesMax {
             fields.fault("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
         }
         return job

@@ -111,7 +111,7 @@ struct AlertFigures {
         defer { attempts = queues.mapValues(\.attempts) }
         return queues.sorted { $0.key < $1.key }.map { queue, now in
             // A cron route comes and goes between two readings.
-            let isAttended = now.workers > 0 || now.attempts > attempts[queue] ?? now.attempts
+            let isAttended = now.workers > 0 || now.attempts > (attempts[queue] ?? now.attempts)
             let label = [AlertLabel(name: "queue", value: queue)]
             return AlertFigure(Self.jobsWithoutWorkers, label, isAttended || paused.contains(queue) ? 0 : now.ready)
         }

@@ -55,8 +55,8 @@ struct AlertHistory {
 
     /// Each alert once, with the earliest end that any node saw. The latest end comes first.
     static func merged(_ alerts: [Alert], from time: UInt64) -> [Alert] {
-        let episodes = Dictionary(alerts.map { (Episode($0), $0) }) { $1.endedAt ?? 0 < $0.endedAt ?? 0 ? $1 : $0 }
-        let recent = episodes.values.filter { $0.endedAt ?? 0 >= time }
+        let episodes = Dictionary(alerts.map { (Episode($0), $0) }) { ($1.endedAt ?? 0) < ($0.endedAt ?? 0) ? $1 : $0 }
+        let recent = episodes.values.filter { ($0.endedAt ?? 0) >= time }
         let ordered = recent.sorted { ($1.endedAt ?? 0, $1.since, $0.key) < ($0.endedAt ?? 0, $0.since, $1.key) }
         return Array(ordered.prefix(TimelineFile.alertsMax))
     }

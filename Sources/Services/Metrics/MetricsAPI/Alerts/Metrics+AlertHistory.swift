@@ -25,7 +25,7 @@ extension Metrics {
         var reader = WireReader(argument.span)
         var writer = WireWriter()
         guard let time = try? reader.number(UInt64.self) else { return nil }
-        writer.append(list: alertHistory.ended.filter { $0.endedAt ?? 0 >= time }) { $0.append(data: $1.json) }
+        writer.append(list: alertHistory.ended.filter { ($0.endedAt ?? 0) >= time }) { $0.append(data: $1.json) }
         return writer.bytes
     }
 

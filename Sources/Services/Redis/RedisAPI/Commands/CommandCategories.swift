@@ -24,7 +24,9 @@ extension Command {
             if condition { categories.append(name) }
         }
         let sorts = keys == .sortStore
-        add("@keyspace", if: !isContainer && !sorts && (group == .generic && !keys.isNone || flags.contains(.keyspace)))
+        add(
+            "@keyspace",
+            if: !isContainer && !sorts && ((group == .generic && !keys.isNone) || flags.contains(.keyspace)))
         add("@read", if: flags.contains(.readonly))
         add("@write", if: flags.contains(.write))
         add("@set", if: group == .set || sorts)

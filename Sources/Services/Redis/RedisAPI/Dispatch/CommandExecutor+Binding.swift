@@ -42,7 +42,7 @@ extension Command {
     /// False if the command can run with the words that the client sent.
     func needsBinding(in database: DatabaseID, _ caller: Caller) -> Bool {
         if database != .zero { return !keys.isNone }
-        return flags.contains(.crossesDatabases) || isScript && ScriptScope.restricts(caller)
+        return flags.contains(.crossesDatabases) || (isScript && ScriptScope.restricts(caller))
     }
 
     /// The words with keys of `database` in place of names.

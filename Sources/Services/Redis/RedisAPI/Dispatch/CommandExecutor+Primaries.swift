@@ -136,7 +136,7 @@ extension CommandExecutor {
                     return (1...2).contains { (try? list.arguments.database($0))?.isGroup == true }
                 }
                 return command.name == "flushall" || command === TransferCommands.inSteps
-                    || coordinator.needsForwarder(queued.database) && (command.isKeyed || command.asksEveryNode)
+                    || (coordinator.needsForwarder(queued.database) && (command.isKeyed || command.asksEveryNode))
             }
     }
 

@@ -168,7 +168,7 @@ extension CommandWork {
             }
             commands.append(QueuedCommand(command: try Self.command(list), list: list))
         }
-        guard shape != .single || commands.count == 1 && watched.isEmpty else { throw .invalid }
+        guard shape != .single || (commands.count == 1 && watched.isEmpty) else { throw .invalid }
         self.init(commands, watched: watched, shape)
     }
 

@@ -85,7 +85,7 @@ final class StructureGate {
         }
         guard account.hasHeldStructures else { return .none }
         for place in command.keys.places(in: arguments) {
-            if keyspace.facts(of: arguments[place])?.kind ?? .bytes != .bytes { return .certain }
+            if (keyspace.facts(of: arguments[place])?.kind ?? .bytes) != .bytes { return .certain }
         }
         return .none
     }

@@ -64,7 +64,7 @@ final class Transaction: @unchecked Sendable {
         // Patterns of SORT make up keys, as scripts do.
         self.scriptsReachAll =
             scriptsReachAll
-            || !executor.hasOthers && commands.contains { $0.command.readsUnnamedKeys($0.list.arguments) }
+            || (!executor.hasOthers && commands.contains { $0.command.readsUnnamedKeys($0.list.arguments) })
         self.commands = commands
         self.watched = watched
         self.requester = requester
@@ -87,7 +87,7 @@ final class Transaction: @unchecked Sendable {
             wholeKeyspace: needsNode && (scriptsReachAll || commands.contains { $0.command.flags.contains(.keyspace) }))
         // Commands about the connection run at home, wherever the keys are.
         let needsHome = commands.contains { if case .local = $0.command.handler { true } else { false } }
-        let isApart = stops.count > 1 || needsHome && stops.contains(where: { $0.loop != home.index })
+        let isApart = stops.count > 1 || (needsHome && stops.contains(where: { $0.loop != home.index }))
         if scriptsReachAll, !needsNode,
             isApart || commands.contains(where: { $0.mayReachAllLoops && !$0.database.isGroup })
         {

@@ -98,7 +98,7 @@ struct PublishedFrame {
     static func size(of message: PublishedMessage) -> Int { 8 + message.channel.count + message.payloadCount }
 
     func hasRoom(for message: PublishedMessage) -> Bool {
-        isEmpty || message.isSharded == isSharded && writer.bytes.count + Self.size(of: message) <= Self.gatheredMax
+        isEmpty || (message.isSharded == isSharded && writer.bytes.count + Self.size(of: message) <= Self.gatheredMax)
     }
 
     mutating func append(_ message: PublishedMessage) {

@@ -19,7 +19,7 @@ extension RESPConnection {
     func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID) -> Bool {
         guard hasOneLoop || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
         return isSolo
-            || plan.has(.readonly) && mayReadCopy && coordinator.mayRead(partition, isLocal: session.readsCopies)
+            || (plan.has(.readonly) && mayReadCopy && coordinator.mayRead(partition, isLocal: session.readsCopies))
     }
 
     @inline(never)

@@ -182,7 +182,7 @@ extension RESPConnection {
     func receivedEnd() {
         // Answer pending commands first: a client may half-close and keep reading. Over TLS, that can happen while
         // commands are waiting.
-        if isWaiting || hasOrder || !input.isEmpty && (isHeld || !mayGoOn) { return }
+        if isWaiting || hasOrder || (!input.isEmpty && (isHeld || !mayGoOn)) { return }
         end()
     }
 

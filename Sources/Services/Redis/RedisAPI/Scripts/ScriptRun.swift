@@ -91,7 +91,7 @@ final class ScriptRun {
         } else if wasRefused {
             // Nodes send each other either form, whichever the client has sent.
             executor.countRefusal(of: "EVAL or EVALSHA", in: scope.database)
-        } else if hasMadeUpKeys || executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags {
+        } else if hasMadeUpKeys || (executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags) {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
         }
         hasMadeUpKeys = false
@@ -151,7 +151,9 @@ final class ScriptRun {
     private func reply(to command: Command, _ words: Arguments) throws(CommandError) -> Reply {
         switch command.handler {
         case .keyed, .get, .set:
-            guard command.target(of: words) ?? scope.database.shown == scope.database.shown else { throw .notInScripts }
+            guard (command.target(of: words) ?? scope.database.shown) == scope.database.shown else {
+                throw .notInScripts
+            }
             for place in command.keys.places(in: words) { try check(words[place]) }
             if command.readsUnnamedKeys(words) {
                 guard mayUseUndeclared else {
@@ -214,7 +216,7 @@ final class ScriptRun {
 
     /// Throws if the keyspace does not reach some undeclared keys.
     private func reach(isOnThisLoop: @autoclosure () -> Bool) throws(CommandError) {
-        if hasAllLoops || isInPlace && isOnThisLoop() { return }
+        if hasAllLoops || (isInPlace && isOnThisLoop()) { return }
         guard !executor.hasOthers else { throw .keyNotDeclared }
         needsAllLoops = true
         throw .needsAllLoops
@@ -238,7 +240,7 @@ final class ScriptRun {
     }
 
     private func hasWritten(_ key: Span<UInt8>) -> Bool {
-        Self.has(written, key) || written.count > Self.searchedMax && writtenLater.contains([UInt8](span: key))
+        Self.has(written, key) || (written.count > Self.searchedMax && writtenLater.contains([UInt8](span: key)))
     }
 
     private static func has(_ list: borrowing ArgumentList, _ word: Span<UInt8>) -> Bool {

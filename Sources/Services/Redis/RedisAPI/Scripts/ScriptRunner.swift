@@ -241,7 +241,7 @@ extension ScriptRunner {
 
 extension Command {
     /// Whether it may change entries: scripts say so only when they run.
-    var mayWrite: Bool { flags.contains(.write) || isScript && !flags.contains(.readonly) }
+    var mayWrite: Bool { flags.contains(.write) || (isScript && !flags.contains(.readonly)) }
 
     /// Libraries name an empty key for what they do not use.
     func isBlank(_ key: Span<UInt8>) -> Bool {

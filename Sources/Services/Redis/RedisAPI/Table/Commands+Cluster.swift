@@ -130,7 +130,7 @@ struct ClusterNode {
 
     /// This one, then those that a client can turn to instead.
     static func serving(_ view: ClusterView) -> [ClusterNode] {
-        all(view).filter { $0.isOwn || $0.state == .alive && !$0.host.isEmpty && $0.port != 0 }
+        all(view).filter { $0.isOwn || ($0.state == .alive && !$0.host.isEmpty && $0.port != 0) }
     }
 
     private init(_ identity: PeerIdentity, _ state: MemberState, isOwn: Bool, _ view: ClusterView) {

@@ -64,7 +64,7 @@ extension UpstashFront {
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {
             throw .stringTooLong
         }
-        guard command.target(of: arguments) ?? database.shown == database.shown else { throw .noSuchDatabase }
+        guard (command.target(of: arguments) ?? database.shown) == database.shown else { throw .noSuchDatabase }
         if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
         executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command

@@ -64,7 +64,7 @@ final class UpstashPipeline: @unchecked Sendable {
             }
             let arguments = batch[replies.count]
             let way = way(of: arguments)
-            guard underWay == 0 || underWay < UpstashLimits.commandsUnderWayMax && mayJoin(way) else {
+            guard underWay == 0 || (underWay < UpstashLimits.commandsUnderWayMax && mayJoin(way)) else {
                 isWaiting = true
                 return
             }

@@ -31,7 +31,7 @@ extension Arguments {
         let word = self[place]
         let invalid = CommandError("ERR invalid cursor")
         let isNegative = word.count > 0 && word[0] == UInt8(ascii: "-")
-        let first = isNegative || word.count > 0 && word[0] == UInt8(ascii: "+") ? 1 : 0
+        let first = isNegative || (word.count > 0 && word[0] == UInt8(ascii: "+")) ? 1 : 0
         var index = first
         var number = UInt64(0)
         while index < word.count, word[index] != 0 {

@@ -61,7 +61,7 @@ package struct LongDecimal {
         let quotient = product >> UInt128(-exponent)
         let rest = product & (1 << UInt128(-exponent) - 1)
         let half: UInt128 = 1 << UInt128(-exponent - 1)
-        let isUp = rest > half || rest == half && quotient % 2 == 1
+        let isUp = rest > half || (rest == half && quotient % 2 == 1)
         return quotient + (isUp ? 1 : 0)
     }
 

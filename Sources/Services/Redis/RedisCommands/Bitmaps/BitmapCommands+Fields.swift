@@ -24,7 +24,7 @@ extension BitmapCommands {
 
     /// Before the first step, and whether or not one writes in the end.
     private static func grow(_ keys: any Keyspace, _ key: Span<UInt8>, to length: Int) throws(CommandError) {
-        guard try keys.stringLength(key) ?? 0 < length else { return }
+        guard try (keys.stringLength(key) ?? 0) < length else { return }
         try keys.write(Span(), into: key, at: length)
     }
 

@@ -163,7 +163,7 @@ struct GeoRequest {
         // A count without ANY asks for the nearest.
         if isDescending == true {
             matches.sort { $0.distance > $1.distance }
-        } else if isDescending == false || count != nil && !takesAny {
+        } else if isDescending == false || (count != nil && !takesAny) {
             matches.sort { $0.distance < $1.distance }
         }
         return Array(matches.prefix(count ?? .max))

@@ -26,7 +26,7 @@ struct HyperLogLog {
 
     init(_ string: Span<UInt8>) throws(CommandError) {
         guard string.count >= Self.headerBytes, string.hasPrefix(Self.magic.span),
-            string[4] == 1 || string[4] == 0 && string.count == Self.denseBytes
+            string[4] == 1 || (string[4] == 0 && string.count == Self.denseBytes)
         else { throw CommandError("WRONGTYPE Key is not a valid HyperLogLog string value.") }
         guard string[4] == 1 else {
             dense = [UInt8](span: string)

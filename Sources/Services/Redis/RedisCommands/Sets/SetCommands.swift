@@ -27,7 +27,7 @@ package enum SetCommands {
         let member = arguments[3]
         let isMember = try keys.change(source) { (set: inout SetValue) in set.count > 0 ? set.contains(member) : nil }
         guard let isMember else { return .integer(0) }
-        guard keys.facts(of: destination)?.kind ?? .set == .set else { throw .wrongType }
+        guard (keys.facts(of: destination)?.kind ?? .set) == .set else { throw .wrongType }
         guard isMember, !source.isEqual(to: destination) else { return .flag(isMember) }
         try keys.change(destination, growth: arguments.growth) { (set: inout SetValue) in _ = set.insert(member) }
         try keys.change(source) { (set: inout SetValue) in _ = set.remove(member) }

@@ -46,7 +46,7 @@ package struct SortRequest {
     }
 
     /// Patterns read keys that the command does not name, so neither routing nor access checks have seen them.
-    package var readsOtherKeys: Bool { sorts && weight != nil || outputs.contains { $0.readsKeys } }
+    package var readsOtherKeys: Bool { (sorts && weight != nil) || outputs.contains { $0.readsKeys } }
 
     /// The part of the sorted items that LIMIT asks for.
     func range(among count: Int) -> Range<Int> {

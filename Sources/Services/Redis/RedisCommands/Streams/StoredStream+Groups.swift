@@ -214,7 +214,7 @@ struct StreamProgress {
     private func hasGap(from id: StreamID) -> Bool { length > 0 && hasGap && id <= header.maxDeletedID }
 
     private func entriesAdded(through id: StreamID) -> Int64? {
-        if added == 0 || id == header.lastID || length == 0 && id < header.lastID { return added }
+        if added == 0 || id == header.lastID || (length == 0 && id < header.lastID) { return added }
         guard id < header.lastID, !hasGap, id <= firstID else { return nil }
         return added - length + (id == firstID ? 1 : 0)
     }

@@ -71,7 +71,7 @@ package enum StreamInfoCommands {
     private static func fullCount(_ arguments: Arguments) throws(CommandError) -> Int? {
         guard arguments.count > 3 else { return nil }
         guard arguments.has("full", at: 3),
-            arguments.count == 4 || arguments.count == 6 && arguments.has("count", at: 4)
+            arguments.count == 4 || (arguments.count == 6 && arguments.has("count", at: 4))
         else { throw .wrongWords(arguments, of: "XINFO") }
         guard arguments.count == 6 else { return countDefault }
         let count = try arguments.integer(5)

@@ -49,7 +49,7 @@ struct StreamTrim {
     }
 
     func validate(needsThreshold: Bool) throws(CommandError) {
-        guard threshold != nil || limit ?? 0 == 0 else {
+        guard threshold != nil || (limit ?? 0) == 0 else {
             throw CommandError("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
         }
         guard threshold != nil || !needsThreshold else {

@@ -52,7 +52,7 @@ struct SampleRequest {
     init(_ arguments: Arguments, pairedBy option: StaticString) throws(CommandError) {
         count = try arguments.negatable(2)
         isPaired = arguments.count > 3
-        guard !isPaired || arguments.count == 4 && arguments.has(option, at: 3) else { throw .syntax }
+        guard !isPaired || (arguments.count == 4 && arguments.has(option, at: 3)) else { throw .syntax }
         guard !isPaired || abs(count) <= Int.max / 2 else { throw .outOfRange }
     }
 }

@@ -115,7 +115,7 @@ package struct BackupReader: Sendable {
         case .jobs(var piece):
             let known = partitions[piece.partition]
             guard piece.partition < header.jobPartitions,
-                piece.offset == 0 || piece.offset == known?.offset && piece.size == known?.size,
+                piece.offset == 0 || (piece.offset == known?.offset && piece.size == known?.size),
                 piece.offset + UInt64(piece.bytes.count) <= piece.size
             else { return false }
             piece.offset = piece.offset + UInt64(piece.bytes.count)

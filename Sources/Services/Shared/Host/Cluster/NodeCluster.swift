@@ -56,7 +56,7 @@ package final class NodeCluster: @unchecked Sendable {
         ) { [unowned shell] in shell.linkInput($0) }
         self.shell = shell
         self.links = links
-        if dataDirectory?.groupMode ?? .off >= .switched { shell.protocolFloor = Hello.versionWithGroups }
+        if (dataDirectory?.groupMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithGroups }
         if registry.view.isGateOpen { reviewGate() }
         shell.start(links)
     }
