@@ -3,9 +3,9 @@ import Cluster
 /// Write marks from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
 ///
 /// A mark that arrives with its write counts immediately. Other marks are sent separately, to followers and to new
-/// primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of copies
-/// that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one key that
-/// the mark names.
+/// primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of
+/// copies that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one
+/// key that the mark names.
 extension PartitionReplica {
     mutating func heard(_ receipts: [WriteReceipt], of copy: CopyID) {
         receiptsAhead[copy.node, default: []].append(contentsOf: receipts)

@@ -37,8 +37,8 @@ package struct RecentWrites: Sendable {
     private var outcomes: Deque<UInt8> = []
     /// The capacity reserved for `outcomes`: `outcomes.count <= outcomeRoom`.
     private var outcomeRoom = 0
-    /// The writes whose outcome exceeds `WriteReceipt.outcomeBytesMax`, oldest first. Their heads have an empty outcome,
-    /// which remains if the long one is dropped early.
+    /// The writes whose outcome exceeds `WriteReceipt.outcomeBytesMax`, oldest first. Their heads have an empty
+    /// outcome, which remains if the long one is dropped early.
     private var longIDs: Deque<WriteID> = []
     private var longOutcomes: [WriteID: [UInt8]] = [:]
     /// The total size of `longOutcomes`: `longBytes <= ReplicationLimits.longOutcomesBytesMax`.

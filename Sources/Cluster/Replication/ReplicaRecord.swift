@@ -59,7 +59,8 @@ package struct ReplicaEntry: Hashable, Sendable {
     package enum Content: Hashable, Sendable {
         /// The key, value and metadata, as the store encodes them. This layer does not look inside.
         case put([UInt8])
-        /// The entry was removed. With `leavesTombstone`, a tombstone keeps older versions from coming back (Cache rule 19).
+        /// The entry was removed. With `leavesTombstone`, a tombstone keeps older versions from coming back (Cache rule
+        /// 19).
         case drop(DropReason, leavesTombstone: Bool)
         /// The partition was cleared: every entry and tombstone up to this version is void. Only the latest clear is
         /// kept, and it is forgotten like a tombstone (Cache rule 19).

@@ -7,8 +7,8 @@
 ///
 /// The gate is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by byte or
 /// all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends on how
-/// the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and `HTTPHeadValidator+Field` hold the states
-/// of a line and the rules that apply at its end.
+/// the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and
+/// `HTTPHeadValidator+Field` hold the states of a line and the rules that apply at its end.
 struct HTTPHeadValidator {
     enum State: UInt8 {
         case method, target, version, requestLineFeed

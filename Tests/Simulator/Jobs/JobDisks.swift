@@ -4,7 +4,8 @@ import Raft
 import Reactor
 import TestSupport
 
-/// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobDiskWorker` and `RingWriter`.
+/// The two disk threads of an open copy, under the shipping `RedoCore`. It stands in for `JobDiskWorker` and
+/// `RingWriter`.
 ///
 /// The ring is an array of bytes that goes through the real codec. It is never deleted, as if each deletion were lost
 /// in a crash. Each batch reaches the disk first torn and then whole, so a crash leaves either or neither.

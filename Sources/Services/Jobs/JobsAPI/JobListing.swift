@@ -90,8 +90,8 @@ struct JobListing: Sendable {
     /// Asks job by job, which leaders of every release can answer.
     private func previews(of ids: [JobID]) async -> [JobID: String] {
         var previews: [JobID: String] = [:]
-        var rest: _ = ids[...]
-        var bytes: _ = 0
+        var rest = ids[...]
+        var bytes = 0
         while !rest.isEmpty, bytes < Self.previewBytesMax, call.exchange.isAnswerable {
             let queries = rest.prefix(Self.previewBatch).map { (JobQuery.job($0), $0.home) }
             rest = rest.dropFirst(queries.count)

@@ -31,8 +31,8 @@ extension JobExchange {
     func countDead(in queue: String, _ asked: RedriveBody) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
-            var filter: _ = JobFilter()
-            var count: _ = 0
+            var filter = JobFilter()
+            var count = 0
             var position: JobPosition?
             filter.queue = queue
             filter.state = .dead

@@ -2,8 +2,8 @@ package import Cluster
 import Reactor
 import Replication
 
-/// The shell around the `DurableCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it the
-/// group's requests.
+/// The shell around the `DurableCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it
+/// the group's requests.
 final class DurableHost {
     enum Waiter {
         case request(WriteToken)

@@ -101,8 +101,9 @@ final class JobManifestKeeper {
         perform(directives.filter { $0 != .keep })
     }
 
-    /// An operator gives nodes up; see `JobBootstrap.giveUp`. Calls `completion` once another record is in force and all
-    /// nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a time.
+    /// An operator gives nodes up; see `JobBootstrap.giveUp`. Calls `completion` once another record is in force and
+    /// all nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a
+    /// time.
     func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: UInt64,
         completion: @escaping (Bool) -> Void

@@ -59,7 +59,7 @@ extension QStashRequest {
         let filter = try QStashFilter(self, idsName: "messageIds", takesState: true)
         let (messages, next) = try await page(filter, nil, after: filter.after, limit: filter.pageSize)
         var found: [(QStashMessage, QStashMessage.Event)] = []
-        var before: _ = filter.after
+        var before = filter.after
         var cursor = next.map { QStashFilter.cursor(after: $0) }
         for (place, message) in messages.enumerated() {
             let skipped = place == 0 ? filter.skipped : 0

@@ -40,7 +40,7 @@ extension QStashRequest {
     /// The caller's schedules of messages: all, or those with this id.
     private func schedules(id: String?) async throws -> [ScheduleDetails] {
         var all: [ScheduleDetails] = []
-        var filter: _ = ScheduleFilter(id: id)
+        var filter = ScheduleFilter(id: id)
         while call.exchange.isAnswerable {
             let (page, missing) = try await call.schedules(filter)
             guard missing.count == 0 else { throw missing.problem }

@@ -246,8 +246,8 @@ extension JobExchange {
     fileprivate func permittedSchedules(_ asked: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions)
     {
         var found: [ScheduleDetails] = []
-        var missing: _ = MissingPartitions()
-        var filter: _ = asked
+        var missing = MissingPartitions()
+        var filter = asked
         while exchange.isAnswerable {
             let (page, absent) = try await schedules(filter)
             found += page.filter { permits($0.name.queue) }
@@ -265,7 +265,7 @@ extension JobExchange {
     func schedules(_ filter: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions) {
         let partitions = filter.queue.map { [jobs.partition(of: $0)] } ?? jobs.partitions
         var found: [ScheduleDetails] = []
-        var missing: _ = MissingPartitions()
+        var missing = MissingPartitions()
         for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
             switch reply {
             case .answer(.schedules(let more)): found += more
