@@ -257,76 +257,7 @@ import Testing
         #expect(try client.answer().text == "5")
     }
 
-    // MARK: Sinks and refusals by the service
-
-    private final class Sink: HTTPBodySink {
-        private let taken: Monitor<(bytes: [UInt8], abandoned: Int)>
-        private let exchange: HTTPExchange
-        private let max: Int
-
-        init(_ exchange: HTTPExchange, _ taken: Monitor<(bytes: [UInt8], abandoned: Int)>, max: Int) {
-            self.exchange = exchange
-            self.taken = taken
-            self.max = max
-        }
-
-        func receive(_ bytes: Span<UInt8>) -> Bool {
-            let copy = bytes.copied()
-            let count = taken.withLock { taken in
-                taken.bytes += copy
-                return taken.bytes.count
-            }
-            if count <= max { return true }
-            exchange.answer("enough", status: HTTPStatus(413))
-            return false
-        }
-
-        func abandon() { taken.withLock { $0.abandoned += 1 } }
-    }
-
-    private static func sinkServer(
-        _ taken: Monitor<(bytes: [UInt8], abandoned: Int)>, max: Int
-    ) throws -> HTTPTestServer {
-        var script = ServiceScript { exchange, body in exchange.answer("\(body.count)") }
-        script.admit = { .stream(Sink($0, taken, max: max)) }
-        return try HTTPTestServer(script: script)
-    }
-
-    @Test(arguments: [10, 200_000], [true, false])
-    func aSinkGetsTheBodyPieceByPiece(_ count: Int, _ isChunked: Bool) throws {
-        let taken = Monitor((bytes: [UInt8](), abandoned: 0))
-        let client = try Self.sinkServer(taken, max: .max).client()
-        let body = Self.random(count, 5)
-        if isChunked {
-            try client.socket.send(Self.head("Transfer-Encoding: chunked\r\n") + Self.chunked(body) { _ in 9_000 })
-        } else {
-            try client.socket.send(Self.head("Content-Length: \(count)\r\n") + body)
-        }
-        #expect(try client.answer().text == "0")
-        #expect(taken.now.bytes.isSame(as: body))
-        #expect(taken.now.abandoned == 0)
-    }
-
-    @Test func aSinkThatHasEnoughEndsTheConnectionWithItsAnswer() throws {
-        let taken = Monitor((bytes: [UInt8](), abandoned: 0))
-        let client = try Self.sinkServer(taken, max: 1_000).client()
-        try client.socket.send(Self.head("Content-Length: 5000000\r\n") + [UInt8](repeating: 1, count: 3_000_000))
-        let answer = try client.answer()
-        #expect(answer.text == "enough")
-        #expect(answer["connection"] == "close")
-        #expect(try client.rest() == [])
-        #expect(taken.now.abandoned == 1)
-    }
-
-    @Test func aSinkIsToldWhenItsClientLeaves() throws {
-        let taken = Monitor((bytes: [UInt8](), abandoned: 0))
-        let server = try Self.sinkServer(taken, max: .max)
-        let client = try server.client()
-        try client.socket.send(Self.head("Content-Length: 100\r\n") + [1, 2, 3])
-        #expect(taken.wait { $0.bytes.count == 3 })
-        client.socket.reset()
-        #expect(taken.wait { $0.abandoned == 1 })
-    }
+    // MARK: Refusals by the service
 
     @Test func aServiceThatRefusesByTheHeadAloneEndsTheConnectionAndSaysSo() throws {
         var script = ServiceScript { exchange, _ in exchange.answer("never") }

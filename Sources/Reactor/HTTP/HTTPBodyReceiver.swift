@@ -4,7 +4,6 @@ final class HTTPBodyReceiver {
         /// The body is to be collected but has no block, because nothing has arrived or it arrives in one piece.
         case unused(max: Int)
         case blob(Blob, max: Int)
-        case sink(any HTTPBodySink)
     }
 
     let exchange: HTTPExchange
@@ -36,8 +35,6 @@ final class HTTPBodyReceiver {
         switch plan {
         case .refused:
             preconditionFailure("a refused exchange receives no body")
-        case .stream(let sink):
-            return .success(Self(exchange, length: length, target: .sink(sink), budget: server.budget, now: now))
         case .collect(let max):
             guard (length ?? 0) <= max else { return .failure(.bodyTooLarge(max: max)) }
             guard (length ?? 0) <= server.budget.bytesMax else { return .failure(.beyondMemory) }
@@ -55,9 +52,6 @@ final class HTTPBodyReceiver {
     func receive(_ bytes: Span<UInt8>) -> HTTPRefusal? {
         window.bytes += bytes.count
         switch target {
-        case .sink(let sink):
-            _ = sink.receive(bytes)
-            return nil
         case .unused(let max):
             guard bytes.count <= max else { return .bodyTooLarge(max: max) }
             guard let blob = Blob.arriving(bytes, expected: length ?? max, from: budget) else { return .overloaded }
@@ -72,17 +66,13 @@ final class HTTPBodyReceiver {
     /// Passes the complete request to `handle`. A collected body is in `exchange.body`.
     func finish(handle: (HTTPExchange, Span<UInt8>) -> Void) {
         switch target {
-        case .sink, .unused:
+        case .unused:
             handle(exchange, Span())
         case .blob(let blob, _):
             blob.noteArrived()
             exchange.collectedBody = blob
             handle(exchange, blob.span)
         }
-    }
-
-    func abandon() {
-        if case .sink(let sink) = target { sink.abandon() }
     }
 
     /// Restarts the rate measurement, because the delay so far was not the client's fault.

@@ -248,7 +248,7 @@ extension HTTPConnection {
         // An answer before the body is complete closes the connection, because the rest of the body is not skipped.
         exchange.closesConnection = true
         let plan = server.service.admit(exchange)
-        guard exchange.state == .open else { return endAfterRefusal(exchange) }
+        guard exchange.state == .open else { return retire(exchange) }
         switch HTTPBodyReceiver.make(exchange, plan: plan, server: server, now: connection.loop.monotonicNow) {
         case .success(let receiver):
             phase = .body(receiver)
@@ -272,11 +272,7 @@ extension HTTPConnection {
 
     private func receiveBody(_ bytes: Span<UInt8>) {
         guard case .body(let receiver) = phase else { preconditionFailure("body bytes outside a body") }
-        if let refusal = receiver.receive(bytes) {
-            refuse(receiver.exchange, refusal)
-        } else if receiver.exchange.state != .open {
-            endAfterRefusal(receiver.exchange)
-        }
+        if let refusal = receiver.receive(bytes) { refuse(receiver.exchange, refusal) }
     }
 
     private func isWholeBody(_ count: Int) -> Bool {
@@ -298,7 +294,6 @@ extension HTTPConnection {
 
     private func abandonBody() {
         guard case .body(let receiver) = phase else { return }
-        receiver.abandon()
         receiver.exchange.abandon()
         server.giveBack(receiver.exchange)
     }
@@ -381,11 +376,6 @@ extension HTTPConnection {
         hasKept = false
         heldBytes = 0
     }
-
-    private func endAfterRefusal(_ exchange: HTTPExchange) {
-        if case .body(let receiver) = phase { receiver.abandon() }
-        retire(exchange)
-    }
 }
 
 // MARK: - Refusals and deadlines
@@ -404,7 +394,6 @@ extension HTTPConnection {
     }
 
     private func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal) {
-        if case .body(let receiver) = phase { receiver.abandon() }
         phase = .ended
         input = []
         exchange.closesConnection = true

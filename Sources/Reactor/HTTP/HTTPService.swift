@@ -22,18 +22,8 @@ package protocol HTTPService: AnyObject {
 package enum HTTPBodyPlan {
     /// Collect up to `max` bytes and pass them to `respond`.
     case collect(max: Int)
-    /// Stream the body to the sink. `respond` then gets an empty body.
-    case stream(any HTTPBodySink)
     /// The exchange was answered already.
     case refused
-}
-
-/// Takes a large body as it arrives.
-package protocol HTTPBodySink: AnyObject {
-    /// Receives the next piece. Returns false if it has answered the exchange and wants no more.
-    func receive(_ bytes: Span<UInt8>) -> Bool
-    /// The connection was lost or the request refused before the body was complete.
-    func abandon()
 }
 
 /// Why the server itself refuses a request, before any handler sees it.
