@@ -56,6 +56,8 @@ final class MembershipNetwork {
     private(set) var seen: [Seen] = []
     private(set) var conflicts: [PeerIdentity] = []
     private(set) var messagesSent = 0
+    /// Heartbeats arrive without their rumours.
+    var losesRumours = false
     private var links: Set<Pair> = []
     /// Pairs whose frames are swallowed.
     private var cuts: Set<Pair> = []
@@ -211,6 +213,11 @@ final class MembershipNetwork {
     private func send(_ message: MembershipMessage, from: NodeID, to: NodeID) {
         messagesSent += 1
         guard links.contains(Pair(from, to)), !cuts.contains(Pair(from, to)) else { return }
+        var message = message
+        if losesRumours, case .heartbeat(var heartbeat) = message {
+            heartbeat.claims = []
+            message = .heartbeat(heartbeat)
+        }
         // As it is on the wire, so that each message of each test goes through the codec.
         let decoded = try! MembershipCodec.decode(MembershipCodec.encode(message).span)
         precondition(decoded == message, "\(message) was read as \(decoded)")

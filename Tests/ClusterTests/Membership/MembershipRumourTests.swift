@@ -44,14 +44,20 @@ struct MembershipRumourTests {
     }
 
     /// A full state exchange repairs any differences that rumours missed.
-    @Test func exchangeOfTheWholeStateRepairsWhatRumoursMissed() {
+    @Test(arguments: [true, false]) func exchangeOfTheWholeStateRepairsWhatRumoursMissed(exchanges: Bool) {
         var settings = MembershipSettings()
-        settings.exchangeInterval = 1_000
+        settings.exchangeInterval = exchanges ? 1_000 : 600_000
         let network = MembershipNetwork(nodes: 4, settings: settings)
-        network.run(for: 6_000)
-        for (index, id) in network.ids.enumerated() {
-            #expect(network.core(id).viewHash == network.core(network.ids[0]).viewHash, "\(index)")
-        }
+        network.run(for: 3_000)
+
+        network.losesRumours = true
+        let gone = network.ids[0]
+        network.pause(gone, for: 60_000)
+        let claim = MemberClaim(
+            identity: network.core(gone).own, incarnation: network.core(gone).incarnation, state: .left)
+        network.inject(.state(.init(claims: [claim], wantsReturn: false)), from: gone, to: network.ids[1])
+        network.run(for: 8_000)
+        #expect(network.ids.dropFirst().count { network.state(of: gone, at: $0) == .left } == (exchanges ? 3 : 1))
     }
 
     @Test func returnedNodeHearsAtOnceWhatHappenedWhileItWasAway() {
