@@ -91,7 +91,7 @@ private struct ListEndedAlerts: ParsableCommand {
 
     func run() throws {
         try reportingFailures {
-            let path = AlertsCommand.path + "/history?range=" + NodeClient.percentEncoded(range)
+            let path = AlertsCommand.path + "/history?range=" + NodeClient.percentEncoded(ClientOptions.shortest(range))
             let answer = try options.client().request("GET", path)
             guard !options.json else { return HostProcess.writeToStandardOutput(answer.line) }
             guard let document = try? JSONDocument(answer.body), var alerts = document.root.member("items")?.elements
@@ -134,7 +134,7 @@ private struct SilenceAlerts: ParsableCommand {
             var json = JSONWriter()
             json.object { json in
                 json.member("rule", rule)
-                json.member("for", time)
+                json.member("for", ClientOptions.summed(time))
                 if let reason { json.member("reason", reason) }
             }
             let answer = try options.client().request(
@@ -146,6 +146,7 @@ private struct SilenceAlerts: ParsableCommand {
             }
             if let warning = document.root.member("warning")?.string {
                 HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
+                guard options.json else { return }
             }
             HostProcess.writeToStandardOutput(
                 options.json ? answer.line : Array("\(rule) is silenced until \(until)\n".utf8))

@@ -56,7 +56,9 @@ extension BreakersCommand {
                   tribe breakers open stripe --for 30m --reason 'moving to the new API'
                 """)
 
-        @Option(name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"))
+        @Option(
+            name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var time: String?
 
         @OptionGroup var change: BreakerChange
@@ -72,7 +74,9 @@ extension BreakersCommand {
                   tribe breakers disable stripe --for 1h
                 """)
 
-        @Option(name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"))
+        @Option(
+            name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var time: String?
 
         @OptionGroup var change: BreakerChange
@@ -88,7 +92,9 @@ extension BreakersCommand {
                   tribe breakers observe stripe
                 """)
 
-        @Option(name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"))
+        @Option(
+            name: .customLong("for"), help: ArgumentHelp("Undo it after this time.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var time: String?
 
         @OptionGroup var change: BreakerChange

@@ -95,10 +95,14 @@ extension CacheCommand {
         @Option(help: ArgumentHelp("Store the contents of this file.", valueName: "path"))
         var file: String?
 
-        @Option(help: ArgumentHelp("Time to live: 30s, 5m, 7d. (default: no expiry)", valueName: "duration"))
+        @Option(
+            help: ArgumentHelp("Time to live: 30s, 5m, 7d. (default: no expiry)", valueName: "duration"),
+            transform: ClientOptions.summed)
         var ttl: String?
 
-        @Option(help: ArgumentHelp("How long to keep the expired value for refreshes.", valueName: "duration"))
+        @Option(
+            help: ArgumentHelp("How long to keep the expired value for refreshes.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var stale: String?
 
         @Option(help: ArgumentHelp("Comma-separated tags for invalidation.", valueName: "tags"))

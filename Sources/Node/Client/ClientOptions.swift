@@ -16,7 +16,7 @@ package struct ClientOptions: ParsableArguments {
         help: ArgumentHelp(
             "How long to wait: 500ms, 5s. (default: 5s; drain: 5m; import, export, status --wait: 30s; "
                 + "worker: no limit for a job)",
-            valueName: "duration"))
+            valueName: "duration"), transform: ClientOptions.summed)
     var timeout: String?
 
     @Flag(help: "Print JSON, for programs.")
@@ -39,6 +39,17 @@ package struct ClientOptions: ParsableArguments {
     /// An empty one is as good as none.
     static func variable(_ name: String) -> String? {
         HostProcess.environment(name).flatMap { $0.isEmpty ? nil : $0 }
+    }
+
+    /// Turns a sum such as `1h30m` into one number with a unit, as nodes take it. Other text stays as it is.
+    static func summed(_ text: String) -> String {
+        let isSum = text.drop { !$0.isLetter }.contains(where: \.isNumber) && text.last?.isLetter == true
+        return isSum ? shortest(text) : text
+    }
+
+    /// Spells a duration with its largest unit: `24h` becomes `1d`.
+    static func shortest(_ text: String) -> String {
+        DurationText.milliseconds(ofSum: text).map { DurationText.render(.milliseconds($0)) } ?? text
     }
 
     /// At least one.

@@ -126,7 +126,7 @@ enum JobText {
     static func row(_ job: JSONValue) -> [String] {
         let state = job.member("state")?.string ?? ""
         let tries = "\(job.member("attempt")?.int64 ?? 0)/\(job.member("maxAttempts")?.int64 ?? 0)"
-        let names = ["queue", "type"].map { Terminal.cut(job.member($0)?.string ?? "", to: 14) }
+        let names = [("queue", 14), ("type", 40)].map { Terminal.cut(job.member($0)?.string ?? "", to: $1) }
         return [job.member("id")?.string ?? "", names[0], names[1], state, tries, time(job)] + lastError(job)
     }
 

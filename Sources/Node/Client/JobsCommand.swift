@@ -44,7 +44,9 @@ extension JobsCommand {
         @Option(help: ArgumentHelp("Name of the queue. (default: default)", valueName: "name"))
         var queue: String?
 
-        @Option(help: ArgumentHelp("Delay before the first attempt: 30s, 5m, 24h.", valueName: "duration"))
+        @Option(
+            help: ArgumentHelp("Delay before the first attempt: 30s, 5m, 24h.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var delay: String?
 
         @Option(help: ArgumentHelp("Priority from 0 to 9; 9 runs first. (default: 5)", valueName: "number"))
@@ -66,6 +68,10 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let payload = try readJSON(payload, called: "payload")
+                if payload == nil, type.hasPrefix("{") || type.hasPrefix("[") {
+                    HostProcess.writeToStandardError(
+                        "tribe: this JSON was taken as the job's type, which comes first\n")
+                }
                 var json = JSONWriter()
                 json.object { json in
                     json.member("type", type)
@@ -124,7 +130,9 @@ extension JobsCommand {
         @Argument(help: "Id of the job.")
         var id: String
 
-        @Option(help: ArgumentHelp("Wait up to this long for the job to finish; at most 60s.", valueName: "duration"))
+        @Option(
+            help: ArgumentHelp("Wait up to this long for the job to finish; at most 60s.", valueName: "duration"),
+            transform: ClientOptions.summed)
         var wait: String?
 
         @OptionGroup var options: ClientOptions

@@ -10,7 +10,9 @@ final class NodeAddresses: Sendable {
 
     /// `list`: addresses with commas between, as applications have them in `TRIBE_URL`.
     init(_ list: String) {
-        let urls = list.split { $0 == "," || $0.isWhitespace }.map { String($0.hasSuffix("/") ? $0.dropLast() : $0) }
+        // A URL that was copied from the dashboard has a fragment.
+        let urls = list.split { $0 == "," || $0.isWhitespace }.map { $0.prefix { $0 != "#" } }
+            .map { String($0.hasSuffix("/") ? $0.dropLast() : $0) }
         all = urls.isEmpty ? [list] : urls
     }
 

@@ -80,7 +80,7 @@ package struct NodeClient {
     /// Describes an error response by its problem detail, its Upstash error, or else its status alone.
     package static func failure(_ response: HTTPTransfer.Response) -> CommandFailure {
         let kind: CommandFailure.Kind = response.status == 401 || response.status == 403 ? .forbidden : .negative
-        let hint = response.status == 401 ? " (the token is read from TRIBE_TOKEN)" : ""
+        let hint = response.status == 401 ? " (the token is read from TRIBE_TOKEN, else from /etc/tribe/admin.env)" : ""
         guard let document = try? JSONDocument(response.body) else {
             return CommandFailure(kind: kind, message: "the node answered \(response.status)\(hint)")
         }

@@ -24,7 +24,9 @@ package struct StatusCommand: ParsableCommand {
         case ready, all
     }
 
-    @Option(help: "Wait until this node or all nodes are ready, at most --timeout.")
+    @Option(
+        help: ArgumentHelp("Wait until this node or all nodes are ready, at most --timeout.", valueName: "ready or all")
+    )
     var wait: Condition?
 
     @OptionGroup var options: ClientOptions

@@ -19,8 +19,9 @@ enum CommandLineManual {
     private static let lead = """
         # The command line
 
-        Generated from the program's help texts: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandLineManual`.
-        `tribe help cache set` prints the same with examples.
+        <!-- Generated from the program's help texts: TRIBE_WRITE_MANUAL=1 swift test --filter CommandLineManual -->
+
+        `tribe help cache set` prints the help of a command, with examples.
 
         Results go to standard output, messages to standard error. `NO_COLOR` turns colours off.
 
@@ -30,7 +31,7 @@ enum CommandLineManual {
         else `http://127.0.0.1:8080`. That token also goes to any node of the same cluster |
         | `--timeout <duration>` | How long to wait; default: 5s, `drain` 5m, `import`, `export` and \
         `status --wait` 30s. For `worker`: the limit of an attempt, by default none |
-        | `--json` | Print JSON for programs, one object per line in lists |
+        | `--json` | Print JSON for programs, one object per line in lists; `alerts history` prints one document |
         | `--loops <n>`, `--memory <size>` | Event loops and cache memory of the node |
         | `--set <key=value>` | Any [setting](settings.md); may be repeated |
         | `--reason <text>` | Why you override a breaker or silence an alert, for other operators and the audit log |
@@ -60,11 +61,14 @@ enum CommandLineManual {
         var explained: Set<HelpDump.Option> = []
         for subcommand in command.subcommands ?? [] {
             let repeated = subcommand.options.filter(explained.contains).map { " [\($0.name)]" }
-            items.append("- **`\(subcommand.usage)\(repeated.joined())`** \(subcommand.explanation)")
+            let explanation = subcommand.paragraphs.joined(separator: " ")
+            items.append("- **`\(subcommand.usage)\(repeated.joined())`** \(explanation)")
             items += subcommand.options.filter { !explained.contains($0) }.map { "  - `\($0.usage)` \($0.text)" }
             explained.formUnion(subcommand.options)
         }
-        let lines = ["", "## tribe \(command.usage)", "", command.explanation] + (items.isEmpty ? [] : [""] + items)
+        let lines =
+            ["", "## tribe \(command.usage)", "", command.paragraphs.joined(separator: "\n\n")]
+            + (items.isEmpty ? [] : [""] + items)
         return lines.joined(separator: "\n") + "\n"
     }
 
@@ -87,12 +91,15 @@ enum CommandLineManual {
                 return ([commandName] + values).joined(separator: " ")
             }
 
-            /// One paragraph, without the examples.
-            var explanation: String {
+            /// Without the examples.
+            var paragraphs: [String] {
                 let parts = (discussion ?? "").split(separator: "EXAMPLES\n", omittingEmptySubsequences: false)
-                let words = ((abstract ?? "") + " " + (parts.first ?? "")).split(whereSeparator: \.isWhitespace)
-                // The lead says this once.
-                return words.joined(separator: " ").replacing(" --json prints one object per line.", with: "")
+                let text = (abstract ?? "") + " " + (parts.first ?? "")
+                return text.split(separator: "\n\n").map { paragraph in
+                    let words = paragraph.split(whereSeparator: \.isWhitespace)
+                    // The lead says this once.
+                    return words.joined(separator: " ").replacing(" --json prints one object per line.", with: "")
+                }
             }
 
             var options: [Option] {

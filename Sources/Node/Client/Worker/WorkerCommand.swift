@@ -45,7 +45,7 @@ package struct WorkerCommand: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Jobs go to another worker after this much silence. (default: 30s)",
-            valueName: "duration"))
+            valueName: "duration"), transform: ClientOptions.summed)
     var lease: String?
 
     @Option(help: ArgumentHelp("Exit code after which the job is not retried.", valueName: "code"))

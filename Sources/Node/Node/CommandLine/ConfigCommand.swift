@@ -33,14 +33,21 @@ struct ConfigCommand: ParsableCommand {
         @Argument(help: "The settings file. (default: /etc/tribe/cluster.json)")
         var file: String?
 
+        @Option(help: ArgumentHelp("The same, as other commands name it.", valueName: "file"))
+        var config: String?
+
         @Option(help: ArgumentHelp("Check everything that this node would read.", valueName: "id"))
         var node: String?
 
         @Flag(help: "Print mistakes as JSON.")
         var json = false
 
+        func validate() throws {
+            if file != nil, config != nil { throw ValidationError("give a file or --config, not both") }
+        }
+
         func run() throws {
-            guard let file = file ?? AdminFile.settingsPath else {
+            guard let file = file ?? config ?? AdminFile.settingsPath else {
                 throw ValidationError("There is no /etc/tribe/cluster.json: name the settings file.")
             }
             let variables = node == nil ? [] : HostProcess.environment(prefix: "TRIBE_")

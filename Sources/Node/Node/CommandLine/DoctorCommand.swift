@@ -15,7 +15,7 @@ struct DoctorCommand: ParsableCommand {
         discussion: """
             Starts nothing, and says how to fix each problem. With --node it also tries to reach the other nodes. \
             Exits with 0 if there are no errors (warnings are fine), else with 1. Run it as the same user, and in the \
-            same unit or container, as the node. The node may be running.
+            same unit or container, as the node. The node may be running. It also lists damaged job files.
 
             EXAMPLES
               tribe doctor                                  for this server, or `tribe dev`

@@ -12,7 +12,7 @@ struct SettingsManual {
     private static let head = """
         # Settings
 
-        Generated from the settings table: `TRIBE_WRITE_MANUAL=1 swift test --filter SettingsManual`.
+        <!-- Generated from the settings table: TRIBE_WRITE_MANUAL=1 swift test --filter SettingsManual -->
 
         Settings live in one JSON file that is the same on every node, [cluster.json](../cluster.json). Dots stand for
         nested objects: `cache.memory` is `{"cache": {"memory": …}}`. Most settings also have an environment variable,

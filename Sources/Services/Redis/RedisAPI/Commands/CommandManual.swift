@@ -23,7 +23,7 @@ struct CommandManual {
     private static let head = """
         # Commands
 
-        Generated from the command table: `TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual`.
+        <!-- Generated from the command table: TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual -->
 
         Commands match those of Redis 7.4, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
         each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
