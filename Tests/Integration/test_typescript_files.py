@@ -11,6 +11,7 @@ from http_client import Connection
 from servers import REPOSITORY
 
 SOURCE = REPOSITORY / "clients/typescript/dist/tribe.ts"
+BROWSER = REPOSITORY / "clients/typescript/dist/tribe-browser.js"
 PACKAGE = REPOSITORY / "clients/typescript/dist/tribe-client.tgz"
 
 
@@ -21,7 +22,7 @@ def unpacked(package: Path) -> dict[str, bytes]:
 
 def test_the_built_files_are_those_of_the_source(tmp_path):
     subprocess.run([REPOSITORY / "scripts/client", tmp_path], check=True)
-    for built in [SOURCE, CLIENT, CLIENT.with_suffix(".d.ts")]:
+    for built in [SOURCE, CLIENT, CLIENT.with_suffix(".d.ts"), BROWSER]:
         assert built.read_bytes() == (tmp_path / built.name).read_bytes(), "run scripts/client and commit the result"
     assert unpacked(PACKAGE) == unpacked(tmp_path / PACKAGE.name), "run scripts/client and commit the result"
 
@@ -67,6 +68,8 @@ def project(tmp_path) -> Path:
 
 @pytest.mark.parametrize("name, code", [
     ("module.mjs", "import { get } from 'tribe-client'; console.log(await get('key'))"),
+    ("page.mjs", "import { listen } from 'tribe-client/browser'; console.log(listen && null)"),
+    ("page.cjs", "console.log(require('tribe-client/browser').listen && null)"),
     ("script.cjs", "const { get } = require('tribe-client'); get('key').then(console.log)")])
 def test_the_package_can_be_imported_and_required(project, name, code):
     (project / name).write_text(code)
@@ -76,6 +79,7 @@ def test_the_package_can_be_imported_and_required(project, name, code):
 
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
+import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
 const findCaregivers = async () => [{ id: 1, since: new Date() }]
@@ -97,6 +101,8 @@ export async function use() {
   })
   return { since, done, charge, rate }
 }
+
+export const stop: () => void = listen<Mail>('/api/live', { onEvent: (mail, channel) => mail.to + channel })
 
 export const GET = withMetrics(
   async (request: Request, context: { id: string }) => new Response(request.url + context.id))

@@ -15,6 +15,8 @@ export declare type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'
 export interface Settings {
     /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
     url?: string;
+    /** The addresses that `grant` gives to pages. Default: the variable `TRIBE_BROWSER_URL`, or else `url`. */
+    browserUrl?: string;
     /** Default: the variable `TRIBE_TOKEN`. */
     token?: string;
     /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
@@ -254,6 +256,14 @@ export interface Tracker {
     /** Records how long something of your own took. */
     timing(name: string, milliseconds: number, labels?: Labels): void;
 }
+/** What a page needs in order to listen. Send it as JSON. */
+export interface Grant {
+    grant: string;
+    /** An RFC 3339 time. */
+    expiresAt: string;
+    /** In random order, which spreads the pages over the nodes. */
+    urls: string[];
+}
 export interface Tribe {
     /**
      * The cached value, or else what `load` returns, which is then cached. Of all callers that miss a key at the same
@@ -347,6 +357,29 @@ export interface Tribe {
         queue?: string;
     }, name: string, data?: unknown): Promise<boolean>;
     /**
+     * Sends up to 16 KiB of plain JSON to the pages that listen to a channel, and resolves once it is on disk. Rejects
+     * with a `TribeError` if it may not be. While an event is kept, its `idempotencyKey` adds no other to its channel.
+     *
+     * @example await publish(`user:${id}`, { type: 'booked' })
+     */
+    publish(channel: string, data: unknown, options?: {
+        idempotencyKey?: string;
+    }): Promise<{
+        id: string;
+    }>;
+    /**
+     * Lets a page hear 1 to 32 channels with `listen` of 'tribe-client/browser'. `ttl`: at most `'1h'`. Default: `'30m'`.
+     *
+     * @example export const POST = async () => Response.json(await grant([`user:${await userId()}`]))
+     */
+    grant(channels: readonly string[], options?: {
+        ttl?: TimeSpan;
+    }): Promise<Grant>;
+    /** Ends all earlier grants that name this channel. Their pages ask the application for a new one. */
+    revokeGrants(channel: string): Promise<{
+        id: string;
+    }>;
+    /**
      * The circuit breaker of this name, shared by all processes.
      *
      * @example const rates = await breaker('exchange-rates').call(() => fetchRates(), lastKnownRates)
@@ -417,6 +450,18 @@ export interface TestTribe {
     readonly jobs: TestJob[];
     /** They are recorded, and never tick. */
     readonly schedules: TestSchedule[];
+    /** The published events, oldest first, with their data as a page gets it. */
+    readonly events: {
+        channel: string;
+        data: any;
+    }[];
+    /** All grants that were given, even if they have ended. */
+    readonly grants: {
+        channels: string[];
+        expiresAt: Date;
+    }[];
+    /** The channel of each `revokeGrants`. */
+    readonly revocations: string[];
     /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
     drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>;
     /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
@@ -472,6 +517,9 @@ export declare const getJob: Tribe['getJob'];
 export declare const cancelJob: Tribe['cancelJob'];
 export declare const retryJob: Tribe['retryJob'];
 export declare const notifyJob: Tribe['notifyJob'];
+export declare const publish: Tribe['publish'];
+export declare const grant: Tribe['grant'];
+export declare const revokeGrants: Tribe['revokeGrants'];
 export declare const breaker: Tribe['breaker'];
 export declare const safeStripeCall: Tribe['safeStripeCall'];
 export declare const safeEmailCall: Tribe['safeEmailCall'];

@@ -14,14 +14,14 @@ const segment=e=>encodeURIComponent(String(e).replace(halves,e=>`%${e.charCodeAt
 t)=>String(e).slice(0,t).replace(halves,"");const marked=/^\$+(date|bigint|map|set):/;
 const isBytes=e=>ArrayBuffer.isView(e)||e instanceof ArrayBuffer||typeof Blob!=="undefined"&&e instanceof Blob;
 const isHollow=e=>typeof e==="object"&&e!==null&&!Array.isArray(e)&&(e.constructor?.name??"Object"
-)!=="Object"&&!Object.keys(e).length;function encode(e,a,i){let o=false;const c=new WeakSet;const t=JSON.stringify(e,
+)!=="Object"&&!Object.keys(e).length;function encode(e,a,o){let i=false;const c=new WeakSet;const t=JSON.stringify(e,
 function(e,t){if(e==="0"&&c.has(this))return t;const n=a?this[e]:t;if(n instanceof Date&&t)return`$date:${t}`;if(
-typeof n==="bigint"){o=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){o=true;const r=[
-t instanceof Map?"$map:":"$set:",...t];c.add(r);return r}const s=typeof t==="object"&&[this[e],t].find(isBytes);if(s)i(
+typeof n==="bigint"){i=true;return`$bigint:${n}`}if(t instanceof Map||t instanceof Set){i=true;const r=[
+t instanceof Map?"$map:":"$set:",...t];c.add(r);return r}const s=typeof t==="object"&&[this[e],t].find(isBytes);if(s)o(
 `the bytes of this ${s.constructor.name} will not come back as such; pass them as base64 text`);if(
-t instanceof RegExp||t instanceof Error||t instanceof Promise||!s&&isHollow(t)){i(
+t instanceof RegExp||t instanceof Error||t instanceof Promise||!s&&isHollow(t)){o(
 `a ${t.constructor.name} travels as JSON, and will not come back as such`)}return typeof t==="string"&&marked.test(t
-)?`$${t}`:t});return{text:t,hasTypes:o}}function warnOfLosses(e,t){encode(e,false,t)}function decode(e){const t=(e,t)=>{
+)?`$${t}`:t});return{text:t,hasTypes:i}}function warnOfLosses(e,t){encode(e,false,t)}function decode(e){const t=(e,t)=>{
 if(Array.isArray(t)&&(t[0]===Map||t[0]===Set))return new t[0](t.slice(1));if(typeof t!=="string"||!marked.test(t)
 )return t;if(t.startsWith("$date:"))return new Date(t.slice(6));if(t.startsWith("$bigint:"))return BigInt(t.slice(8));
 return t==="$map:"?Map:t==="$set:"?Set:t.replace(/^\$\$/,"$")};try{return JSON.parse(e,e.includes('"$')?t:undefined)
@@ -61,29 +61,29 @@ function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,a]of t.map
 const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3){try{
 const n=causes(e).flatMap(e=>[e,...Array.isArray(e?.errors)?e.errors.slice(0,5):[]]);const s=n.map(
 e=>typeof e?.message==="string"?e.message||e.code:typeof e==="object"?plainJSON(e):String(e));const{name:r="Error",
-constructor:a}=typeof e==="object"&&e||{};const i=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
+constructor:a}=typeof e==="object"&&e||{};const o=n.map(e=>e?.stack??(e?.message&&plainJSON(e))).filter(e=>e);return{
 name:shortened(r==="Error"&&e instanceof Error&&a.name||r,80),message:joinedWithin(t,[...new Set(s)].filter(e=>e).map(
-withoutParameters)),detail:i.map(e=>shortened(withoutParameters(e),4e3/i.length)).join("\nCaused by: ")}}catch{return{
+withoutParameters)),detail:o.map(e=>shortened(withoutParameters(e),4e3/o.length)).join("\nCaused by: ")}}catch{return{
 name:"Error",message:Object.prototype.toString.call(e),detail:""}}}function variable(e,t=false){try{
 const n=t||typeof Deno==="undefined"||Deno.permissions.querySync({name:"env",variable:e}).state==="granted";
 return n?process.env[e]:undefined}catch{return undefined}}const randomName=()=>globalThis.crypto?.randomUUID?.()??[
 Date.now(),Math.random(),Math.random()].map(e=>e.toString(36).replace("0.","")).join("-");function currentRequest(){
 const e=globalThis;try{return(e[Symbol.for("@next/request-context")]??e[Symbol.for("@vercel/request-context")])?.get?.()
-}catch{return undefined}}function platformOf(n){const s=new Set;let o;const r=[()=>s.clear()];function onReset(e){
-r.push(e)}function reset(e){o=e;for(const t of r)t()}function warn(e,t=e){if(s.has(t)||s.size>=100)return;s.add(t);
+}catch{return undefined}}function platformOf(n){const s=new Set;let i;const r=[()=>s.clear()];function onReset(e){
+r.push(e)}function reset(e){i=e;for(const t of r)t()}function warn(e,t=e){if(s.has(t)||s.size>=100)return;s.add(t);
 console.warn(`Tribe: ${e}`)}function warnOfError(e,t){if(isSignal(t))return;const{name:n,message:s}=describe(t);const{
 code:r}=Object(t);warn(`${e}: ${n}: ${s}`,[e,n,typeof r==="string"&&r,statusOf(t)].join())}function checkOptions(e,t,n){
 const s=n.split(" ");for(const r of typeof t==="object"?Object.keys(t??{}):[String(t)]){if(!s.includes(r))warn(
 `${e} ignores the option '${r}'; it knows ${s.join(", ")}`)}}const a=e=>e.catch(e=>warnOfError(
 "work in the background failed",e)).catch(()=>undefined);function handOver(e){try{const t=n.waitUntil?n:currentRequest()
 t?.waitUntil?.(e);return Boolean(t?.waitUntil)}catch{return false}}function inBackground(e){handOver(a(e))}
-async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let i=0;
-async function sendLater(){i=Math.max(a+n,clock());await sleep(Math.min(i-clock(),n));a=clock();const e=r;r=[];while(
+async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let o=0;
+async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock();const e=r;r=[];while(
 e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await s(`[${e.splice(0,t>0?t:e.length)}]`)}}
-onReset(()=>{r=[]});return e=>{if(o)return inBackground(s(JSON.stringify([e])));if(!r.length||clock()>i+1e3
+onReset(()=>{r=[]});return e=>{if(i)return inBackground(s(JSON.stringify([e])));if(!r.length||clock()>o+1e3
 )inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,warnOfError:warnOfError,
 checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,batched:batched,onReset:onReset,
-reset:reset,standIn:()=>o}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;const waiterTime=3e4;
+reset:reset,standIn:()=>i}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;const waiterTime=3e4;
 function makePlaces(){const r=new Set;const a=new Set;function occupy(){const e={until:clock()+placeTime};r.add(e);
 return()=>{r.delete(e);admit()}}function admit(){const e=clock();for(const t of r)if(t.until<=e)r.delete(t);for(
 const n of a){if(r.size>=placesMax)break;remove(n).resolve(occupy())}}function remove(e){a.delete(e);clearTimeout(
@@ -98,45 +98,48 @@ function checkServes({status:e,headers:t,text:n}){if(e===503&&/^(draining|joinin
 throw new Error("it does not serve now")}const s=t.get("Content-Type")?.includes("html")&&!t.has("Cache-Status");if(
 s&&e!==413)throw new Error(`a web page came back, with status ${e}`);if(e>=502&&!t.get("Content-Type")?.includes("json"
 )&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
-const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}function connect(t
-){const f=platformOf(t);const{warn:u,inBackground:h}=f;const l=makePlaces();let n;let y;f.checkOptions("createTribe",t,
-"url token waitUntil");f.onReset(()=>{n=undefined});function allNodes(){if(n)return n;y=(t.token??variable("TRIBE_TOKEN"
-,t.url===undefined))?.trim();if(y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent")
-y=undefined}const e=(t.url??variable("TRIBE_URL",true)??"").split(",");return n=e.map(e=>e.trim().replace(/\/+$/,"")
-).filter(e=>e).map(e=>({url:e.includes("://")?e:`http://${e}`,idle:[],distance:0,failingSince:0,askAgainAt:0,
-doubtedUntil:0}))}async function exchange(e,t,n,s){let r=clock();e.idle=e.idle.filter(e=>r-e<connectionTime);
-const a=e.idle.pop()===undefined;const i=(!e.failingSince&&s.patience||250)+(a?750:0);const o=i+e.distance*(a?3:1)+(
-s.wait??0);const c=new AbortController;const u=()=>new Error(`no answer in ${o} ms`);const l=()=>c.abort(u());let d=l;
-function rethrow(e){const t=!c.signal.aborted&&!isSignal(e)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e
-}if(s.signal?.aborted)l();s.signal?.addEventListener("abort",l);let f;let h=false;function startTimer(){r=clock();
-f=after(o/2,()=>{const e=clock()+o/2;f=after(o/2,()=>{f=after(clock()>e+100?i:0,d)})})}try{const p=fetch(e.url+n,{
-method:t,headers:{"X-Request-Timeout":`${Math.round(i*.8)}ms`,...y&&{Authorization:`Bearer ${y}`},
-...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},...s.body!==undefined&&{body:s.body},
-get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store"});const m=await new Promise((e,t)=>{
-p.catch(rethrow).then(e,t);d=()=>{t(u());if(s.onGivenUp)s.onGivenUp(lateAnswer(p,l));else l()}});clearTimeout(f);
-f=after(1e4,l);const w=await readAnswer(m).catch(rethrow);checkServes(w);e.idle.push(clock());e.distance=Math.max(
-Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w}finally{h=true;clearTimeout(f);
-s.signal?.removeEventListener("abort",l)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false){try{
-return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);const i=`${n.url.replace(
-/\/\/.*@/,"//")}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(i);n.idle=[];
-const o=e instanceof ConnectionCut;if(o)r.onGivenUp?.(Promise.resolve(undefined));if(t&&o)continue;const c=clock();
-n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
-`cannot reach ${i}`,n.url);l.dismiss(n,i);throw new TribeError(i)}}}async function askNode(e,t,n,s){
-const r=s.wait?undefined:l.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
-}async function ask(e,t,n={}){const s=f.standIn();if(s)return s.answer(e,t,n);const r=allNodes();if(!r.length
-)throw new TribeError("TRIBE_URL is not set",0,"no_url");const a=r.filter(e=>e.failingSince);for(const l of a.filter(
-e=>e.askAgainAt<clock())){l.askAgainAt=clock()+1e4;h(askNode(l,"GET","/readyz",{}).catch(()=>undefined))}
-let i="none did lately";let o;const c=clock();const u=r.filter(e=>!e.failingSince).sort((e,t)=>Number(e.doubtedUntil>c
-)-Number(t.doubtedUntil>c));for(const l of[...u,...n.insist?a:[]]){try{const d=await askNode(l,e,t,n);if(
-d.status!==503||problemOf(d).code!=="no_quorum")return d;o=d;l.doubtedUntil=clock()+cutOffTime}catch(e){if(!(
-e instanceof TribeError))throw e;i=e.message;if(n.signal?.aborted)break}}if(o)return o;throw new TribeError(
-`No Tribe node answers (${i})`)}async function tryToAsk(e,t,n){const s=await ask(e,t,n).catch(e=>{if(isSignal(e
-)||isNotImitated(e))throw e;return undefined});if(!s||s.status<400||[404,409].includes(s.status))return s;const{
-status:r,code:a,message:i}=problemOf(s);if(r<500)u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${i}`,a+r);
-return undefined}return{...f,ask:ask,tryToAsk:tryToAsk,hasNodes:()=>f.standIn()!==undefined||allNodes().length>0}}
-function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}const{title:s="Refused",
-detail:r="no reason given",code:a="unknown",errors:i=[]}=n;const o=i.map(
-e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${s}: ${o.join("; ")||r}`,e
+const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e=""
+)=>e.split(",").map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
+const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const h=platformOf(t);const{warn:l,inBackground:p
+}=h;const u=makePlaces();let e;let y;h.checkOptions("createTribe",t,"url browserUrl token waitUntil");h.onReset(()=>{
+e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
+y&&/[^ -~]/.test(y)){l("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
+t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
+function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(
+e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
+e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250
+)+(a?750:0);const i=o+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const l=()=>new Error(
+`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
+)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)u();s.signal?.addEventListener(
+"abort",u);let f;let h=false;function startTimer(){r=clock();f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{
+f=after(clock()>e+100?o:0,d)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(o*.8
+)}ms`,...y&&{Authorization:`Bearer ${y}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
+...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store"});
+const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(l());if(s.onGivenUp)s.onGivenUp(lateAnswer(p,u)
+);else u()}});clearTimeout(f);f=after(1e4,u);const w=await readAnswer(m).catch(rethrow);checkServes(w);e.idle.push(
+clock());e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w}finally{h=true;
+clearTimeout(f);s.signal?.removeEventListener("abort",u)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false
+){try{return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);
+const o=`${withoutPassword(n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[
+];const i=e instanceof ConnectionCut;if(i)r.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))l(
+`cannot reach ${o}`,n.url);u.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
+const r=s.wait?undefined:u.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
+}async function ask(e,t,n={}){const s=h.standIn();if(s)return s.answer(e,t,n);const r=allNodes();if(!r.length
+)throw new TribeError("TRIBE_URL is not set",0,"no_url");const a=r.filter(e=>e.failingSince);for(const d of a.filter(
+e=>e.askAgainAt<clock())){d.askAgainAt=clock()+1e4;p(askNode(d,"GET","/readyz",{}).catch(()=>undefined))}
+let o="none did lately";let i;const c=[];const l=clock();const u=r.filter(e=>!e.failingSince).sort((e,t)=>Number(
+e.doubtedUntil>l)-Number(t.doubtedUntil>l));for(const d of[...u,...n.insist?a:[]]){try{const f=await askNode(d,e,t,n);
+if(n.skipsOlderNodes&&f.status===404&&problemOf(f).code==="no_such_route"){c.push(f);continue}if(
+f.status!==503||problemOf(f).code!=="no_quorum")return f;i=f;d.doubtedUntil=clock()+cutOffTime}catch(e){if(!(
+e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}}if(i)return i;if(c.length===r.length)return c[0
+];throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const s=await ask(e,t,n).catch(
+e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status<400||[404,409].includes(s.status)
+)return s;const{status:r,code:a,message:o}=problemOf(s);if(r<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,
+a+r);return undefined}const n=()=>h.standIn()!==undefined||allNodes().length>0;return{...h,ask:ask,tryToAsk:tryToAsk,
+browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}
+const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:o=[]}=n;const i=o.map(
+e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new TribeError(`${e} ${s}: ${i.join("; ")||r}`,e
 ,a)}const notImitated=e=>new TribeError(`useTestTribe does not imitate ${e}. Test that against \`tribe dev\`.`,0,
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
 ),text:JSON.stringify(t)});class Refusal extends Error{answer;constructor(e,t,n){super(n);this.answer=answerWith(e,{
@@ -147,19 +150,19 @@ const batchPause=1e4;function keyInBatch(e){const t=segment(e);const n=!/^\.{0,2
 !/[\x80-\xff]/.test(t))return t;const n=new Uint8Array(t.length);for(let e=0;e<n.length;e++)n[e]=t.charCodeAt(e);return(
 new TextDecoder).decode(n)}function answerOfHit({value:e,ttl:t}){const n=t===null?"":`; ttl=${Math.floor(inMilliseconds(
 t,"ttl")/1e3)}`;return{status:200,headers:new Headers({"Cache-Status":`tribe; hit${n}`}),text:textFromBase64(e)}}
-function readsOver({ask:s,onReset:e}){const c=new Map;let u=0;e(()=>{u=0});async function send(e){const{status:t,text:n
+function readsOver({ask:s,onReset:e}){const c=new Map;let l=0;e(()=>{l=0});async function send(e){const{status:t,text:n
 }=await s("POST","/v1/cache/batch",{body:JSON.stringify({operations:e.map(e=>({op:"get",key:e}))}),headers:{
-"X-Request-Timeout":batchTime}});if(t===200)return JSON.parse(n).results;u=clock()+batchPause;return[]}function begin(e
+"X-Request-Timeout":batchTime}});if(t===200)return JSON.parse(n).results;l=clock()+batchPause;return[]}function begin(e
 ){const t=[];const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});const s={keys:t,results:n};
-c.set(e,s);return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<u
+c.set(e,s);return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<l
 )return undefined;const n=currentRequest();const s=c.get(n);const{keys:r,results:a
-}=s&&s.keys.length<batchKeysMax?s:begin(n);const i=r.push(t)-1;try{const o=(await a)[i];
-return o?.status===200&&!o.contentEncoding?answerOfHit(o):undefined}catch{return undefined}}}
+}=s&&s.keys.length<batchKeysMax?s:begin(n);const o=r.push(t)-1;try{const i=(await a)[o];
+return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{return undefined}}}
 const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-let loadCount=0;function cacheOver(e){const{tryToAsk:u,inBackground:l,handOverOrFinish:o,hasNodes:i,warn:a,
+let loadCount=0;function cacheOver(e){const{tryToAsk:l,inBackground:u,handOverOrFinish:i,hasNodes:o,warn:a,
 checkOptions:c}=e;const t=readsOver(e);const r=new Map;let d=0;const f=new Map;let h=0;e.onReset(hasChanged);
 function forget(e){d-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);r.set(e,{text:t,
-until:clock()+(i()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax)break;forget(s)}}
+until:clock()+(o()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax)break;forget(s)}}
 function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
 text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}
 const p=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);function readOptions(t,e){c(t,e,"ttl stale tags");
@@ -167,31 +170,31 @@ try{const n=inMilliseconds(e.ttl??Infinity,"ttl");const s=inMilliseconds(e.stale
 `ttl: ${e.ttl} is over at once`);const r=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&s>0&&`stale=${spanText(Math.min(s
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:r.filter(e=>e).join("&")}
 }catch(e){a(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
-,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const m=(e,t)=>u("DELETE",
+,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const m=(e,t)=>l("DELETE",
 `/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},s){
-const r=await u("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...s&&{headers:{[leaseField]:s}}});if(s&&!r
+const r=await l("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...s&&{headers:{[leaseField]:s}}});if(s&&!r
 )await m(e,s);return r!==undefined&&r.status<300}async function loadAndStore(e,t,n,s){const r=h;let a;try{
-const i=await t();if(returnedError(i))return()=>i;a=textOf(i);if(a===undefined)return()=>i}finally{if(s&&a===undefined
-)await o(m(e,s))}if(h===r)remember(e,a,n.ttl);if(s)await o(store(e,a,n,s));return()=>decode(a)}async function refresh(e,
+const o=await t();if(returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(s&&a===undefined
+)await i(m(e,s))}if(h===r)remember(e,a,n.ttl);if(s)await i(store(e,a,n,s));return()=>decode(a)}async function refresh(e,
 t,n,s){try{const r=(await loadAndStore(e,t,n,s))();const a=returnedError(r);if(a&&statusOf(a)!==404)throw a;if(
-!a&&r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await u("DELETE",`/v1/cache/${segment(e)}`,{
-patience:1e3})}async function findOrLoad(n,e,t){let s=false;function onGivenUp(e){s=true;l(e.then(async e=>{
+!a&&r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await l("DELETE",`/v1/cache/${segment(e)}`,{
+patience:1e3})}async function findOrLoad(n,e,t){let s=false;function onGivenUp(e){s=true;u(e.then(async e=>{
 const t=e?.headers.get(leaseField);if(t)await m(n,t)}))}const r=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;
-const a={[leaseField]:`${performance.timeOrigin}-${performance.now()}-${++loadCount}`};let i=await p(n)??await u("GET",r
-,{headers:a,onGivenUp:onGivenUp});if(i?.status===404&&!i.headers.has(leaseField)&&!s){i=await u("GET",
-`${r}&wait=${spanText(loadTime)}`,{headers:a,wait:loadTime,onGivenUp:onGivenUp})}const o=i?.headers.get(leaseField);if(
-i?.status===200){const{text:c}=i;rememberAnswer(n,i);if(o)l(refresh(n,e,t,o));return()=>decode(c)}
-const c=i?undefined:recall(n);return c===undefined?loadAndStore(n,e,t,o):()=>decode(c)}function share(e,t,n=false){
-const s=f.get(e);const r=(s?.until??0)-clock();if(s&&r>0){const i=s.found.catch(e=>isSignal(e)?t():Promise.reject(e));
-return n?i:within(r+10,i,()=>share(e,t,true))}const a=t().finally(()=>{if(f.get(e)?.found===a)f.delete(e)});f.set(e,{
+const a={[leaseField]:`${performance.timeOrigin}-${performance.now()}-${++loadCount}`};let o=await p(n)??await l("GET",r
+,{headers:a,onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!s){o=await l("GET",
+`${r}&wait=${spanText(loadTime)}`,{headers:a,wait:loadTime,onGivenUp:onGivenUp})}const i=o?.headers.get(leaseField);if(
+o?.status===200){const{text:c}=o;rememberAnswer(n,o);if(i)u(refresh(n,e,t,i));return()=>decode(c)}
+const c=o?undefined:recall(n);return c===undefined?loadAndStore(n,e,t,i):()=>decode(c)}function share(e,t,n=false){
+const s=f.get(e);const r=(s?.until??0)-clock();if(s&&r>0){const o=s.found.catch(e=>isSignal(e)?t():Promise.reject(e));
+return n?o:within(r+10,o,()=>share(e,t,true))}const a=t().finally(()=>{if(f.get(e)?.found===a)f.delete(e)});f.set(e,{
 found:a,until:clock()+loadTime});return a}function hasChanged(e){h++;for(const t of e===undefined?[...r.keys()]:[e]
-)forget(t);if(e===undefined)f.clear();else f.delete(e)}async function remove(e,t){const n=await u("DELETE",e,{
-patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!i()}return{async cacheWithRefresh(e,t,
+)forget(t);if(e===undefined)f.clear();else f.delete(e)}async function remove(e,t){const n=await l("DELETE",e,{
+patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,
 n={}){const s=readOptions("cacheWithRefresh",n);return s?(await share(e,()=>findOrLoad(e,t,s)))():t()},async get(e){
-const t=await p(e)??await u("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
+const t=await p(e)??await l("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
 const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const s=readOptions(
 "set",n);const r=textOf(t);if(!s||r===undefined)return false;const a=await store(e,r,s);hasChanged(e);remember(e,r,s.ttl
-);return a||!i()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){c("invalidate",e,"tag prefix");
+);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){c("invalidate",e,"tag prefix");
 const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat()
 )].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));
 return s.every(e=>e)}}}const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t}
@@ -204,52 +207,53 @@ e.status>=500||e.status===429||["unreachable","idempotency_key_in_flight"].inclu
 typeof e!=="object"||!e)return{key:e,until:"finished"};const{until:t="finished",...n}=e;if(t==="finished"||t==="started"
 )return{...n,until:t};return{...n,until:"window",window:spanText(inMilliseconds(t,"unique.until"))}}function jobOf(e,t,{
 delay:n,unique:s,...r},a){if(r.runAt instanceof Date&&Number.isNaN(+r.runAt))throw optionError(
-"runAt is an invalid Date");const{text:i,hasTypes:o}=encode(t,false,a);warnOfLosses([r.onComplete,r.onDead],a);return{
-type:e,payload:t,...r,...o&&{payload:JSON.parse(i),tags:[...r.tags??[],typedTag]},...n!==undefined&&{delay:spanText(
-Math.max(inMilliseconds(n,"delay"),0))},...s!==undefined&&{unique:uniqueOf(s)}}}function jobRequestsOver({ask:i,
-onReset:e}){const a=new Set;e(()=>a.clear());async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(
-let t=100;;t=Math.min(t*2,2e3)){try{const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});
+"runAt is an invalid Date");const{text:o,hasTypes:i}=encode(t,false,a);warnOfLosses([r.onComplete,r.onDead],a);return{
+type:e,payload:t,...r,...i&&{payload:JSON.parse(o),tags:[...r.tags??[],typedTag]},...n!==undefined&&{delay:spanText(
+Math.max(inMilliseconds(n,"delay"),0))},...s!==undefined&&{unique:uniqueOf(s)}}}const idempotencyHeader=e=>({
+"Idempotency-Key":e?String(e).replace(/[^ -~]+/g,segment):newKey()});function jobRequestsOver({ask:o,onReset:e}){
+const a=new Set;e(()=>a.clear());async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(
+let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});
 if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clock(
 )+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,s){try{
 const r=await insist(e,n,clock()+(a.has(t)?0:restartTime),s);a.delete(t);return r}catch(e){if(isPassing(e))a.add(t);
 throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:d,checkOptions:r,standIn:f},{insist:h,
 askQueue:c}){const a=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(
-e.status))return null;throw e});const i=(e,t,n,s=0)=>a(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
-)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;async function notify(e,t){return(await i(e,"/notify",t)
+e.status))return null;throw e});const o=(e,t,n,s=0)=>a(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
+)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;async function notify(e,t){return(await o(e,"/notify",t)
 )?.state==="notified"}async function notifyTagged({tag:t,queue:n},s){const r=[];let a=false;for(let e="";e!=null;){
-const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const o=await h(`/v1/jobs?${i}`,
-undefined,clock()+restartTime);await Promise.all(o.items.map(async({id:e,state:t})=>{const n=await notify(e,s);r.push({
-isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));a||=o.missing?.length>0;e=o.next}if(a
+const o=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const i=await h(`/v1/jobs?${o}`,
+undefined,clock()+restartTime);await Promise.all(i.items.map(async({id:e,state:t})=>{const n=await notify(e,s);r.push({
+isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));a||=i.missing?.length>0;e=i.next}if(a
 )throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum");const e=r.filter(
 e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,...s}={}){
-const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=n?String(n).replace(/[^ -~]+/g,segment):newKey();const{id:i,duplicate:o
-}=await c(s.queue??"default",r,jobOf(e,t,s,d),{headers:{"Idempotency-Key":a}});return{id:i,duplicate:o===true}},
-async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;const u={cron:t,timeZone:i,misfire:o,job:jobOf(n
-,s,c,d)};const{next:l}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated(
-"the ticks of a schedule")}}:{next:l}},unschedule:async(e,t={})=>await a(p(e,t.queue),undefined,{method:"DELETE"}
-)!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await i(e,
-n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await i(e,
-"/cancel",{})!==null,retryJob:async e=>await i(e,"/retry",{})!==null,async notifyJob(e,t,n){const s={name:t,
-result:stepResultOf(n,d)};if(typeof e==="string")return e!==""&&notify(e,s);if(!isJobName(e?.tag))throw optionError(
-"notifyJob needs a job's id, or { tag }");r("notifyJob",e,"tag queue");return notifyTagged(e,s)}}}const newKey=(
-)=>`${Date.now().toString(36)}-${randomName()}`;const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));
-function sha256(e,t){const n=e.length+t.length;const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length)
-s[n]=128;const l=new DataView(s.buffer);l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(
-let t=2;r.length<64;t++)if(r.every(e=>t%e))r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);
-const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);
-for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2
-];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,i=0,o=0,c=0]=Array.from(f)
-for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a,25))+(a&i^~a&o)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(
-t&n^t&s^n&s);c=o;o=i;i=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set([t,n,s,r,a,i,o,c].map((e,t)=>e+f[t]))}return new Uint8Array(
-32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0
-,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t
-);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}async function isSigned(t,e,n){const[s,r,a]=["id","timestamp",
-"signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(Math.abs(Date.now()/1e3-+r)<300))return false;const i=(
-new TextEncoder).encode(`${s}.${r}.${e}`);const o=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(
-/whsec_([\w+/=]+)/g)){const u=bytesOf(c);const l=await o?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"
-]);for(const[,d]of a.matchAll(/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await o.verify("HMAC",l,f,i):isHMAC(f,u,
-i))return true}}return false}const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;
-afterOtherSaves(e){const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
+const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const{id:o,duplicate:i}=await c(s.queue??"default",
+r,jobOf(e,t,s,d),{headers:a});return{id:o,duplicate:i===true}},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:o,
+misfire:i,...c}=r;const l={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,d)};const{next:u}=await h(p(e,a),l,clock(
+)+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:u}},
+unschedule:async(e,t={})=>await a(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){
+const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
+return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,
+"/retry",{})!==null,async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,d)};if(typeof e==="string"
+)return e!==""&&notify(e,s);if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");r(
+"notifyJob",e,"tag queue");return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
+const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const u=new DataView(s.buffer);
+u.setUint32(s.length-8,n/2**29);u.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
+)r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
+)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let l=0;l<s.length;l+=64){for(let e=0;e<16;e++)p[
+e]=u.getInt32(l+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
+)^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,o=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a
+,25))+(a&o^~a&i)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set(
+[t,n,s,r,a,o,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
+const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(64)):e);return sha256(n.map(e=>e^92),
+sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
+async function isSigned(t,e,n){const[s,r,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
+Math.abs(Date.now()/1e3-+r)<300))return false;const o=(new TextEncoder).encode(`${s}.${r}.${e}`);
+const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const l=bytesOf(c);
+const u=await i?.importKey("raw",l,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d]of a.matchAll(
+/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(u?await i.verify("HMAC",u,f,o):isHMAC(f,l,o))return true}}return false}
+const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
+const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
 this.turns.length===1)void this.handOut()})}afterReplay(){this.replayEnd??=this.turnOf(stepsMax).then(()=>{
 this.replayEnd=undefined});return this.replayEnd}async handOut(){while(this.turns.length){for(
@@ -290,7 +294,7 @@ return n}async runStep(e,t,n){const{value:s,failure:r}=await this.settle(e,t,n);
 s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
 `The ${t} needs a whole number of attempts, at least 1`)}return this.settle(e,t,n,s)}async settle(e,t,n,s){
 const r=await this.find(t);const a=r??await this.start(t,()=>this.perform(e,t,n,s));await this.order.turnOf(r?.place);
-const i=resultOf(a);return i?.[failureMark]?{failure:i[failureMark]}:{value:i}}async start(e,t){
+const o=resultOf(a);return o?.[failureMark]?{failure:o[failureMark]}:{value:o}}async start(e,t){
 await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached
 )return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(e,t,n,s){let r;try{r=await n(
 `${this.settings.id}:${segment(e)}`);const a=returnedError(r);if(a)throw a}catch(a){if(s&&this.isFinalFailure(a,s)
@@ -309,55 +313,55 @@ return s.state==="notified"?{data:resultOf(s)}:null}async waitForAny(e,t,n,s){if
 const r=await this.wait(e,t,n,s);if(r.state!=="notified")return null;if(!r.event)this.discard(
 `The ${t} was notified under its own name; notify one of its events`);return{event:r.event,data:resultOf(r)}}async wait(
 e,t,n,s){const r=this.orDiscard(`The ${t} needs a valid Date or time span`,()=>deadlineOf(n));const a=await this.find(t)
-this.checkGoesOn();const i=a&&a.state!=="waiting"?a:await this.ask("wait",t,{name:e,on:s,...r});if(i.state!=="waiting"
-)return i;this.stop={word:"wait"};throw stopped}async find(e){if(!this.settings.token){
+this.checkGoesOn();const o=a&&a.state!=="waiting"?a:await this.ask("wait",t,{name:e,on:s,...r});if(o.state!=="waiting"
+)return o;this.stop={word:"wait"};throw stopped}async find(e){if(!this.settings.token){
 const n="Upgrade all nodes; in a unit test, use drain.";this.fail(new TribeError(
 `This job came without a token, so it cannot save steps. ${n}`,0,"upgrade_pending"));throw stopped}
 this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,
 place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(t.size+this.newCount>stepsMax
 )this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{
-id:s,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;const u=this.hasLostTrack?0:clock()+a;const l=e=>n?.[
-"on"]!==undefined&&needsUpgrade(e);try{return await o(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},u,{isLasting:l})
-}catch(e){if(l(e)){c("step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute");
+id:s,token:r,lease:a,controller:o,insist:i,warn:c}=this.settings;const l=this.hasLostTrack?0:clock()+a;const u=e=>n?.[
+"on"]!==undefined&&needsUpgrade(e);try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},l,{isLasting:u})
+}catch(e){if(u(e)){c("step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute");
 this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:d,code:f}=Object(e);if(n&&(
 f==="conflict"||[400,413,422].includes(d))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
-n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))i.abort(e);throw stopped}}checkGoesOn(){const{signal:e
+n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))o.abort(e);throw stopped}}checkGoesOn(){const{signal:e
 }=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()
 }catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
 );throw n}}const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
 t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const pushLease=15e3;
-const pauseMax=1e4;function workersOver({warn:k,checkOptions:a,standIn:O},{insist:w,askQueue:T}){function kept(e){try{
+const pauseMax=1e4;function workersOver({warn:k,checkOptions:a,standIn:O},{insist:w,askQueue:v}){function kept(e){try{
 const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
 warnOfLosses(e,k);return{result:JSON.parse(t)}}catch(e){k(`the result of a job is not kept: ${describe(e).message}`);
-return{}}}async function attempt(e,t,n){const{token:s,payload:r,...a}=e;const{lease:i,timeout:o,
-waitsForBreakers:c=false,isWorkerEnding:u=()=>false}=t;const l=new Run({id:e.id,attempt:e.attempt,
-maxAttempts:e.maxAttempts,token:s,lease:i,timeout:o,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:O(
-)?.replay??false,controller:n,insist:w,warn:k});const d=()=>t.handler(payloadOf(e),{...a,signal:n.signal,step:l.step});
-try{const f=await limited(o,n,()=>l.follow(d)).catch(e=>l.timeOut(e));if(f.word==="fail")throw f.error;if(
+return{}}}async function attempt(e,t,n){const{token:s,payload:r,...a}=e;const{lease:o,timeout:i,
+waitsForBreakers:c=false,isWorkerEnding:l=()=>false}=t;const u=new Run({id:e.id,attempt:e.attempt,
+maxAttempts:e.maxAttempts,token:s,lease:o,timeout:i,waitsForBreakers:c,isWorkerEnding:l,endsAfterEachStep:O(
+)?.replay??false,controller:n,insist:w,warn:k});const d=()=>t.handler(payloadOf(e),{...a,signal:n.signal,step:u.step});
+try{const f=await limited(i,n,()=>u.follow(d)).catch(e=>u.timeOut(e));if(f.word==="fail")throw f.error;if(
 f.word!=="complete")return f;const h=returnedError(f.result,t.isFailure);if(h)throw h;return{word:"complete",
 report:t.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){k(
 `the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:h}}const{name:p,...m}=l.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
+report:{retryIn:"1m"},error:h}}const{name:p,...m}=u.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
 retryIn:"5s"}}}return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
 async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;
-const a=new AbortController;let i=clock();const o=setInterval(()=>{w(`${r}/extend`,{token:n,lease:spanText(s)},clock(
-)+s/3).then(()=>{i=clock()},e=>{if([404,409].includes(e.status)||clock()>i+s)a.abort()})},s/3);const c=await attempt(e,t
-,a).finally(()=>clearInterval(o));return{...c,isNoted:await tell(e,c,s)}}async function tell({id:e,token:t},{word:n,
+const a=new AbortController;let o=clock();const i=setInterval(()=>{w(`${r}/extend`,{token:n,lease:spanText(s)},clock(
+)+s/3).then(()=>{o=clock()},e=>{if([404,409].includes(e.status)||clock()>o+s)a.abort()})},s/3);const c=await attempt(e,t
+,a).finally(()=>clearInterval(i));return{...c,isNoted:await tell(e,c,s)}}async function tell({id:e,token:t},{word:n,
 report:s},r){return n==="wait"||w(`/v1/jobs/${segment(e)}/${n}`,{token:t,...s},clock()+r).then(()=>true,()=>false)}
 async function isHeldBack(t,n){const s=await w(`/v1/queues/${segment(t)}`,undefined,0).catch(e=>{if(e.status!==404
 )throw e});if(!s||s.paused||s.breakerState==="open")return false;
 const e=s.rate||s.concurrency||s.breakerState==="half_open";for(const r of e?["held","ready"]:["held"]){for(
 let e=s.counts?.[r]?"":undefined;e!=null;){const a=new URLSearchParams({queue:t,type:n,state:r,limit:"1",...e&&{cursor:e
-}});const i=await w(`/v1/jobs?${a}`,undefined,0);if(i.items.length)return true;e=i.next}}return false}
-async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:i=Infinity}=n;const o=s?Infinity:clock(
-)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=o};const{lease:u
-}=c;const l=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[
+}});const o=await w(`/v1/jobs?${a}`,undefined,0);if(o.items.length)return true;e=o.next}}return false}
+async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:o=Infinity}=n;const i=s?Infinity:clock(
+)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:l
+}=c;const u=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[
 h,p,m]=[0,0,false];let w;function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);if(
 e==="release"||e==="wait")w??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!O())p=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)});f.add(s);h++}while(h<i&&Math.max(clock(),p)<o&&!s?.aborted){if(p>clock())await sleep(
-p-clock());const y=f.size>0;const g=s?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(o-clock()))):0;let e=[];try{({jobs:e
-}=await T(r,`/v1/queues/${segment(r)}/lease`,{worker:l,types:[t],max:Math.min(a-f.size,i-h,1e3),lease:spanText(u),
+retryAfterOf(t)??1e3,pauseMax)});f.add(s);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
+p-clock());const y=f.size>0;const g=s?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;let e=[];try{({jobs:e
+}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:u,types:[t],max:Math.min(a-f.size,o-h,1e3),lease:spanText(l),
 wait:spanText(g)},{wait:g,signal:s}));m=!e.length&&!s&&await isHeldBack(r,t)}catch(e){if(!s&&!h||isNotImitated(e)
 )throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))k(`the worker for '${t}' gets no jobs: ${describe(e
 ).message}`);await sleep(1e3)}e.forEach(start);const b=!e.length&&!s&&!m;if(b&&!y)break;if(f.size&&(b||f.size>=a)
@@ -367,121 +371,132 @@ runLeased:e,processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`)
 ).join(" ");if(!n)k("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
 )return new Response("Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response(
 "{}");if(!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,
-handler:m[s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const i=new AbortController;
-const o=()=>i.abort(e.signal.reason);if(e.signal?.aborted)o();e.signal?.addEventListener("abort",o);
-const c=await attempt(s,{...r,timeout:a},i);const{word:u,report:l,error:d}=c;e.signal?.removeEventListener("abort",o);
-if(isSignal(d))throw d;if(u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202})
-return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(l);
-const p=retryAfterOf(d);return new Response(JSON.stringify(u==="complete"?f:l),{
-status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
+handler:m[s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const o=new AbortController;
+const i=()=>o.abort(e.signal.reason);if(e.signal?.aborted)i();e.signal?.addEventListener("abort",i);
+const c=await attempt(s,{...r,timeout:a},o);const{word:l,report:u,error:d}=c;e.signal?.removeEventListener("abort",i);
+if(isSignal(d))throw d;if(l==="wait"||l==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202})
+return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(u);
+const p=retryAfterOf(d);return new Response(JSON.stringify(l==="complete"?f:u),{
+status:l==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
 "worker",n,workOptions);const s=new AbortController;O()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>k(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
-const verdictTime=5e3;const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(
-r=clock){let a=[];let i={since:0,count:0};let o=0;return{acquire(){if(r()<o)return{allow:false};if(o)o=r(
-)+ownRule.openFor;return{allow:true,isProbe:o>0}},note(e){const t=r();if(!e&&o){o=0;a=[]}i={since:i.count?i.since:t,
-count:e?i.count+1:0};a=[...a,{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);
-const n=a.length===ownRule.calls&&a.filter(e=>e.failed).length*2>=a.length;
-const s=i.count>=ownRule.inARow&&t-i.since>ownRule.window;if(n||s)o=t+ownRule.openFor}}}function ownProbes(){
-const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
-};n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function makeBreaker(l,r,d){const{tryToAsk:a,
-batched:e,checkOptions:f,inBackground:t,warn:n,warnOfError:h}=r;const i=`/v1/breakers/${segment(l)}`;let p=ownBreaker();
-const m=ownProbes();let o={state:"",heardAt:0,deniedUntil:0};let w;let y=0;r.onReset(()=>{p=ownBreaker();m.reset();o={
-state:"",heardAt:0,deniedUntil:0};w=undefined;y=0});function hear(e){if(e?.status!==200||!e.headers.get("Content-Type"
-)?.includes("json"))return undefined;const t=JSON.parse(e.text);const{state:n,retryAfter:s="5s"}=t;const r=clock();
-const a=n==="open"||n==="forced_open"||t.allow===false;o={state:n,heardAt:r,deniedUntil:a?r+inMilliseconds(s,
-"retryAfter"):0};w=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(n==="closed")m.reset();return{...t,
-isProbe:n==="half_open"}}const g=e(200,async e=>{hear(await a("POST",`${i}/report`,{body:`{"reports":${e}}`}))});
-const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}");if(t!=="half_open"||!n
-)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});await a("POST",
-`${i}/report`,{body:s,insist:true})}));async function askPermission(){const e=clock();const t=r.standIn(
-)?Infinity:e-o.heardAt;const n=t<verdictTime&&e<o.deniedUntil;if(m.letCallsPass()&&(!n||o.state==="half_open"))return{
-allow:true};if(n)return{allow:false};const s=t<(o.heardAt<y+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
-"observe"].includes(o.state))return{allow:true};return hear(await a("POST",`${i}/acquire`,{onGivenUp:c}))??p.acquire()}
-function watch({token:s,isProbe:a}){const i=performance.now();const o=a?m.begin(w||ownRule.openFor):undefined;
-let c=false;function report(e,t){if(e==="failure"||e==="running")y=clock();const n=spanText(Math.min(performance.now()-i
-,864e5));g({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...c&&{wasRunning:c}})}const u=w&&after(w,()=>{report(
-"running");c=true});return e=>{clearTimeout(u);const t=isBreakerOpen(e?.error);o?.(t);if(t||isSignal(e?.error)){if(a||c
-)report("ignored");return}d.operation(l,!e,performance.now()-i);if(!e){p.note(false);return report("success")}const{
+const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
+).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
+)}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `+`has no * or control character, and is not '.' or '..'`
+)}function channelPath(e){checkChannel(e);return`/v1/channels/${segment(e)}`}const shuffled=e=>e.map(e=>({url:e,
+rank:Math.random()})).sort((e,t)=>e.rank-t.rank).map(({url:e})=>e);function channelsOver(e){const{warn:r,checkOptions:a,
+browserUrls:o}=e;const{askQueue:n}=jobRequestsOver(e);const i=(e,t={})=>n("channels",e,undefined,{...t,method:"POST",
+skipsOlderNodes:true});return{async publish(e,t,n={}){a("publish",n,"idempotencyKey");warnOfLosses(t,r);const{id:s
+}=await i(`${channelPath(e)}/events`,{body:plainJSON(t)??"null",headers:idempotencyHeader(n.idempotencyKey)});return{
+id:s}},async grant(e,t={}){a("grant",t,"ttl");if(!Array.isArray(e))throw optionError("grant takes a list of channels");
+e.forEach(checkChannel);const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,
+expiresAt:r}=await i("/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(o(
+))}},async revokeGrants(e){const{id:t}=await i(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
+const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(r=clock){let a=[];
+let o={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i)i=r()+ownRule.openFor;return{
+allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;a=[]}o={since:o.count?o.since:t,count:e?o.count+1:0};a=[...a,
+{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);const n=a.length===ownRule.calls&&a.filter(
+e=>e.failed).length*2>=a.length;const s=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}
+function ownProbes(){const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){
+const t={until:clock()+e};n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function makeBreaker(u,r,d
+){const{tryToAsk:a,batched:e,checkOptions:f,inBackground:t,warn:n,warnOfError:h}=r;const o=`/v1/breakers/${segment(u)}`;
+let p=ownBreaker();const m=ownProbes();let i={state:"",heardAt:0,deniedUntil:0};let w;let y=0;r.onReset(()=>{
+p=ownBreaker();m.reset();i={state:"",heardAt:0,deniedUntil:0};w=undefined;y=0});function hear(e){if(
+e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
+state:n,retryAfter:s="5s"}=t;const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,
+heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};w=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
+n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const g=e(200,async e=>{hear(await a("POST",`${o}/report`,{
+body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
+);if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
+await a("POST",`${o}/report`,{body:s,insist:true})}));async function askPermission(){const e=clock();const t=r.standIn(
+)?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(m.letCallsPass()&&(!n||i.state==="half_open"))return{
+allow:true};if(n)return{allow:false};const s=t<(i.heardAt<y+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
+"observe"].includes(i.state))return{allow:true};return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??p.acquire()}
+function watch({token:s,isProbe:a}){const o=performance.now();const i=a?m.begin(w||ownRule.openFor):undefined;
+let c=false;function report(e,t){if(e==="failure"||e==="running")y=clock();const n=spanText(Math.min(performance.now()-o
+,864e5));g({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...c&&{wasRunning:c}})}const l=w&&after(w,()=>{report(
+"running");c=true});return e=>{clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(a||c
+)report("ignored");return}d.operation(u,!e,performance.now()-o);if(!e){p.note(false);return report("success")}const{
 outcome:n,status:s}=outcomeOf(e);if(n==="failure"||s)p.note(!(e.isMistake??isCallerError(e.error)));
 const r=retryAfterOf(e.error);report(n,{class:describe(e.error).name,status:s,retryAfter:r&&spanText(r)})}}
 function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(`isCallerError threw: ${describe(e).message}`,
 "isCallerError");return undefined}}async function call(e,t,n){f("a breaker",n??{},
 "timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(n?.timeout??Infinity,"timeout")
 const r=await askPermission();if(!r.allow){if(t!==undefined)return t;throw new TribeError(
-`The circuit breaker '${l}' is open`,503,"breaker_open")}const a=watch(r);try{const i=new AbortController;
-const o=await limited(s,i,()=>n?e(i.signal):e());const c=returnedError(o,n?.isFailure);a(c&&{error:c,...n?.isFailure&&{
-isMistake:false}});return o}catch(c){const u=classify(c,n);a({error:c,isMistake:u});if(t===undefined||isSignal(c
-)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(u??isCallerError(c)))throw c;h(
-`the breaker '${l}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s){const r=new Map;
+`The circuit breaker '${u}' is open`,503,"breaker_open")}const a=watch(r);try{const o=new AbortController;
+const i=await limited(s,o,()=>n?e(o.signal):e());const c=returnedError(i,n?.isFailure);a(c&&{error:c,...n?.isFailure&&{
+isMistake:false}});return i}catch(c){const l=classify(c,n);a({error:c,isMistake:l});if(t===undefined||isSignal(c
+)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;h(
+`the breaker '${u}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s){const r=new Map;
 function breaker(e){const t=r.get(e)??makeBreaker(e,n,s);r.set(e,t);return t}return{breaker:breaker,
 safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
 const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;const figureMax=1e15;const outgoingOf=e=>[e,
 e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");function metricsOver({tryToAsk:t,batched:e,
-inBackground:u,warn:c}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
 const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
 const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
 Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
-const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const i=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
-);for(const[o]of a.filter(e=>!i.includes(e))){c(
-`${r} ignores the label '${o}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}l({kind:e,
-name:d(t),value:n,labels:Object.fromEntries(i.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>l({kind:"request",
-route:d(e),status:r(t),duration:s(n)}),query:e=>l({kind:"query",duration:s(e)}),user:e=>l({kind:"user",id:d(e)}),error(e
-,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);l({kind:"error",class:d(n),message:s,...t&&{route:d(t)
-}})},operation:(e,t,n)=>l({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
+const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
+);for(const[i]of a.filter(e=>!o.includes(e))){c(
+`${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
+name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>u({kind:"request",
+route:d(e),status:r(t),duration:s(n)}),query:e=>u({kind:"query",duration:s(e)}),user:e=>u({kind:"user",id:d(e)}),error(e
+,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)
+}})},operation:(e,t,n)=>u({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
 )=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
-,e,s(t),n)};const o=new WeakMap;function countAtClose(t,n,e){const s=performance.now();const r=o.get(t)??{route:n,
-hasThrown:false};r.route=n;if(!o.has(t)){o.set(t,r);const a=new Promise(e=>t.closed?e():t.once("close",e));u(a.then((
+,e,s(t),n)};const i=new WeakMap;function countAtClose(t,n,e){const s=performance.now();const r=i.get(t)??{route:n,
+hasThrown:false};r.route=n;if(!i.has(t)){i.set(t,r);const a=new Promise(e=>t.closed?e():t.once("close",e));l(a.then((
 )=>{const e=r.hasThrown&&!t.headersSent?500:t.statusCode;f.request(r.route,e,performance.now()-s)}))}function rethrow(e
-){if(!r.hasThrown)f.error(e,n);r.hasThrown||=!isSignal(e);throw e}try{const i=e();return i instanceof Promise?i.catch(
-rethrow):i}catch(e){return rethrow(e)}}async function countAtReturn([a,i],o,e){const c=performance.now();function count(
-n,s){const r=performance.now()-c;const e=e=>{const t=o??routeOf(String(Object(a).url),Object(e));if(s)f.error(s.error,t)
-f.request(t,n,r)};const t=o===undefined&&Object(i).params;u((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+){if(!r.hasThrown)f.error(e,n);r.hasThrown||=!isSignal(e);throw e}try{const o=e();return o instanceof Promise?o.catch(
+rethrow):o}catch(e){return rethrow(e)}}async function countAtReturn([a,o],i,e){const c=performance.now();function count(
+n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(Object(a).url),Object(e));if(s)f.error(s.error,t)
+f.request(t,n,r)};const t=i===undefined&&Object(o).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
 const t=await e();count(Object(t).status??200);return t}catch(e){if(!isSignal(e))count(500,{error:e});const[,n,s
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(n)count(Number(s??(
-n==="REDIRECT"?307:404)));throw e}}function withMetrics(a,i){return function(...e){const t=()=>a.apply(this,e);
-const n=outgoingOf(e[1]);if(!n)return countAtReturn(e,i,t);const{originalUrl:s,url:r}=Object(e[0]);return countAtClose(n
-,i??routeOf(String(s??r),{}),t)}}return{track:f,withMetrics:withMetrics}}
+n==="REDIRECT"?307:404)));throw e}}function withMetrics(a,o){return function(...e){const t=()=>a.apply(this,e);
+const n=outgoingOf(e[1]);if(!n)return countAtReturn(e,o,t);const{originalUrl:s,url:r}=Object(e[0]);return countAtClose(n
+,o??routeOf(String(s??r),{}),t)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
-function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,i
-]of Object.entries(t).reverse()){const o=[i].flat().map(e=>unescaped(String(e)));let n=o.length?r-o.length:-1;while(
-n>=0&&o.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,o.length,`:${a}${Array.isArray(i)?"*":""}`);
+function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,o
+]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(
+n>=0&&i.some((e,t)=>unescaped(s[n+t])!==e))n--;if(n<0)continue;s.splice(n,i.length,`:${a}${Array.isArray(o)?"*":""}`);
 r=n}return s.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e){try{return decodeURIComponent(e)}catch{
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
 typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
-});const adminOver=({ask:l,warn:d})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
+});const adminOver=({ask:u,warn:d})=>l=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
 ).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
-e.method))return respond(405,{error:"Method not allowed"});const s=await u(e)===true;if(!s&&n!=="/api/health"
+e.method))return respond(405,{error:"Method not allowed"});const s=await l(e)===true;if(!s&&n!=="/api/health"
 )return respond(403,{error:"For administrators only"});const r=e.method==="POST";if(r&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const a=await l(r?"POST":"GET",n,{patience:3e3,insist:true,...r&&{body:await e.text()}});if([401,403].includes(a.status)
-)throw problemOf(a);if(s)return respond(a.status,a.text);const{status:i,score:o}=JSON.parse(a.text);return respond(
-a.status,{status:o===undefined?"unknown":i,score:o})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:c
+const a=await u(r?"POST":"GET",n,{patience:3e3,insist:true,...r&&{body:await e.text()}});if([401,403].includes(a.status)
+)throw problemOf(a);if(s)return respond(a.status,a.text);const{status:o,score:i}=JSON.parse(a.text);return respond(
+a.status,{status:i===undefined?"unknown":o,score:i})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:c
 }=describe(e);d(`${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...s&&{error:c}})}};
 const valueTagsMax=32;const tagBytesMax=256;const ttlMax=inMilliseconds("36500d","ttl");const imitatedValuesMax=1e5;
 function spanIn({query:e},t,n){return e.has(t)?inMilliseconds(e.get(t),t):n}function checkKey(e){if(!e||utf8Of(e
 ).length>keyBytesMax){throw new Refusal(400,"invalid_key",`A key must be 1 to ${keyBytesMax} bytes long.`)}}
 function checkTags(e){if(e.length>valueTagsMax||e.some(e=>!e||utf8Of(e).length>tagBytesMax)){throw new Refusal(422,
-"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:i,
-waitFor:n}){const o=new Map;const c=new Map;function fresh(e){const t=o.get(e);return t&&i()<t.freshUntil?t:undefined}
-function leaseOf(e){const t=c.get(e);return t&&i()<t.until?t:undefined}const a=(e,t={})=>({...answerWith(e?200:404,{},t
-),text:e?.text??""});function readOrLease(e,t){const n=o.get(e);if(fresh(e))return a(n);const s=n&&i(
-)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&a(s);const r=randomName();c.set(e,{token:r,until:i()+t,
-invalidatedTags:new Set});return a(s,{[leaseField]:r})}function drop(e){o.delete(e);c.delete(e)}return{
+"invalid_parameter",`A value takes ${valueTagsMax} tags of 1 to ${tagBytesMax} bytes.`)}}function imitatedCache({now:o,
+waitFor:n}){const i=new Map;const c=new Map;function fresh(e){const t=i.get(e);return t&&o()<t.freshUntil?t:undefined}
+function leaseOf(e){const t=c.get(e);return t&&o()<t.until?t:undefined}const a=(e,t={})=>({...answerWith(e?200:404,{},t
+),text:e?.text??""});function readOrLease(e,t){const n=i.get(e);if(fresh(e))return a(n);const s=n&&o(
+)<n.keptUntil?n:undefined;if(leaseOf(e))return s&&a(s);const r=randomName();c.set(e,{token:r,until:o()+t,
+invalidatedTags:new Set});return a(s,{[leaseField]:r})}function drop(e){i.delete(e);c.delete(e)}return{
 async"GET /v1/cache/*"(e,t){checkKey(t);if(!e.query.has("refresh"))return a(fresh(t));return await n(()=>readOrLease(t,
 spanIn(e,"refresh",0)),spanIn(e,"wait",0))??a(undefined)},"POST /v1/cache/batch":({body:e})=>answerWith(200,{
 results:JSON.parse(e).operations.map(({key:e})=>{const t=fresh(e);if(!t)return{status:404};
-const n=t.freshUntil<Infinity?spanText(t.freshUntil-i()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
+const n=t.freshUntil<Infinity?spanText(t.freshUntil-o()):null;return{status:200,value:base64Of(utf8Of(t.text)),ttl:n}})}
 ),"PUT /v1/cache/*"(e,t){checkKey(t);const n=e.query.getAll("tags");checkTags(n);if(spanIn(e,"ttl",0)>ttlMax
 )throw new Refusal(422,"invalid_parameter","ttl may be up to 36,500 days.");const[s,r]=[e.headers[leaseField],leaseOf(t)
 ];if(s&&s!==r?.token)throw new Refusal(409,"refresh_stale","The lease has ended.");c.delete(t);if(s&&n.some(
 e=>r?.invalidatedTags.has(e))){throw new Refusal(409,"refresh_stale","A tag was invalidated during the load.")}if(
-o.size>=imitatedValuesMax&&!o.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const a=i()+spanIn(e,
-"ttl",Infinity);o.set(t,{text:e.body,tags:n,freshUntil:a,keptUntil:a+spanIn(e,"stale",0)});return answerWith(201)},
+i.size>=imitatedValuesMax&&!i.has(t))throw notImitated(`more than ${imitatedValuesMax} values`);const a=o()+spanIn(e,
+"ttl",Infinity);i.set(t,{text:e.body,tags:n,freshUntil:a,keptUntil:a+spanIn(e,"stale",0)});return answerWith(201)},
 "DELETE /v1/cache/*/refresh"({headers:e},t){if(leaseOf(t)?.token===e[leaseField])c.delete(t);return answerWith(204)},
 "DELETE /v1/cache/*"(e,t){checkKey(t);drop(t);return answerWith(204)},"DELETE /v1/cache"({query:e}){const[t,n]=[e.get(
-"tag"),e.get("prefix")];if(t!==null&&n===null){checkTags([t]);for(const[s,r]of o)if(r.tags.includes(t))o.delete(s);for(
-const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...o.keys(),...c.keys()])if(
+"tag"),e.get("prefix")];if(t!==null&&n===null){checkTags([t]);for(const[s,r]of i)if(r.tags.includes(t))i.delete(s);for(
+const a of c.values())a.invalidatedTags.add(t)}else if(n&&t===null){for(const s of[...i.keys(),...c.keys()])if(
 s.startsWith(n))drop(s)}else{throw new Refusal(422,"invalid_parameter",
 "Give either a tag or a prefix that is not empty.")}return answerWith(200,{pending:[]})}}}const jobDefaults={
 queue:"default",priority:5,maxAttempts:20,base:15e3,max:36e5};const payloadBytesMax=1<<20;const planBytesMax=64<<10;
@@ -489,9 +504,9 @@ const jobTagsMax=10;const delayMax=inMilliseconds("3650d","delay");const spanBet
 )=>/^\d+(\.\d+)?(ms|s|m|h|d)?$/.test(String(e))&&inMilliseconds(e,t)>=inMilliseconds(n,t)&&inMilliseconds(e,t
 )<=inMilliseconds(s,t);const tagsUpTo=t=>e=>Array.isArray(e)&&e.length<=t&&e.every(isJobName);
 const isQueueName=e=>isJobName(e)&&e!=="."&&e!=="..";const integerIn=(t,n)=>e=>Number.isInteger(e)&&e>=t&&e<=n;
-const oneOf=(...t)=>e=>t.includes(e);const objectOf=(i,...o)=>(e,t)=>{if(typeof e!=="object")return false;for(
-const n of[...o,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(i).includes(n))throw new Refusal(422,
-"invalid_body",`${r} is an unknown member`);const a=s===undefined||s===null?!o.includes(n):i[n](s,r);if(!a
+const oneOf=(...t)=>e=>t.includes(e);const objectOf=(o,...i)=>(e,t)=>{if(typeof e!=="object")return false;for(
+const n of[...i,...Object.keys(e)]){const[s,r]=[e[n],`${t}/${n}`];if(!Object.keys(o).includes(n))throw new Refusal(422,
+"invalid_body",`${r} is an unknown member`);const a=s===undefined||s===null?!i.includes(n):o[n](s,r);if(!a
 )throw new Refusal(422,"invalid_body",`${r} cannot be ${JSON.stringify(s)}`)}return true};const isLimit=(e,t)=>{
 const n=objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","per");return objectOf({key:isJobName,
 concurrency:integerIn(1,1e4),rate:n},"key")(e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({
@@ -521,14 +536,14 @@ name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,s){if(t>n+delayMax)throw new
 "A wait may last up to 3650 days.");const r=this.findWait(e,n);if(s&&r?.state==="notified"&&!r.on)throw new Refusal(409,
 "conflict","This name was notified.");if(r)return r;const[a]=this.list().filter(
 e=>e.notifiedAt!==undefined&&s?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(a&&this.list().reduce((e,t
-)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const i=this.put({name:e,
-state:t>n?"waiting":"elapsed",until:t,...s&&{on:s}});if(a)endWaitWith(a,i);return i}notify(t,e,n,s){if(!isJobName(t)
+)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}const o=this.put({name:e,
+state:t>n?"waiting":"elapsed",until:t,...s&&{on:s}});if(a)endWaitWith(a,o);return o}notify(t,e,n,s){if(!isJobName(t)
 )throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e)>resultMax
 )throw new Refusal(422,"invalid_body","/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on
 )throw new Refusal(409,"conflict","This wait ends with one of its events.");if(r&&r.state!=="waiting")return{step:r,
 endsWait:false};if(s)throw new Refusal(409,"conflict","The job has ended.");const a=this.put({name:t,state:"notified",
-result:e,notifiedAt:n});const i=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
-const o of i)endWaitWith(a,o);return{step:a,endsWait:r!==undefined||i.length>0}}endOpenWaits(){for(
+result:e,notifiedAt:n});const o=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
+const i of o)endWaitWith(a,i);return{step:a,endsWait:r!==undefined||o.length>0}}endOpenWaits(){for(
 const e of this.steps.values())if(e.state==="waiting")e.state="elapsed"}findWait(e,t){const n=this.steps.get(stepLabel(
 true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){const t=stepLabel(e.state!=="done",e.name
 );const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of(e.name+(e.on?.join("\n")??"")
@@ -538,120 +553,139 @@ return e}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const byTurn=(e,t
 )=>e.keepsPlace||t.keepsPlace?Number(!e.keepsPlace)-Number(!t.keepsPlace):priorityOf(t)-priorityOf(e)||e.runAt-t.runAt;
 const keyIn=(e,t)=>JSON.stringify([e,t]);function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a
-}=JSON.parse(JSON.stringify(e));const i=r?.filter(e=>e!==typedTag);return{type:t,payload:payloadOf({payload:n,tags:r}),
-options:{...a,...i?.length&&{tags:i}}}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){
-const{type:i,payload:o,options:c}=shownParts(n);return{id:e,type:i,payload:o,queue:t,options:{...c,...s&&{
-idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:l,waitFor:c}){const i=new Map;const d=new Map
+}=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);return{type:t,payload:payloadOf({payload:n,tags:r}),
+options:{...a,...o?.length&&{tags:o}}}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){
+const{type:o,payload:i,options:c}=shownParts(n);return{id:e,type:o,payload:i,queue:t,options:{...c,...s&&{
+idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:u,waitFor:c}){const o=new Map;const d=new Map
 const s=new Map;const f=new Map;const a=new Map;function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,t.key));
-return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,
+return n&&u()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,
 e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{job:e,
 until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue,
-e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function add(e,t,n){if(i.size>=imitatedJobsMax)throw notImitated(
-`more than ${imitatedJobsMax} jobs`);const s=l();const r=t.runAt?Date.parse(t.runAt):s+inMilliseconds(t.delay??0,"delay"
+e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function add(e,t,n){if(o.size>=imitatedJobsMax)throw notImitated(
+`more than ${imitatedJobsMax} jobs`);const s=u();const r=t.runAt?Date.parse(t.runAt):s+inMilliseconds(t.delay??0,"delay"
 );const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:Math.max(r,s),attempt:0,
-attempts:[],steps:new ImitatedSteps};i.set(a.id,a);takeUniqueKey(a);return a}function enqueueOnce({body:e,headers:t,
-query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
-!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=f.get(keyIn(r,
-a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
-"This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=uniqueHolder(r,s);
-const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,o?undefined:a).id});f.set(keyIn(r,a),{
-body:e,answer:u,until:l()+inMilliseconds(o??"24h","keyFor")});return u}function countAgainstLimit({queue:t,given:{
-limit:n}}){if(!n)return;const s=l()-inMilliseconds(n.rate?.per??0,"per");const e=(a.get(keyIn(t,n.key))??[]).filter(
-e=>e>s);const r=[...i.values()].filter(e=>e.state==="leased"&&e.queue===t&&e.given.limit?.key===n.key);if(e.length>=(
+attempts:[],steps:new ImitatedSteps};o.set(a.id,a);takeUniqueKey(a);return a}function enqueueOnce({body:e,headers:t,
+query:n}){const s=JSON.parse(e);checkJob(s,u());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
+!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const o=f.get(keyIn(r,
+a));if(o&&u()<o.until){if(o.body===e)return o.answer;throw new Refusal(422,"idempotency_key_reused",
+"This Idempotency-Key was already used with a different body.")}const i=n.get("keyFor");const c=uniqueHolder(r,s);
+const l=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,i?undefined:a).id});f.set(keyIn(r,a),{
+body:e,answer:l,until:u()+inMilliseconds(i??"24h","keyFor")});return l}function countAgainstLimit({queue:t,given:{
+limit:n}}){if(!n)return;const s=u()-inMilliseconds(n.rate?.per??0,"per");const e=(a.get(keyIn(t,n.key))??[]).filter(
+e=>e>s);const r=[...o.values()].filter(e=>e.state==="leased"&&e.queue===t&&e.given.limit?.key===n.key);if(e.length>=(
 n.rate?.count??Infinity)||r.length>=(n.concurrency??Infinity)){throw notImitated(
-`a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,l()])}function due(t,n){const s=l();return[
-...i.values()].filter(e=>e.state==="waiting"&&e.runAt<=s).filter(e=>t.includes(e.given.type)&&e.queue===(n??e.queue)
+`a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,u()])}function due(t,n){const s=u();return[
+...o.values()].filter(e=>e.state==="waiting"&&e.runAt<=s).filter(e=>t.includes(e.given.type)&&e.queue===(n??e.queue)
 ).sort(byTurn)}function lease(e){countAgainstLimit(e);freeUniqueKey(e,"started");e.state="leased";e.keepsPlace=false;
 e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);
 return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,queue:e.queue,type:e.given.type,
 payload:e.given.payload??null,tags:e.given.tags??[],attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e
-),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=l(
-)?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function known(e){const t=i.get(e);if(!t
+),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=u(
+)?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function known(e){const t=o.get(e);if(!t
 )throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){e.state=t;e.keepsPlace=false;
 freeUniqueKey(e,"started","finished");const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];
 if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,
 payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function heldWith(e,t){const n=known(t);if(
 n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
 body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=l()+t}
-const o=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const u=()=>new Refusal(409,"conflict",
+error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=u()+t}
+const i=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const l=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
-body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;const o=await c(()=>{const e=due(r
-,n).slice(0,a).map(lease);return e.length?e:undefined},inMilliseconds(i,"wait"),t);return answerWith(200,{jobs:o??[]})},
+body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;const i=await c(()=>{const e=due(r
+,n).slice(0,a).map(lease);return e.length?e:undefined},inMilliseconds(o,"wait"),t);return answerWith(200,{jobs:i??[]})},
 "GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),"POST /v1/jobs/*/extend":e("running",()=>undefined),
 "POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),
 "POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{
 error:t});else putBack(e,pauseAfter(e.attempt,e.given))}),"POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{
 e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);e.keepsPlace=n===0&&e.savedWith===e.token}),
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
-token:n,name:s,result:r}=JSON.parse(e);const a=heldWith(n,t);const{step:i,isNew:o}=a.steps.save(s,r);if(o){a.attempt=1;
-a.attempts.at(-1).number=1;a.savedWith=n}return answerWith(200,i)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,
-name:s,delay:r,runAt:a,on:i}=JSON.parse(e);const o=heldWith(n,t);const c=o.steps.wait(s,a?Date.parse(a):l(
-)+inMilliseconds(r,"delay"),l(),i);if(c.state==="waiting"){o.attempts.at(-1).outcome="released";Object.assign(o,{
-state:"waiting",runAt:c.until,attempt:o.attempt-1})}return answerWith(200,c)},"POST /v1/jobs/*/notify"({body:e},t){
-const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed",
-"cancelled"].includes(n.state));if(i&&o(n))putBack(n,0);return answerWith(200,a)},"GET /v1/jobs"({query:n}){const e=[
-...i.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(n.get("queue")??e));return answerWith(
+token:n,name:s,result:r}=JSON.parse(e);const a=heldWith(n,t);const{step:o,isNew:i}=a.steps.save(s,r);if(i){a.attempt=1;
+a.attempts.at(-1).number=1;a.savedWith=n}return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,
+name:s,delay:r,runAt:a,on:o}=JSON.parse(e);const i=heldWith(n,t);const c=i.steps.wait(s,a?Date.parse(a):u(
+)+inMilliseconds(r,"delay"),u(),o);if(c.state==="waiting"){i.attempts.at(-1).outcome="released";Object.assign(i,{
+state:"waiting",runAt:c.until,attempt:i.attempt-1})}return answerWith(200,c)},"POST /v1/jobs/*/notify"({body:e},t){
+const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o}=n.steps.notify(s,r,u(),["completed",
+"cancelled"].includes(n.state));if(o&&i(n))putBack(n,0);return answerWith(200,a)},"GET /v1/jobs"({query:n}){const e=[
+...o.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(n.get("queue")??e));return answerWith(
 200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get(
 "wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);
 if(e.has("wait")&&["waiting","leased"].includes(n.state))throw notImitated("waiting for a job to end");
 return answerWith(200,{...r(n),state:stateOf(n),result:n.result,attempts:n.attempts})},"POST /v1/jobs/*/cancel"(e,t){
-const n=known(t);if(n.state==="completed"||n.state==="dead")throw u();if(n.state==="leased")n.attempts.at(-1
+const n=known(t);if(n.state==="completed"||n.state==="dead")throw l();if(n.state==="leased")n.attempts.at(-1
 ).outcome="cancelled";end(n,"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"(e,t){const n=known(t);if(
-n.state==="leased")throw u();if(o(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;n.result=undefined;
+n.state==="leased")throw l();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;n.result=undefined;
 takeUniqueKey(n)}putBack(n,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,
-timeZone:r="UTC",misfire:a,job:i}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);
-d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(
+timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,u());const{type:i,payload:c,options:l}=shownParts(o);
+d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...l,...a&&{misfire:a}}});return answerWith(
 200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
-...i.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
-return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const imitatedWaitsMax=1e4;
-function testClock(){let t=0;let a=false;const i=[];const o=()=>Date.now()+t;function wake(){for(const e of i.splice(0)
-)e()}return{now:o,wake:wake,async waitFor(e,t,n){const s=o()+t;while(!a&&!n?.aborted){const r=e();if(r!==undefined||o(
-)>=s)return r;if(i.length>=imitatedWaitsMax)throw notImitated(`more than ${imitatedWaitsMax} requests that wait`);
-n?.addEventListener("abort",wake);await new Promise(e=>i.push(e));n?.removeEventListener("abort",wake)}return undefined
+...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
+return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
+const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const l=new Map;
+function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
+"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
+throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
+s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=l.get(r);if(a&&i(
+)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
+return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});l.set(r,{id:o,body:e,until:i(
+)+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
+"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
+t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
+`/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
+`/ttl cannot be ${n}`);const r=new Date(i()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
+grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
+function testClock(){let t=0;let a=false;const o=[];const i=()=>Date.now()+t;function wake(){for(const e of o.splice(0)
+)e()}return{now:i,wake:wake,async waitFor(e,t,n){const s=i()+t;while(!a&&!n?.aborted){const r=e();if(r!==undefined||i(
+)>=s)return r;if(o.length>=imitatedWaitsMax)throw notImitated(`more than ${imitatedWaitsMax} requests that wait`);
+n?.addEventListener("abort",wake);await new Promise(e=>o.push(e));n?.removeEventListener("abort",wake)}return undefined
 },advance(e){t+=e;wake()},end(){a=true;wake()}}}function imitatedBreakers({now:t}){const n=new Map;const r=new Set;
 function named(e){if(!n.has(e))n.set(e,ownBreaker(t));return n.get(e)}return{setBreaker(e,t){n.delete(e);if(t)r.add(e
 );else r.delete(e)},routes:{"POST /v1/breakers/*/acquire"(e,t){if(r.has(t))return answerWith(200,{allow:false,
 state:"forced_open"});const{allow:n,isProbe:s}=named(t).acquire();return answerWith(200,{allow:n,
 state:!n?"open":s?"half_open":"closed"})},"POST /v1/breakers/*/report"({body:e},t){for(const{outcome:n,status:s
 }of JSON.parse(e).reports){if(n!=="ignored"||s)named(t).note(n==="failure"&&!isCallerError({status:s}))}
-return answerWith(204)}}}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedBreakers(d
-);const f=Object.entries({...imitatedCache(d),...e.routes,...t.routes,"POST /v1/metrics/events":()=>answerWith(202)}
-).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),route:t}));return{jobs:e,advance:d.advance,
-end:d.end,setBreaker:t.setBreaker,async answer(e,t,{body:n="",headers:s={},signal:r}){const[a,i=""]=t.split("?");
-const o=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(o));if(!c)throw notImitated(o);const u=new URLSearchParams(
-i.replace(/,/g,"&tags="));try{const l=c.pattern.exec(o).slice(1).map(decodeURIComponent);return await c.route({query:u,
-headers:s,body:n,signal:r},...l)}catch(e){if(e instanceof Refusal)return e.answer;throw e}finally{d.wake()}}}}
-const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){const{queue:n,priority:s,maxAttempts:r
-}=jobDefaults;const[a,i]=[nextSerial(),Math.floor(Date.now()/1e3)];const o=JSON.stringify({id:a,queue:n,priority:s,
-maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],...e});const c=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${o}`)));
-return new Request("http://localhost/",{method:"POST",body:o,headers:{"Content-Type":"application/json","webhook-id":a,
-"webhook-timestamp":`${i}`,"webhook-signature":`v1,${c}`}})}function testTribeOver(o,c,e){const n=utf8Of(randomName());
-let t=imitatedNode();const s={answer:(...e)=>t.answer(...e),signingKey:`whsec_${base64Of(n)}`,workers:[],
-replay:e?.replay===true};function inUse(){if(o.standIn()===s)return t;throw new TribeError(
-"This test has restored the client. Call useTestTribe() again.",0,"restored")}async function drain(t,n={}){
-o.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers");const s={completed:[],failed:[]};for(
-let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,error:i
-}=await c(r.leased,t[r.leased.type],n);if(isSignal(i))throw i;if(a==="complete")s.completed.push(r.shown);if(a==="fail"
-)s.failed.push({...r.shown,error:i,isDead:r.isDead()})}throw new TribeError(
+return answerWith(204)}}}}function imitatedNode(){const d=testClock();const e=imitatedJobs(d);const t=imitatedChannels(d
+);const n=imitatedBreakers(d);const f=Object.entries({...imitatedCache(d),...e.routes,...t.routes,...n.routes,
+"POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),
+route:t}));return{jobs:e,channels:t,advance:d.advance,end:d.end,setBreaker:n.setBreaker,async answer(e,t,{body:n="",
+headers:s={},signal:r}){const[a,o=""]=t.split("?");const i=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(i));if(!c
+)throw notImitated(i);const l=new URLSearchParams(o.replace(/,/g,"&tags="));try{const u=c.pattern.exec(i).slice(1).map(
+decodeURIComponent);return await c.route({query:l,headers:s,body:n,signal:r},...u)}catch(e){if(e instanceof Refusal
+)return e.answer;throw e}finally{d.wake()}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){
+const{queue:n,priority:s,maxAttempts:r}=jobDefaults;const[a,o]=[nextSerial(),Math.floor(Date.now()/1e3)];
+const i=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],...e});
+const c=base64Of(hmacOf(t,utf8Of(`${a}.${o}.${i}`)));return new Request("http://localhost/",{method:"POST",body:i,
+headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${o}`,"webhook-signature":`v1,${c}`}})}
+function testTribeOver(i,c,e){const n=utf8Of(randomName());let t=imitatedNode();const s={answer:(...e)=>t.answer(...e),
+signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true};function inUse(){if(i.standIn()===s)return t;
+throw new TribeError("This test has restored the client. Call useTestTribe() again.",0,"restored")}async function drain(
+t,n={}){i.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers");const s={completed:[],failed:[]};for(
+let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,error:o
+}=await c(r.leased,t[r.leased.type],n);if(isSignal(o))throw o;if(a==="complete")s.completed.push(r.shown);if(a==="fail"
+)s.failed.push({...r.shown,error:o,isDead:r.isDead()})}throw new TribeError(
 `drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")}function restore(){
-if(o.standIn()!==s)return;for(const e of s.workers)e.abort();t.end();o.reset(undefined)}restoreCurrent?.();
-restoreCurrent=restore;o.reset(s);return{get jobs(){return inUse().jobs.waiting()},get schedules(){return inUse(
-).jobs.schedules()},drain:drain,restore:restore,advance(e){const t=inMilliseconds(e,"advance");if(t<0||t===Infinity
-)throw optionError(`advance: the clock cannot move by ${e}`);inUse().advance(t)},breaker:e=>({open:()=>inUse(
-).setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request:(e,t)=>pushedRequest(jobOf(e,t??null,{},o.warn),n),
-reset(){inUse().end();t=imitatedNode();o.reset(s)}}}function assemble(e){const t=connect(e);const n=metricsOver(t);
-const s=jobRequestsOver(t);const{runLeased:r,...a}=workersOver(t,s);const i={...cacheOver(t),...jobsOver(t,s),...a,
-...breakersOver(t,n.track),...n,adminHandler:adminOver(t)};return{tribe:i,connection:t,runLeased:r}}
-export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
-const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
-standardParts.runLeased,e)}export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;
-export const set=standard.set;export const del=standard.del;export const invalidate=standard.invalidate;
-export const enqueue=standard.enqueue;export const processQueue=standard.processQueue;
-export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
+if(i.standIn()!==s)return;for(const e of s.workers)e.abort();t.end();i.reset(undefined)}restoreCurrent?.();
+restoreCurrent=restore;i.reset(s);return{get jobs(){return inUse().jobs.waiting()},get schedules(){return inUse(
+).jobs.schedules()},get events(){return[...inUse().channels.events]},get grants(){return[...inUse().channels.grants]},
+get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:restore,advance(e){
+const t=inMilliseconds(e,"advance");if(t<0||t===Infinity)throw optionError(`advance: the clock cannot move by ${e}`);
+inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request:(e,
+t)=>pushedRequest(jobOf(e,t??null,{},i.warn),n),reset(){inUse().end();t=imitatedNode();i.reset(s)}}}function assemble(e
+){const t=connect(e);const n=metricsOver(t);const s=jobRequestsOver(t);const{runLeased:r,...a}=workersOver(t,s);
+const o={...cacheOver(t),...jobsOver(t,s),...a,...channelsOver(t),...breakersOver(t,n.track),...n,
+adminHandler:adminOver(t)};return{tribe:o,connection:t,runLeased:r}}export function createTribe(e={}){return assemble(e
+).tribe}const standardParts=assemble({});const standard=standardParts.tribe;export function useTestTribe(e={}){
+return testTribeOver(standardParts.connection,standardParts.runLeased,e)}
+export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
+export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
+export const processQueue=standard.processQueue;export const worker=standard.worker;
+export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;
 export const cancelJob=standard.cancelJob;export const retryJob=standard.retryJob;
-export const notifyJob=standard.notifyJob;export const breaker=standard.breaker;
+export const notifyJob=standard.notifyJob;export const publish=standard.publish;export const grant=standard.grant;
+export const revokeGrants=standard.revokeGrants;export const breaker=standard.breaker;
 export const safeStripeCall=standard.safeStripeCall;export const safeEmailCall=standard.safeEmailCall;
 export const safeDatabaseCall=standard.safeDatabaseCall;export const track=standard.track;
 export const withMetrics=standard.withMetrics;export const adminHandler=standard.adminHandler;

@@ -18,6 +18,8 @@ export type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 export interface Settings {
   /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
   url?: string
+  /** The addresses that `grant` gives to pages. Default: the variable `TRIBE_BROWSER_URL`, or else `url`. */
+  browserUrl?: string
   /** Default: the variable `TRIBE_TOKEN`. */
   token?: string
   /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
@@ -243,6 +245,15 @@ export interface Tracker {
   timing(name: string, milliseconds: number, labels?: Labels): void
 }
 
+/** What a page needs in order to listen. Send it as JSON. */
+export interface Grant {
+  grant: string
+  /** An RFC 3339 time. */
+  expiresAt: string
+  /** In random order, which spreads the pages over the nodes. */
+  urls: string[]
+}
+
 export interface Tribe {
   /**
    * The cached value, or else what `load` returns, which is then cached. Of all callers that miss a key at the same
@@ -317,6 +328,22 @@ export interface Tribe {
    * @example await notifyJob({ tag: `booking:${id}` }, 'review', { stars: 5 })
    */
   notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown): Promise<boolean>
+
+  /**
+   * Sends up to 16 KiB of plain JSON to the pages that listen to a channel, and resolves once it is on disk. Rejects
+   * with a `TribeError` if it may not be. While an event is kept, its `idempotencyKey` adds no other to its channel.
+   *
+   * @example await publish(`user:${id}`, { type: 'booked' })
+   */
+  publish(channel: string, data: unknown, options?: { idempotencyKey?: string }): Promise<{ id: string }>
+  /**
+   * Lets a page hear 1 to 32 channels with `listen` of 'tribe-client/browser'. `ttl`: at most `'1h'`. Default: `'30m'`.
+   *
+   * @example export const POST = async () => Response.json(await grant([`user:${await userId()}`]))
+   */
+  grant(channels: readonly string[], options?: { ttl?: TimeSpan }): Promise<Grant>
+  /** Ends all earlier grants that name this channel. Their pages ask the application for a new one. */
+  revokeGrants(channel: string): Promise<{ id: string }>
 
   /**
    * The circuit breaker of this name, shared by all processes.
@@ -397,6 +424,12 @@ export interface TestTribe {
   readonly jobs: TestJob[]
   /** They are recorded, and never tick. */
   readonly schedules: TestSchedule[]
+  /** The published events, oldest first, with their data as a page gets it. */
+  readonly events: { channel: string; data: any }[]
+  /** All grants that were given, even if they have ended. */
+  readonly grants: { channels: string[]; expiresAt: Date }[]
+  /** The channel of each `revokeGrants`. */
+  readonly revocations: string[]
   /** Runs the due jobs of these types in all queues, one at a time, until none is due. Other types keep waiting. */
   drain(handlers: Record<string, Handler<any>>, options?: DrainOptions): Promise<Drained>
   /** Moves the clock of delays, waits, backoff and expiry forward. `Date` is not affected. */
@@ -983,6 +1016,8 @@ interface Question {
   wait?: number
   /** Ask failing nodes too, after the others. */
   insist?: boolean
+  /** Ask the next node if one does not have this route, as during an upgrade. */
+  skipsOlderNodes?: boolean
   signal?: AbortSignal | undefined
   /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
@@ -1021,13 +1056,19 @@ function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer 
   return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
 }
 
+/** The addresses in a list with commas. */
+const urlsIn = (list = ''): string[] => list.split(',').map(url => url.trim().replace(/\/+$/, '')).filter(url => url)
+  .map(url => url.includes('://') ? url : `http://${url}`)
+
+const withoutPassword = (url: string): string => url.replace(/\/\/.*@/, '//')
+
 function connect(settings: Settings) {
   const platform = platformOf(settings)
   const { warn, inBackground } = platform
   const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
-  platform.checkOptions('createTribe', settings, 'url token waitUntil')
+  platform.checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
   platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
@@ -1038,11 +1079,14 @@ function connect(settings: Settings) {
       warn('TRIBE_TOKEN has a character that no token has, and is not sent')
       token = undefined
     }
-    const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',')
-    return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
-      url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
-      doubtedUntil: 0,
-    }))
+    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true))
+      .map(url => ({ url, idle: [], distance: 0, failingSince: 0, askAgainAt: 0, doubtedUntil: 0 }))
+  }
+
+  /** The addresses at which pages listen. */
+  function browserUrls(): string[] {
+    const urls = urlsIn(settings.browserUrl ?? variable('TRIBE_BROWSER_URL', settings.url === undefined))
+    return (urls.length ? urls : allNodes().map(node => node.url)).map(withoutPassword)
   }
 
   /** Throws if the node does not answer, or says that it does not serve now. */
@@ -1122,7 +1166,7 @@ function connect(settings: Settings) {
       } catch (error) {
         if (isSignal(error)) throw error
         const { message } = describe(error)
-        const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
+        const reason = `${withoutPassword(node.url)}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
         const wasCut = error instanceof ConnectionCut
@@ -1165,12 +1209,17 @@ function connect(settings: Settings) {
     }
     let reason = 'none did lately'
     let noQuorum: Answer | undefined
+    const unknownRoutes: Answer[] = []
     const now = clock()
     const answering = all.filter(node => !node.failingSince)
       .sort((a, b) => Number(a.doubtedUntil > now) - Number(b.doubtedUntil > now))
     for (const node of [...answering, ...question.insist ? failing : []]) {
       try {
         const answer = await askNode(node, method, path, question)
+        if (question.skipsOlderNodes && answer.status === 404 && problemOf(answer).code === 'no_such_route') {
+          unknownRoutes.push(answer)
+          continue
+        }
         if (answer.status !== 503 || problemOf(answer).code !== 'no_quorum') return answer
         noQuorum = answer
         node.doubtedUntil = clock() + cutOffTime
@@ -1181,6 +1230,8 @@ function connect(settings: Settings) {
       }
     }
     if (noQuorum) return noQuorum
+    // A node that did not answer may have the route, and may even have acted.
+    if (unknownRoutes.length === all.length) return unknownRoutes[0]!
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 
@@ -1196,7 +1247,8 @@ function connect(settings: Settings) {
     return undefined
   }
 
-  return { ...platform, ask, tryToAsk, hasNodes: () => platform.standIn() !== undefined || allNodes().length > 0 }
+  const hasNodes = () => platform.standIn() !== undefined || allNodes().length > 0
+  return { ...platform, ask, tryToAsk, browserUrls, hasNodes }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
@@ -1652,6 +1704,10 @@ function jobOf(
   }
 }
 
+/** The caller's key, or else a new one. A header holds ASCII only. */
+const idempotencyHeader = (key: string | undefined): Record<string, string> =>
+  ({ 'Idempotency-Key': key ? String(key).replace(/[^ -~]+/g, segment) : newKey() })
+
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
@@ -1678,7 +1734,7 @@ function jobRequestsOver({ ask, onReset }: Connection) {
   }
 
   /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
-  async function askQueue(queue: string, path: string, content: object, question: Question) {
+  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking) {
     try {
       const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
       outages.delete(queue)
@@ -1732,10 +1788,9 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-      // A header holds ASCII only.
-      const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
+      const headers = idempotencyHeader(idempotencyKey)
       const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers: { 'Idempotency-Key': key } })
+        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers })
       return { id, duplicate: duplicate === true }
     },
 
@@ -2529,6 +2584,59 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
           await ended
         },
       }
+    },
+  }
+}
+
+// ---- Events for browsers ----
+
+const channelBytesMax = 128
+
+/** Nodes check names too, but `fetch` would send '', '.' and '..' to another route. */
+function checkChannel(name: string): void {
+  if (isJobName(name) && utf8Of(name).length <= channelBytesMax && !/\*|^\.\.?$/.test(name)) return
+  throw optionError(`'${shortened(name, 200)}' cannot name a channel: a name has 1 to ${channelBytesMax} bytes, `
+    + `has no * or control character, and is not '.' or '..'`)
+}
+
+function channelPath(name: string): string {
+  checkChannel(name)
+  return `/v1/channels/${segment(name)}`
+}
+
+const shuffled = (urls: string[]): string[] =>
+  urls.map(url => ({ url, rank: Math.random() })).sort((a, b) => a.rank - b.rank).map(({ url }) => url)
+
+function channelsOver(connection: Connection): Pick<Tribe, 'publish' | 'grant' | 'revokeGrants'> {
+  const { warn, checkOptions, browserUrls } = connection
+  // All channels share one log, so they share their outages as the jobs of one queue do.
+  const { askQueue } = jobRequestsOver(connection)
+  const post = (path: string, question: Question = {}) =>
+    askQueue('channels', path, undefined, { ...question, method: 'POST', skipsOlderNodes: true })
+
+  return {
+    async publish(channel, data, options = {}) {
+      checkOptions('publish', options, 'idempotencyKey')
+      warnOfLosses(data, warn)
+      const { id } = await post(`${channelPath(channel)}/events`, {
+        body: plainJSON(data) ?? 'null', headers: idempotencyHeader(options.idempotencyKey),
+      })
+      return { id }
+    },
+
+    async grant(channels, options = {}) {
+      checkOptions('grant', options, 'ttl')
+      if (!Array.isArray(channels)) throw optionError('grant takes a list of channels')
+      channels.forEach(checkChannel)
+      const ttl = options.ttl === undefined ? undefined : spanText(inMilliseconds(options.ttl, 'ttl'))
+
+      const { grant, expiresAt } = await post('/v1/grants', { body: JSON.stringify({ channels, ttl }) })
+      return { grant, expiresAt, urls: shuffled(browserUrls()) }
+    },
+
+    async revokeGrants(channel) {
+      const { id } = await post(`${channelPath(channel)}/revoke`)
+      return { id }
     },
   }
 }
@@ -3623,6 +3731,80 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 }
 
+// ---- The channels of the imitated node (docs/channels.md) ----
+//
+// They record what the application asks for. No page can listen to them.
+
+/** A node's limits. Times are milliseconds. */
+const eventBytesMax = 16 << 10
+const eventKeyBytesMax = 512
+const eventKeyTime = 86_400_000
+const grantChannelsMax = 32
+const grantTimeMax = 3_600_000
+
+/** Events, grants and revocations together. */
+const imitatedRecordsMax = 100_000
+
+interface ImitatedChannels extends Pick<TestTribe, 'events' | 'grants' | 'revocations'> {
+  routes: Routes
+}
+
+function imitatedChannels({ now }: TestClock): ImitatedChannels {
+  const events: TestTribe['events'] = []
+  const grants: TestTribe['grants'] = []
+  const revocations: string[] = []
+  /** By channel and idempotency key. */
+  const published = new Map<string, { id: string; body: string; until: number }>()
+
+  /** Returns an id in the form that a node uses. */
+  function record<Item>(list: Item[], item: Item): string {
+    const count = events.length + grants.length + revocations.length
+    if (count >= imitatedRecordsMax) throw notImitated(`more than ${imitatedRecordsMax} events, grants and revocations`)
+    list.push(item)
+    return `${Math.floor(now())}-${count}`
+  }
+
+  const routes: Routes = {
+    'POST /v1/channels/*/events'({ body, headers }, channel) {
+      const key = headers['Idempotency-Key']!
+      if (utf8Of(body).length > eventBytesMax) {
+        throw new Refusal(413, 'payload_too_large', `The event has more than ${eventBytesMax} bytes.`)
+      }
+      if (key.length > eventKeyBytesMax) {
+        throw new Refusal(422, 'invalid_parameter', `Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)
+      }
+
+      const name = JSON.stringify([channel, key])
+      const first = published.get(name)
+      if (first && now() <= first.until) {
+        if (first.body !== body) throw new Refusal(422, 'idempotency_key_reused', 'This key was used with other data.')
+        return answerWith(200, { id: first.id })
+      }
+
+      const id = record(events, { channel, data: JSON.parse(body) })
+      published.set(name, { id, body, until: now() + eventKeyTime })
+      return answerWith(200, { id })
+    },
+
+    'POST /v1/channels/*/revoke': (_, channel) => answerWith(200, { id: record(revocations, channel) }),
+
+    'POST /v1/grants'({ body }) {
+      const { channels, ttl = '30m' } = JSON.parse(body)
+      const time = inMilliseconds(ttl, 'ttl')
+      if (channels.length < 1 || channels.length > grantChannelsMax) {
+        throw new Refusal(422, 'invalid_body', `/channels must have 1 to ${grantChannelsMax} names`)
+      }
+      if (time <= 0 || time > grantTimeMax) throw new Refusal(422, 'invalid_body', `/ttl cannot be ${ttl}`)
+
+      const expiresAt = new Date(now() + time)
+      record(grants, { channels, expiresAt })
+      return answerWith(200, { grant: randomName(), expiresAt })
+    },
+  }
+
+  return { events, grants, revocations, routes }
+}
+
 // ---- A node in memory, for tests ----
 //
 // It answers the requests that the client would send, so encoding, options and failures take the same way as in
@@ -3633,6 +3815,7 @@ const imitatedWaitsMax = 10_000
 
 interface ImitatedNode extends Pick<StandIn, 'answer'> {
   jobs: ImitatedJobs
+  channels: ImitatedChannels
   advance(milliseconds: number): void
   /** Opens a breaker until further notice, or closes it and forgets its calls. */
   setBreaker(name: string, isOpen: boolean): void
@@ -3716,13 +3899,15 @@ function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> 
 function imitatedNode(): ImitatedNode {
   const time = testClock()
   const jobs = imitatedJobs(time)
+  const channels = imitatedChannels(time)
   const breakers = imitatedBreakers(time)
   const routes = Object.entries<Routes[string]>({
-    ...imitatedCache(time), ...jobs.routes, ...breakers.routes, 'POST /v1/metrics/events': () => answerWith(202),
+    ...imitatedCache(time), ...jobs.routes, ...channels.routes, ...breakers.routes,
+    'POST /v1/metrics/events': () => answerWith(202),
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, channels, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')
@@ -3810,6 +3995,9 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
   return {
     get jobs() { return inUse().jobs.waiting() },
     get schedules() { return inUse().jobs.schedules() },
+    get events() { return [...inUse().channels.events] },
+    get grants() { return [...inUse().channels.grants] },
+    get revocations() { return [...inUse().channels.revocations] },
     drain,
     restore,
 
@@ -3839,7 +4027,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const requests = jobRequestsOver(connection)
   const { runLeased, ...workers } = workersOver(connection, requests)
   const tribe = {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers,
+    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
     ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
   }
   return { tribe, connection, runLeased }
@@ -3878,6 +4066,9 @@ export const getJob: Tribe['getJob'] = standard.getJob
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
+export const publish: Tribe['publish'] = standard.publish
+export const grant: Tribe['grant'] = standard.grant
+export const revokeGrants: Tribe['revokeGrants'] = standard.revokeGrants
 export const breaker: Tribe['breaker'] = standard.breaker
 export const safeStripeCall: Tribe['safeStripeCall'] = standard.safeStripeCall
 export const safeEmailCall: Tribe['safeEmailCall'] = standard.safeEmailCall

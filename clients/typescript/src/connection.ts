@@ -29,6 +29,8 @@ export interface Question {
   wait?: number
   /** Ask failing nodes too, after the others. */
   insist?: boolean
+  /** Ask the next node if one does not have this route, as during an upgrade. */
+  skipsOlderNodes?: boolean
   signal?: AbortSignal | undefined
   /** Called for each request that is given up but may have taken effect. `late`: its answer, if one still comes. */
   onGivenUp?: (late: Promise<Answer | undefined>) => void
@@ -67,13 +69,19 @@ function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer 
   return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
 }
 
+/** The addresses in a list with commas. */
+const urlsIn = (list = ''): string[] => list.split(',').map(url => url.trim().replace(/\/+$/, '')).filter(url => url)
+  .map(url => url.includes('://') ? url : `http://${url}`)
+
+const withoutPassword = (url: string): string => url.replace(/\/\/.*@/, '//')
+
 export function connect(settings: Settings) {
   const platform = platformOf(settings)
   const { warn, inBackground } = platform
   const places = makePlaces<Node>()
   let nodes: Node[] | undefined
   let token: string | undefined
-  platform.checkOptions('createTribe', settings, 'url token waitUntil')
+  platform.checkOptions('createTribe', settings, 'url browserUrl token waitUntil')
   platform.onReset(() => { nodes = undefined })
 
   /** Variables are read when they are first needed: frameworks load `.env` files after they import this one. */
@@ -84,11 +92,14 @@ export function connect(settings: Settings) {
       warn('TRIBE_TOKEN has a character that no token has, and is not sent')
       token = undefined
     }
-    const urls = (settings.url ?? variable('TRIBE_URL', true) ?? '').split(',')
-    return nodes = urls.map(url => url.trim().replace(/\/+$/, '')).filter(url => url).map(url => ({
-      url: url.includes('://') ? url : `http://${url}`, idle: [], distance: 0, failingSince: 0, askAgainAt: 0,
-      doubtedUntil: 0,
-    }))
+    return nodes = urlsIn(settings.url ?? variable('TRIBE_URL', true))
+      .map(url => ({ url, idle: [], distance: 0, failingSince: 0, askAgainAt: 0, doubtedUntil: 0 }))
+  }
+
+  /** The addresses at which pages listen. */
+  function browserUrls(): string[] {
+    const urls = urlsIn(settings.browserUrl ?? variable('TRIBE_BROWSER_URL', settings.url === undefined))
+    return (urls.length ? urls : allNodes().map(node => node.url)).map(withoutPassword)
   }
 
   /** Throws if the node does not answer, or says that it does not serve now. */
@@ -168,7 +179,7 @@ export function connect(settings: Settings) {
       } catch (error) {
         if (isSignal(error)) throw error
         const { message } = describe(error)
-        const reason = `${node.url.replace(/\/\/.*@/, '//')}: ${message.replace(/\/\/\S*@/, '//')}`
+        const reason = `${withoutPassword(node.url)}: ${message.replace(/\/\/\S*@/, '//')}`
         if (question.signal?.aborted) throw new TribeError(reason)
         node.idle = []
         const wasCut = error instanceof ConnectionCut
@@ -211,12 +222,17 @@ export function connect(settings: Settings) {
     }
     let reason = 'none did lately'
     let noQuorum: Answer | undefined
+    const unknownRoutes: Answer[] = []
     const now = clock()
     const answering = all.filter(node => !node.failingSince)
       .sort((a, b) => Number(a.doubtedUntil > now) - Number(b.doubtedUntil > now))
     for (const node of [...answering, ...question.insist ? failing : []]) {
       try {
         const answer = await askNode(node, method, path, question)
+        if (question.skipsOlderNodes && answer.status === 404 && problemOf(answer).code === 'no_such_route') {
+          unknownRoutes.push(answer)
+          continue
+        }
         if (answer.status !== 503 || problemOf(answer).code !== 'no_quorum') return answer
         noQuorum = answer
         node.doubtedUntil = clock() + cutOffTime
@@ -227,6 +243,8 @@ export function connect(settings: Settings) {
       }
     }
     if (noQuorum) return noQuorum
+    // A node that did not answer may have the route, and may even have acted.
+    if (unknownRoutes.length === all.length) return unknownRoutes[0]!
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 
@@ -242,7 +260,8 @@ export function connect(settings: Settings) {
     return undefined
   }
 
-  return { ...platform, ask, tryToAsk, hasNodes: () => platform.standIn() !== undefined || allNodes().length > 0 }
+  const hasNodes = () => platform.standIn() !== undefined || allNodes().length > 0
+  return { ...platform, ask, tryToAsk, browserUrls, hasNodes }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */

@@ -1,6 +1,7 @@
 import { ownBreaker } from './breakers.js'
 import { isCallerError } from './failures.js'
 import { imitatedCache } from './imitated-cache.js'
+import { imitatedChannels, type ImitatedChannels } from './imitated-channels.js'
 import { imitatedJobs, type ImitatedJobs } from './imitated-jobs.js'
 import { answerWith, notImitated, Refusal, type Routes, type TestClock } from './imitation.js'
 import type { StandIn } from './platform.js'
@@ -15,6 +16,7 @@ const imitatedWaitsMax = 10_000
 
 export interface ImitatedNode extends Pick<StandIn, 'answer'> {
   jobs: ImitatedJobs
+  channels: ImitatedChannels
   advance(milliseconds: number): void
   /** Opens a breaker until further notice, or closes it and forgets its calls. */
   setBreaker(name: string, isOpen: boolean): void
@@ -98,13 +100,15 @@ function imitatedBreakers({ now }: TestClock): Pick<ImitatedNode, 'setBreaker'> 
 export function imitatedNode(): ImitatedNode {
   const time = testClock()
   const jobs = imitatedJobs(time)
+  const channels = imitatedChannels(time)
   const breakers = imitatedBreakers(time)
   const routes = Object.entries<Routes[string]>({
-    ...imitatedCache(time), ...jobs.routes, ...breakers.routes, 'POST /v1/metrics/events': () => answerWith(202),
+    ...imitatedCache(time), ...jobs.routes, ...channels.routes, ...breakers.routes,
+    'POST /v1/metrics/events': () => answerWith(202),
   }).map(([pattern, route]) => ({ pattern: new RegExp(`^${pattern.replace(/\*/g, '([^/]*)')}$`), route }))
 
   return {
-    jobs, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
+    jobs, channels, advance: time.advance, end: time.end, setBreaker: breakers.setBreaker,
 
     async answer(method, target, { body = '', headers = {}, signal }) {
       const [path, search = ''] = target.split('?')

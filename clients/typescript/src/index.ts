@@ -2,6 +2,7 @@ import { adminOver } from './admin.js'
 import type { Settings, TestOptions, TestTribe, Tribe } from './api.js'
 import { breakersOver } from './breakers.js'
 import { cacheOver } from './cache.js'
+import { channelsOver } from './channels.js'
 import { connect, type Connection } from './connection.js'
 import { jobRequestsOver, jobsOver } from './jobs.js'
 import { metricsOver } from './metrics.js'
@@ -16,7 +17,7 @@ function assemble(settings: Settings): { tribe: Tribe; connection: Connection; r
   const requests = jobRequestsOver(connection)
   const { runLeased, ...workers } = workersOver(connection, requests)
   const tribe = {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers,
+    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
     ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
   }
   return { tribe, connection, runLeased }
@@ -55,6 +56,9 @@ export const getJob: Tribe['getJob'] = standard.getJob
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob
+export const publish: Tribe['publish'] = standard.publish
+export const grant: Tribe['grant'] = standard.grant
+export const revokeGrants: Tribe['revokeGrants'] = standard.revokeGrants
 export const breaker: Tribe['breaker'] = standard.breaker
 export const safeStripeCall: Tribe['safeStripeCall'] = standard.safeStripeCall
 export const safeEmailCall: Tribe['safeEmailCall'] = standard.safeEmailCall

@@ -74,6 +74,10 @@ export function jobOf(
   }
 }
 
+/** The caller's key, or else a new one. A header holds ASCII only. */
+export const idempotencyHeader = (key: string | undefined): Record<string, string> =>
+  ({ 'Idempotency-Key': key ? String(key).replace(/[^ -~]+/g, segment) : newKey() })
+
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
@@ -100,7 +104,7 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
   }
 
   /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
-  async function askQueue(queue: string, path: string, content: object, question: Question) {
+  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking) {
     try {
       const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
       outages.delete(queue)
@@ -154,10 +158,9 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-      // A header holds ASCII only.
-      const key = idempotencyKey ? String(idempotencyKey).replace(/[^ -~]+/g, segment) : newKey()
+      const headers = idempotencyHeader(idempotencyKey)
       const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers: { 'Idempotency-Key': key } })
+        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers })
       return { id, duplicate: duplicate === true }
     },
 
