@@ -5,17 +5,21 @@ import os
 import re
 import shutil
 import subprocess
+from contextlib import ExitStack
 
 import pytest
 from certificates import Certificate
 from cluster import tribe
+from http_client import Connection, render_request
 from job_clusters import planned
 from resp_client import RESPConnection
-from servers import REPOSITORY, TRIBE, Server, free_port
+from servers import REPOSITORY, TRIBE, Server, Tribe, free_port
 from waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the recipes are for root")
 DEPLOY = REPOSITORY / "scripts/deploy"
+# HAProxy's limits are divided by this.
+SCALE = 1000
 
 
 @pytest.mark.parametrize("name", ["compose", "kubernetes"])
@@ -30,15 +34,17 @@ def test_the_settings_for_containers_pass_with_the_secrets_of_the_manual(tmp_pat
 
 
 class HAProxy(Server):
-    """The shipped file, with this test's addresses and certificates."""
+    """The shipped file, with this test's addresses and certificates, and smaller limits."""
 
     name = "haproxy"
 
     def __init__(self, nodes, authority):
         super().__init__()
         self.resp_port, self.own = free_port(), Certificate(self.folder, names=("tribe.example.com",))
+        self.browser_port = free_port()
         (self.folder / "tribe.pem").write_text(self.own.pem + self.own.key.read_text())
         changes = {"bind :8443": f"bind 127.0.0.1:{self.port}", "bind :6380": f"bind 127.0.0.1:{self.resp_port}",
+                   "bind :443": f"bind 127.0.0.1:{self.browser_port}",
                    "/etc/haproxy": str(self.folder), "/etc/ssl/certs/ca-certificates.crt": str(authority)}
         for number, node in enumerate(nodes, 1):
             changes[f"tribe{number}.example.com:8443"] = f"127.0.0.1:{node.port}"
@@ -47,6 +53,7 @@ class HAProxy(Server):
         for old, new in changes.items():
             assert old in text
             text = text.replace(old, new)
+        text = re.sub(r"maxconn (\d+)", lambda found: f"maxconn {int(found[1]) // SCALE}", text)
         (self.folder / "haproxy.cfg").write_text(text)
 
     def command(self) -> list[str]:
@@ -82,6 +89,36 @@ def test_haproxy_serves_both_ports_when_a_node_is_killed_and_none_without_a_majo
             assert [count for _ in range(3) for count in proxy.count_twice()] == [*range(7, 13)]
             cluster["n2"].kill()
             wait_until(lambda: b"No server is available" in proxy.ask("PING")[1], "the last node is left out", 30, 0.2)
+
+
+def test_the_application_gets_through_haproxy_while_browsers_fill_their_section(tmp_path):
+    files = Certificate(tmp_path, names=tuple(f"tribe{number}.example.com" for number in (1, 2, 3)))
+    with Tribe(tls=files) as node, HAProxy([node] * 3, files.authority) as proxy, ExitStack() as streams:
+        def ask(port, method, path, body=None):
+            with Connection(port, tls=proxy.own.client()) as client:
+                return client.request(method, path, body=body)
+
+        def read_until(stream, text):
+            while text not in stream.buffer:
+                data = stream.socket.recv(4096)
+                assert data, stream.buffer
+                stream.buffer += data
+
+        path = "/v1/listen?grant=" + ask(proxy.port, "POST", "/v1/grants", b'{"channels": ["news"]}').json()["grant"]
+        assert ask(proxy.port, "GET", path).status == 403
+        assert ask(proxy.browser_port, "GET", "/livez").status == 403
+
+        for _ in range(20_000 // SCALE):
+            stream = streams.enter_context(Connection(proxy.browser_port, tls=proxy.own.client()))
+            stream.send(render_request("GET", path, stream.host))
+            read_until(stream, b"position")
+        with Connection(proxy.browser_port, timeout=1) as surplus, pytest.raises(TimeoutError):
+            proxy.own.client().wrap_socket(surplus.socket, server_hostname="127.0.0.1")
+
+        with RESPConnection(proxy.resp_port, tls=proxy.own.client()) as redis:
+            assert redis.pipeline([["INCR", "n"]]) == [1]
+        assert ask(proxy.port, "POST", "/v1/channels/news/events", b'"on sale"').status == 200
+        read_until(stream, b"on sale")
 
 
 def test_the_manual_lets_a_node_drain_until_haproxy_has_noticed():
