@@ -1,7 +1,7 @@
 // The nodes of the cluster, and draining them.
 
 import { h } from '../dom.js'
-import { get, post, segment } from '../api.js'
+import { get, post, request, segment } from '../api.js'
 import { ago, bytes, count, exact, full, milliseconds, percent, plural, span } from '../format.js'
 import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
@@ -12,6 +12,8 @@ let status = null
 let partitions = null
 /** @type {?Resource} When the nodes that are down were last seen. */
 let lastSeen = null
+/** @type {?Resource} How many clients listen to channels, at all nodes together. */
+let listeners = null
 
 export const cluster = {
   title: 'Cluster',
@@ -23,6 +25,7 @@ export const cluster = {
     let placement = null
     let formerDown = null
     partitions = new Resource((signal) => get('/v1/cluster/partitions', signal), 60_000)
+    listeners = new Resource(countListeners, 10_000)
     // The list of partitions is long, so it is reloaded early only when their numbers change.
     status = new Resource(async (signal) => {
       const found = await get('/v1/cluster/status', signal)
@@ -40,6 +43,7 @@ export const cluster = {
     return () => {
       status.stop()
       partitions.stop()
+      listeners.stop()
       lastSeen?.stop()
     }
   },
@@ -52,6 +56,7 @@ export const cluster = {
         ? [
             issues(found),
             live.now && backup(live.now),
+            listeners.data > 0 && liveEvents(listeners.data),
             h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)),
             map(found),
             jobs(found)
@@ -60,6 +65,14 @@ export const cluster = {
     ]
   }
 }
+
+async function countListeners(signal) {
+  const metrics = await (await request('GET', '/metrics?scope=cluster', undefined, signal)).text()
+  return Number(/^tribe_channel_listeners (\d+)/m.exec(metrics)?.[1] ?? 0)
+}
+
+const liveEvents = (total) =>
+  section('Live events', { key: 'events' }, h.p({ class: 'headline listeners' }, plural(total, 'listener')))
 
 /** These issues are only text, so the list as a whole gets the tone of the worst. */
 const issues = ({ issues: found }) =>
