@@ -2,6 +2,7 @@
 import argparse
 import sys
 
+import bench_channels
 import bench_cluster
 import bench_connections
 import bench_count
@@ -27,7 +28,7 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
-           "groups": bench_groups, "writes": bench_writes}
+           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses"}
 
