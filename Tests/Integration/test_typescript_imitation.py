@@ -224,3 +224,30 @@ def test_outages_open_a_breaker_and_mistakes_do_not(run: Run) -> None:
         }""")
     in_time(run, "await tribe.breaker(key + 503).call(() => false, true)")
     assert run("return tribe.breaker(key + 402).call(() => 'called', 'refused')") == "called"
+
+
+def test_an_idempotency_key_adds_one_event_to_each_channel(run: Run) -> None:
+    first, again, elsewhere, changed = run("""
+        const send = (channel, data) =>
+          tribe.publish(channel, data, { idempotencyKey: 'clé' }).then(({ id }) => id, error => error.code)
+        return [await send(key, 1), await send(key, 1), await send(`${key}/é ?`, 2), await send(key, 2)]""")
+    assert first == again != elsewhere and elsewhere.replace("-", "").isdigit()
+    assert changed == "idempotency_key_reused"
+
+
+@pytest.mark.parametrize("call, outcome", [
+    ("publish('é'.repeat(64), undefined)", "id"),
+    ("publish(key, 'x'.repeat(16382), { idempotencyKey: 'k'.repeat(512) })", "id"),
+    ("publish(key, 'x'.repeat(16383))", "413 payload_too_large"),
+    ("publish(key, 1, { idempotencyKey: 'k'.repeat(513) })", "422 invalid_parameter"),
+    ("revokeGrants(key)", "id"),
+    ("grant(names(32), { ttl: '1h' })", "grant expiresAt urls"),
+    ("grant(names(33))", "422 invalid_body"),
+    ("grant([])", "422 invalid_body"),
+    ("grant([key], { ttl: 3601 })", "422 invalid_body"),
+    ("grant([key], { ttl: 0 })", "422 invalid_body")])
+def test_channels_have_their_limits(run: Run, call: str, outcome: str) -> None:
+    assert run("""
+        const names = length => Array.from({ length }, (_, index) => key + index)
+        const members = answer => Object.keys(answer).filter(name => answer[name]).join(' ')
+        return eval(`tribe.${call}`).then(members, error => `${error.status} ${error.code}`)""", call=call) == outcome
