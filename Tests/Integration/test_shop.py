@@ -8,6 +8,7 @@ import urllib.request
 from collections import Counter
 
 import pytest
+from browser import Browser
 from cluster import Cluster, ClusterMember
 from expectations import is_served
 from job_groups import wait_until_settled
@@ -250,10 +251,42 @@ def test_no_page_fails_and_no_mail_is_lost_when_a_node_is_killed(cluster, shop):
     assert set(shop.mails().values()) == {1}
 
 
+def test_a_page_shows_the_progress_of_a_booking_while_its_node_is_killed(start_cluster):
+    cluster = start_cluster(settings={"replicas": 3, "groups": {"durable": True}})
+    lines = ["Your booking is paid.", "Your seat is confirmed.", "How was your tour?",
+             "Your guide has been paid. Thank you!"]
+    with Shop(cluster) as shop, Browser() as browser:
+        # The tour is over, so its job waits only for the review.
+        booking = ask(f"{shop.url}/bookings", {"tour": 1, "email": "ada@example.com", "date": "2020-01-01"})[1]["id"]
+        page = browser.open(f"{shop.url}/booking?booking={booking}")
+        page.wait("document.querySelector('h1').textContent === 'Old town on foot'", "the page has loaded", 60)
+
+        def shown() -> list[str]:
+            shop.follow_bookings()
+            return page.evaluate("[...document.querySelectorAll('li')].map(line => line.textContent)")
+
+        def requested(path: str) -> list[str]:
+            return [request["url"].partition(path)[0] for request in page.requests if path in request["url"]]
+
+        wait_until(lambda: shown() == lines[:3], "the first lines appear", 60, 0.2)
+        next(node for node in cluster.nodes if node.url == requested("/v1/listen")[-1]).kill()
+        review = {"booking": booking, "stars": 5}
+        wait_until(lambda: ask(f"{shop.url}/reviews", review)[0] == 200, "the review is taken", 60, 0.2)
+        wait_until(lambda: shown() == lines, "the last line appears", 90, 0.2)
+        assert len(requested("/progress")) == 1
+
+        page.go(f"{shop.url}/booking?booking={booking}")
+        page.wait("document.querySelectorAll('li').length === 4", "a later visit loads all lines", 60)
+        page.go(f"{shop.url}/booking?booking=unknown")
+        page.wait("document.querySelector('.denied')", "a stranger is denied", 60)
+
+
 def test_the_shop_that_the_packages_install_takes_a_booking_and_mails_it(cluster, tmp_path):
     subprocess.run([REPOSITORY / "scripts/deploy/manual", tmp_path], check=True)
     shop = Shop(cluster)
     shop.root = tmp_path
     with shop:
+        with urllib.request.urlopen(f"{shop.url}/tribe-browser.js", timeout=20) as script:
+            assert b"EventSource" in script.read()
         assert shop.book(1)["payment"] == "paid"
         wait_until(lambda: shop.run_cron() == 200 and shop.mails(), "the mail is sent", 30)

@@ -20,7 +20,7 @@ export async function addTour({ name, price, seats }) {
 }
 
 export async function addBooking(booking) {
-  bookings.push({ ...booking, hasJob: false })
+  bookings.push({ ...booking, hasJob: false, progress: [] })
   return bookings.at(-1)
 }
 
@@ -40,6 +40,12 @@ export async function takeSeat(booking) {
   const taken = bookings.filter(other => other.hasSeat && other.tour === booking.tour && other.startsAt === booking.startsAt)
   booking.hasSeat ||= taken.length < (seats ?? Infinity)
   return booking.hasSeat
+}
+
+/** Adds each text once, and returns its index. */
+export async function addProgress({ progress }, text) {
+  if (!progress.includes(text)) progress.push(text)
+  return progress.indexOf(text)
 }
 
 export async function countBookings() {

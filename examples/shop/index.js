@@ -6,6 +6,7 @@
 
 import { startMail, startPayments } from './services.js'
 import { serve } from './serve.js'
+import * as progress from './progress.js'
 import * as shop from './shop.js'
 
 process.env.TRIBE_URL ??= 'http://localhost:8080,http://localhost:8081,http://localhost:8082'
@@ -22,6 +23,10 @@ const url = await serve({
   'POST /bookings': shop.book,
   'POST /reviews': shop.review,
   'GET /payment': shop.showPayment,
+  'GET /booking': progress.page,
+  'GET /tribe-browser.js': progress.script,
+  'GET /progress': progress.show,
+  'POST /api/live': progress.giveGrant,
   'POST /api/jobs': shop.jobs,
   'POST /cron/mail': shop.sendMail,
   'POST /cron/bookings': shop.followBookings,
@@ -69,6 +74,8 @@ The shop is open. Look at the tours: slow the first time, then from the cache.
     curl ${url}/tours
 
 Book one. A job with steps confirms the booking, and ${mailing}
+
+To watch its progress live, open ${url}/booking?booking=ID in a browser, with the booking's id.
 
 The booking's job now waits: for the day before the tour, for the tour, and for a review. "Run now" skips a wait, at
 ${node}/#/jobs?queue=bookings. To send the review, use the booking's id:

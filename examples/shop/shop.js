@@ -9,6 +9,7 @@ import {
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
 import { resendAt, stripeAt } from './libraries.js'
+import * as progress from './progress.js'
 
 const hour = 3_600_000
 const day = 24 * hour
@@ -76,23 +77,30 @@ export async function followBooking({ id }, { step }) {
   const mail = subject => async key => {
     await enqueue('send_mail', { to: booking.email, subject }, { queue: 'shop-mail', idempotencyKey: key })
   }
+  const show = (name, text) => step.run(`show ${name}`, key => progress.report(booking, text, key))
 
   await step.run('acknowledge', mail(`Your booking: ${booking.tour}`))
   const payment = await step.run('settle payment', () => settlePayment(booking))
+  await show('payment', `Your booking is ${payment}.`)
   const { failure } = await step.try('confirm the seat', () => confirmSeat(booking))
   if (failure) {
     if (payment === 'paid') await step.run('refund', key => refund(booking, key))
     await step.run('apologise', mail(`Cancelled: ${booking.tour}`))
+    await show('cancellation', 'Sorry, we have no seat for you. Any payment is refunded.')
     return
   }
+  await show('seat', 'Your seat is confirmed.')
 
   if (booking.startsAt - booking.bookedAt > day) {
     await step.sleep('the day before', new Date(booking.startsAt - day))
     await step.run('remind', mail(`Tomorrow: ${booking.tour}`))
+    await show('reminder', 'Your tour is tomorrow.')
   }
   await step.sleep('the tour', new Date(booking.startsAt + 2 * hour))
+  await show('question', 'How was your tour?')
   const review = await step.waitFor('review', '3d')
   await step.run('pay the guide', key => database.addPayout(key, { booking: id, hasBonus: review?.data.stars === 5 }))
+  await show('thanks', 'Your guide has been paid. Thank you!')
 }
 
 export const showPayment = withMetrics(async request => {

@@ -26,6 +26,8 @@ test('while payments are down, a booking is due on arrival and still confirmed',
   const response = await shop.book(post('/bookings', { tour: 1, email: 'ada@example.com' }))
   assert.equal((await response.json()).payment, 'due on arrival')
   assert.deepEqual(await mailsAfter(0), ['Your booking: Old town on foot'])
+  const shown = tribe.events.map(({ data }) => data.text)
+  assert.deepEqual(shown, ['Your booking is due on arrival.', 'Your seat is confirmed.'])
 })
 
 test('guests are reminded the day before, and the guide is paid after a review or three days', async () => {
