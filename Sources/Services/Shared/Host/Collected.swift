@@ -1,6 +1,6 @@
 import Reactor
 
-/// Collects the answers of so many loops or nodes. Used on one loop.
+/// Collects the answers of a given number of loops or nodes. Used on one loop.
 package final class Collected<Element: Sendable>: @unchecked Sendable {
     // Only the loop that waits touches it.
 

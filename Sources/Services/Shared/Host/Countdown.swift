@@ -1,6 +1,6 @@
 import Reactor
 
-/// Does something when so many have arrived. Used on one loop.
+/// Runs an action after a given number of calls to `arrive`. Used on one loop.
 package final class Countdown: @unchecked Sendable {
     // Only the loop that waits touches it.
 

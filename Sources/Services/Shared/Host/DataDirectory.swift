@@ -2,12 +2,12 @@ package import Cluster
 package import Reactor
 package import Settings
 
-/// The folder of what a node keeps (`dataDir`): who it is, and what was fixed when it first started.
+/// A node's data folder (`dataDir`), which records its identity and the settings that were fixed at its first start.
 ///
-/// Held by a lock for as long as the node runs: two processes on one folder would be one node twice.
+/// The folder is locked while the node runs, because two processes that shared it would have the same identity.
 package final class DataDirectory: Sendable {
     package let identity: NodeIdentity
-    /// The start before this one that others could hear of (`noteJoining`); nil: there was none.
+    /// The last earlier start that other nodes could have heard of (see `noteJoining`), if any.
     package let formerBoot: BootID?
     private let settings: NodeSettings
     /// The settings that may not change after the first start.
@@ -18,24 +18,25 @@ package final class DataDirectory: Sendable {
     package enum Fault: Error {
         case unusable(HostFile.Fault)
         case inUse(path: String)
-        /// The record cannot be read. It is left as it is: what belongs to it may still be of use.
+        /// `node.json` cannot be read. It is left untouched, because the data that belongs to it may still be useful.
         case unreadable(path: String, reason: String)
         case ofAnotherNode(id: String)
-        /// See `KeptRoster.ambiguous`. `generation`: of the kept roster.
+        /// See `KeptRoster.ambiguous`. `generation` is that of the stored roster.
         case moved(from: String, generation: Int)
-        /// Settings that may not change: key, and the value of the first start.
+        /// Fixed settings that were changed, each with its value from the first start.
         case changed([(setting: Setting, recorded: Int)])
     }
 
     private static let recordBytesMax = 64 << 10
     private static let sectorBytes = 512
 
-    /// Makes the folder (mode 0700) and the record, if this is the first start; else reads it.
+    /// Creates the folder (mode 0700) and `node.json` on the first start, and reads the file on later ones.
     package init(of settings: NodeSettings, _ table: SettingsTable, at path: String) throws(Fault) {
         let file = "\(path)/node.json"
         folder = path
         self.settings = settings
         fixed = table.all.filter { $0.reload == .fixed }
+
         let held: FileLock?
         do throws(HostFile.Fault) {
             try HostFile.makeFolder(path)
@@ -45,6 +46,7 @@ package final class DataDirectory: Sendable {
         }
         guard let held else { throw .inUse(path: path) }
         lock = held
+
         guard HostFile.status(of: file) != nil else {
             identity = .random(id: settings.nodeID)
             formerBoot = nil
@@ -55,10 +57,11 @@ package final class DataDirectory: Sendable {
             }
             return
         }
+
         let (former, joined) = try Self.read(file, settings, fixed)
         formerBoot = joined
         identity = NodeIdentity(id: former.id, uid: former.uid, boot: NodeIdentity.nextBoot(after: former.boot))
-        // Before anybody hears of it: a later start must be above it.
+        // Store the boot id before any peer sees it, because the next start must choose a higher one.
         do throws(HostFile.Fault) {
             try Self.update(file, with: Self.record(identity, joined: joined, settings, fixed))
         } catch {
@@ -66,8 +69,8 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// From here on others may count on what this start holds. One that fails before has changed nothing, and what was
-    /// kept at the last one is still the newest.
+    /// Records that other nodes may now rely on this run's data. A start that fails before this call has changed
+    /// nothing, so the data that the previous run saved is still the newest.
     package func noteJoining() throws(Fault) {
         do throws(HostFile.Fault) {
             try Self.update(
@@ -77,7 +80,7 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// On a full disk the record is changed in place, where it fits into one sector.
+    /// Replaces the file. If that fails, as on a full disk, overwrites it in place, provided that it fits one sector.
     private static func update(_ file: String, with record: [UInt8]) throws(HostFile.Fault) {
         do throws(HostFile.Fault) {
             try HostFile.replace(file, with: record)
@@ -104,8 +107,8 @@ package final class DataDirectory: Sendable {
     /// The nodes that `rosterFile` no longer has and that still hand over their data, written as a roster.
     private var departuresFile: String { "\(folder)/departures" }
 
-    /// The kept roster, if it counts beside that of the settings, and the nodes that this one was linked to when it
-    /// stopped. Blocking, for the start.
+    /// Returns the stored roster, if it is still valid given the one in the settings, and the nodes that this one was
+    /// linked to when it stopped. Blocks, so call it only at startup.
     package func keptMembers(file: Roster) throws(Fault) -> (roster: Roster?, company: [RosterNode]) {
         guard let kept = try keptRoster() else { return (nil, []) }
         switch KeptRoster(kept, file: file, own: identity.peer.id) {
@@ -117,8 +120,8 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// The newest roster that this node has adopted; nil: none. One that cannot be read, or is of a cluster of another
-    /// name, is set aside. Blocking, for the start.
+    /// Returns the newest roster that this node has adopted, if any. A roster that is unreadable or has another cluster
+    /// name is set aside. Blocks, so call it only at startup.
     func keptRoster() throws(Fault) -> Roster? {
         guard HostFile.status(of: rosterFile) != nil else { return nil }
         if let text = try? HostFile.contents(of: rosterFile, bytesMax: RosterText.bytesMax),
@@ -160,7 +163,7 @@ package final class DataDirectory: Sendable {
         }
     }
 
-    /// Keeps a roster, also over a power cut. Blocking: not on a loop.
+    /// Stores a roster so that it survives a power cut. Blocks, so never call it on a loop.
     func keep(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {
         if departing.isEmpty {
             forgetDepartures()
@@ -177,7 +180,8 @@ package final class DataDirectory: Sendable {
 
     private var groupsFile: String { "\(folder)/groups" }
 
-    /// A file that cannot be read counts as `switched`: the node then serves no old group, and asks its peers.
+    /// An unreadable file counts as `switched`: the node then does not serve the old, non-durable databases 8 to 15,
+    /// and asks its peers.
     package var groupMode: DurableMode {
         guard HostFile.status(of: groupsFile) != nil else { return .off }
         let bytes = try? HostFile.contents(of: groupsFile, bytesMax: Self.sectorBytes)
@@ -224,21 +228,24 @@ package final class DataDirectory: Sendable {
         } catch {
             throw .unreadable(path: file, reason: "\(error)")
         }
+
         let root = document.root
         guard root.member("format")?.integer(as: Int.self) == 1, let id = root.member("id")?.string,
             let text = root.member("uid")?.string, let uid = UUIDText.parse(text)
         else { throw .unreadable(path: file, reason: "it is not a node record, or a later version wrote it") }
         guard id == settings.nodeID else { throw .ofAnotherNode(id: id) }
+
         var changed: [(setting: Setting, recorded: Int)] = []
         for setting in fixed {
             guard let recorded = root.member("fixed")?.member(setting.key)?.integer(as: Int.self) else { continue }
             if setting.value(settings) != .number(recorded) { changed.append((setting, recorded)) }
         }
         guard changed.isEmpty else { throw .changed(changed) }
+
         var boot: UInt64 = 0
-        // Records of before have none.
+        // Older records lack this field.
         if let recorded = root.member("boot")?.integer(as: UInt64.self) { boot = recorded }
-        // Each start is above the last one.
+        // The next start needs a higher number.
         guard boot < .max else { throw .unreadable(path: file, reason: "its last start is numbered \(boot)") }
         var joined = boot
         if let recorded = root.member("joined")?.integer(as: UInt64.self) { joined = recorded }

@@ -1,4 +1,4 @@
-/// How the open files that a node may have are shared out.
+/// Divides a node's file descriptors among their uses.
 package struct DescriptorShares {
     /// The process's file descriptor limit.
     package let limit: Int
@@ -9,12 +9,11 @@ package struct DescriptorShares {
         self.loops = loops
     }
 
-    /// Clients of one loop and port for whom there was no room, and who are told so, at a time. Further ones are closed
-    /// at once.
+    /// How many clients over the connection limit can be sent an error at a time, per loop and port. Further
+    /// connections are closed at once.
     package var turnedAway: Int { min(512, max(2, limit / (100 * loops))) }
 
-    /// Connections of HTTP and of the Redis protocol each, so that neither takes the descriptors of the other. What is
-    /// left is for clients that are turned away, a few for each loop, the listeners, standard streams, links of other
-    /// nodes, and files.
+    /// The connection limit for HTTP and for Redis each, so that neither takes the other's descriptors. The rest is
+    /// reserved for clients that are turned away, a few per loop, listeners, standard streams, peer links and files.
     package var connections: Int { max(16, (limit - 192 - 16 * loops - 3 * turnedAway * loops) / 2) }
 }

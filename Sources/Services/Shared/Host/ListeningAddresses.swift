@@ -11,7 +11,7 @@ package import Settings
 package struct ListeningAddresses {
     package let http: SocketAddress
     package let resp: SocketAddress
-    /// Nil: the node has no peers.
+    /// Nil if the node has no peers.
     package let peer: SocketAddress?
     /// Further addresses of the roster's host that this machine has. The same ports are opened there.
     package private(set) var otherHosts: [String] = []
@@ -28,7 +28,7 @@ package struct ListeningAddresses {
     private static let ownAddress = "127.0.1.1"
     private static let everyAddress = "0.0.0.0"
 
-    /// Asks the system's resolver, which may take seconds: not on a loop.
+    /// Calls the system's resolver, which may block for seconds, so never call it on a loop.
     package init(of settings: NodeSettings) throws {
         if let listen = settings.listen, let own = settings.ownNode {
             self.http = try SocketAddress(host: listen, port: UInt16(own.http))
@@ -39,6 +39,7 @@ package struct ListeningAddresses {
             includesIPv6 = listen == Self.everyAddress && Self.mayOpenIPv6(settings)
             return
         }
+
         name = settings.ownNode.map(\.host).flatMap { SocketAddress.isNumeric(host: $0) ? nil : $0 }
         guard let own = settings.ownNode else {
             http = try SocketAddress.resolve(settings.http)[0]
@@ -47,16 +48,18 @@ package struct ListeningAddresses {
             ownName = nil
             return
         }
+
         let all = try SocketAddress.resolve(own.peerAddress)
         let local = all.filter(\.isLocal).map(\.host)
         let hidden = all.first { Self.isLoopbackHereAlone(own, at: $0, in: settings.roster) }
-        // Without a local one, binding the first gives the error.
+        // If no address is local, use the first, so that binding it reports the error.
         let host = hidden == nil ? local.first ?? all[0].host : Self.everyAddress
         http = try SocketAddress(host: host, port: UInt16(own.http))
         resp = try SocketAddress(host: host, port: UInt16(own.resp))
         peer = try SocketAddress(host: host, port: UInt16(own.peer))
         ownName = hidden.map { (own.host, $0.host) }
         includesIPv6 = hidden != nil && Self.mayOpenIPv6(settings)
+
         guard hidden == nil, !local.isEmpty else { return }
         otherHosts = Array(local.dropFirst())
         foreignHosts = all.map(\.host).filter { !local.contains($0) }
@@ -83,14 +86,14 @@ package struct ListeningAddresses {
         guard address.isLoopback, !own.isLoopback else { return false }
         let others = roster.filter { $0.host != own.host }
         guard address.host != ownAddress else { return !others.isEmpty }
-        // Names of one machine, as in a developer's hosts file, are all loopback.
+        // If all names resolve to loopback, as in a developer's hosts file, the whole cluster is on this machine.
         return others.contains { other in
             (try? SocketAddress.resolve(other.peerAddress))?.contains { !$0.isLoopback } ?? false
         }
     }
 
-    /// `address` as clients and other nodes are told of it. They know a node by the name in the roster, and so does its
-    /// certificate: a client of clusters that was given the address would refuse to connect.
+    /// The form of `address` that is announced to clients and other nodes. It uses the roster's host name, because the
+    /// certificate does too: a cluster client that was given the IP address would refuse to connect.
     package func announced(_ address: SocketAddress) -> String {
         name.map { "\($0):\(address.port)" } ?? address.description
     }

@@ -28,9 +28,9 @@ package final class LiveSettings: Sendable {
 
     static let slowLogMicrosecondsDefault: Int64 = 10_000
     static let slowLogLengthDefault = 128
-    /// An entry may take 6 KB, and each loop keeps so many.
+    /// The upper limit of `slowLogLength`. Each loop has its own log, and an entry may take 6 KB.
     package static let slowLogLengthCeiling = 10_000
-    /// Below this (µs) every command is measured, those too that take constant time.
+    /// If the slow log's threshold is below this (µs), even constant-time commands are timed.
     static let measuringAllBelow: Int64 = 1_000
 
     init(_ settings: NodeSettings) {
@@ -60,15 +60,15 @@ package final class LiveSettings: Sendable {
         return hasDurableGroups ? shown.durable : shown
     }
 
-    /// Whether `database` may have named a group that is not durable.
+    /// Whether `database(_:)` may have returned one of the old, non-durable databases 8 to 15.
     package var hasServedOldGroups: Bool { oldGroupsServed.load(ordering: .sequentiallyConsistent) }
 
-    /// Whether the database is a group that its number no longer stands for.
+    /// Whether this is the variant (durable or not) of a database from 8 to 15 that its number no longer selects.
     package func isOutdated(_ database: DatabaseID) -> Bool {
         database.isGroup && database.isDurable != hasDurableGroups
     }
 
-    /// Takes over what a reload brings, but for `clientsMax`, which CONFIG SET may have changed.
+    /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.
     package func adopt(_ settings: NodeSettings) {
         output.store(settings.outputMax, ordering: .relaxed)
         upstashBody.store(settings.upstashBodyMax, ordering: .relaxed)
@@ -82,14 +82,14 @@ package final class LiveSettings: Sendable {
         fileGeneration.store(settings.generation, ordering: .relaxed)
     }
 
-    /// Takes over a roster that is in force, whichever node it came from.
+    /// Applies the roster in force, whichever node it came from.
     func adopt(_ roster: Roster) {
         copies.store(roster.replicas, ordering: .relaxed)
     }
 }
 
 extension LiveSettings {
-    /// Commands that take longer (µs) are slow; below zero: none is.
+    /// Commands that take longer than this (µs) go into the slow log. A negative value disables it.
     package var slowLogMicroseconds: Int64 {
         get { slowThreshold.load(ordering: .relaxed) }
         set { slowThreshold.store(newValue, ordering: .relaxed) }
@@ -100,13 +100,13 @@ extension LiveSettings {
         set { slowLength.store(newValue, ordering: .relaxed) }
     }
 
-    /// How long a client of the Redis protocol may be silent before its connection is closed; 0: for ever.
+    /// How long (ms) a Redis client may be idle before its connection is closed. 0 means no limit.
     package var silenceMax: UInt64 {
         get { silentMilliseconds.load(ordering: .relaxed) }
         set { silentMilliseconds.store(newValue, ordering: .relaxed) }
     }
 
-    /// Stalls of a loop that are at least so long (ms) are kept; zero: none is.
+    /// Loop stalls of at least this length (ms) are recorded. 0 disables recording.
     package var latencyMilliseconds: Int64 {
         get { latencyThreshold.load(ordering: .relaxed) }
         set { latencyThreshold.store(newValue, ordering: .relaxed) }
@@ -116,7 +116,7 @@ extension LiveSettings {
 
     package func makeSlowLogID() -> UInt64 { latestSlowID.add(1, ordering: .relaxed).oldValue }
 
-    /// Connections of the Redis protocol.
+    /// The maximum number of Redis connections.
     package var clientsMax: Int {
         get { clients.load(ordering: .relaxed) }
         set { clients.store(newValue, ordering: .relaxed) }

@@ -45,7 +45,7 @@ package final class LoopParts {
     private let firstCluster: NodeCluster?
     private var hostNames: HostNames { didSet { api.adopt(hosts: hostNames.all) } }
 
-    /// On the loop. `nodeCluster`: on the first.
+    /// Call it on `loop`. Only the first loop gets a `nodeCluster`.
     package init(node: NodeContext, loop: EventLoop, nodeCluster: NodeCluster?) {
         self.node = node
         self.loop = loop
@@ -54,11 +54,13 @@ package final class LoopParts {
         api = APIService(node: node, loop: loop, access: access)
         hostNames = HostNames(roster: node.settings.rosterHostNames, settings: node.settings.hostNames)
         firstCluster = nodeCluster
+
         loop.occupant = self
         api.adopt(hosts: hostNames.all)
         for service in node.services.all {
             if let part = service.attach(to: self) { services.append(part) }
         }
+
         loop.lagWatcher = { [unowned self] lateness in
             for part in services { part.look(lateness: lateness) }
             // Only the first loop hears from peers, so a stall on another loop does not explain their silence.
@@ -79,7 +81,7 @@ package final class LoopParts {
         preconditionFailure("no service has attached a \(type)")
     }
 
-    /// Settings have changed; those that are looked at with each request are in `NodeContext.live`. On the loop.
+    /// Applies changed settings on this loop. Those that each request reads are in `NodeContext.live`.
     package func adopt(_ settings: NodeSettings) {
         for part in services { part.adopt(settings) }
         hostNames.settings = settings.hostNames
@@ -88,7 +90,7 @@ package final class LoopParts {
     /// The roster has changed.
     func adopt(hosts: [String]) { hostNames.roster = hosts }
 
-    /// For connections from now on; nil: they are plain.
+    /// Applies to new connections. Nil means plain TCP.
     package func adopt(_ tls: TLSContext?) {
         for part in services { part.adopt(tls) }
         hostNames.certificate = tls?.certificate?.hostNames ?? []

@@ -7,7 +7,7 @@ package struct LoopReading: Sendable {
     package let loop: LoopStatistics
     package let connections: Int
     package let requests: RequestMetrics
-    /// To other nodes; on the first loop.
+    /// The links to other nodes. Empty except on the first loop.
     package let links: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)]
 
     // Services add the rest. A node's figure is the sum over its loops.
@@ -18,7 +18,7 @@ package struct LoopReading: Sendable {
     package var memoryBudget = 0
     /// Connections to the ports of services.
     package var clients = 0
-    /// Metrics that describe this node alone, also where the others cover the cluster.
+    /// Metrics that always describe this node alone, even when other metrics cover the whole cluster.
     package var families: [MetricFamily] = []
 
     init(of loop: EventLoop) {

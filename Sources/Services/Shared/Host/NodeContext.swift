@@ -6,20 +6,20 @@ package import Web
 
 /// Node-wide state that every part may read. It is created at startup and is immutable, except for a few atomics.
 package final class NodeContext: Sendable {
-    /// As the node was started; `live` has what may have changed since.
+    /// The settings at startup. `live` has those that may have changed since.
     package let settings: NodeSettings
     package let identity: NodeIdentity
     package let group: LoopGroup
     package let services: NodeServices
     package let api: API
-    /// One table for all loops: what it knows of the use of a token is the node's. Later ones are in `LoopAccess`.
+    /// All loops share one table, so rate limits apply to the whole node. `LoopAccess` has the current table.
     let tokensAtStart: TokenTable?
-    /// Later ones are in `LoopCluster`.
+    /// `LoopCluster` has the current view.
     package let clusterAtStart: ClusterView
     package let failedLogins: FailedLogins
     package let live: LiveSettings
-    /// Keys the check in the cursors of listings, so that other text is refused. It comes from the cluster's seed,
-    /// so a cursor works at every node and after a restart. It protects no data.
+    /// The key for the checksum in listing cursors, which rejects text that is not a cursor. It comes from the
+    /// cluster's seed, so a cursor works at every node and after a restart. It protects no data.
     package let sharedCursorSecret: HashSecret
     /// Monotonic milliseconds.
     let startedAt: UInt64
@@ -29,7 +29,7 @@ package final class NodeContext: Sendable {
     /// Where this node speaks the Redis protocol.
     package let respAddress: String
     /// The memory that all durable databases take, wherever they are served. The cache keeps it current, and the job
-    /// plane leaves disk space by it.
+    /// service uses it to reserve disk space.
     package let durableBytes = Atomic<Int>(0)
     private let draining = Atomic<Bool>(false)
 
@@ -59,7 +59,7 @@ package final class NodeContext: Sendable {
     /// The node finishes what it has begun and takes nothing new.
     package var isDraining: Bool { draining.load(ordering: .relaxed) }
 
-    /// True the first time.
+    /// Sets `isDraining`. Returns true on the first call only.
     package func beginDrain() -> Bool {
         draining.exchange(true, ordering: .relaxed) == false
     }
@@ -75,7 +75,7 @@ package struct Copies: Sendable {
     package let holding: Int
     /// `replicas`, or all nodes if that is less.
     package let wanted: Int
-    /// Living nodes beside this one.
+    /// The number of other nodes that are alive.
     package let othersAlive: Int
 }
 
@@ -85,10 +85,10 @@ package struct NodeIdentity: Sendable {
     package let id: String
     /// Random; a node that was wiped is another node.
     package let uid: NodeUID
-    /// This start of it.
+    /// Identifies this run of the node.
     package let boot: BootID
 
-    /// A node that was never before.
+    /// Creates the identity of a new node.
     package static func random(id: String) -> NodeIdentity {
         var random = SystemRandom()
         let (high, low) = UUIDText.versioned(random.next(), random.next())

@@ -12,12 +12,12 @@ package protocol NodeService: LoopActor {
     /// Its rows of the settings table.
     static var settings: [Setting] { get }
     static var routes: [APIRoute] { get }
-    /// Questions of other nodes that it answers.
+    /// The peer questions that the service answers.
     static var questions: [PeerQuestion] { get }
-    /// Messages of other nodes that are for it.
+    /// The types of peer messages that the service receives.
     static var messages: [FrameType] { get }
 
-    /// Before the node listens. Throws what stops it from starting.
+    /// Called before the node listens. An error stops the node from starting.
     init(_ start: ServiceStart) throws
 
     /// Returns the state that it keeps on a loop, if any. Called on each loop in turn, before `start`.
@@ -56,8 +56,8 @@ package protocol NodeService: LoopActor {
     /// Delivers the operators' runtime changes. Called once after `start`, and after each change.
     func registryChanged(_ view: RegistryView)
 
-    /// Another node asks one of `questions`. `payload` begins behind the question's byte. An empty answer says that the
-    /// question makes no sense here.
+    /// Answers one of `questions` for another node. `payload` excludes the question's byte. An empty answer means that
+    /// the service does not understand the question.
     func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
         completion: @escaping @Sendable ([UInt8]) -> Void)
@@ -66,7 +66,7 @@ package protocol NodeService: LoopActor {
     /// service decides whether to enter its actor.
     nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
 
-    /// A message to `peer` did not leave.
+    /// A message to `peer` could not be sent.
     func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID)
 
     /// A link to `peer` has broken: what was sent last may not have arrived.
@@ -75,7 +75,7 @@ package protocol NodeService: LoopActor {
     /// The node is about to stop: requests that wait for something are answered now, and nothing new is begun.
     func drain()
 
-    /// The last request is answered. Whatever is to be on disk is there when this returns.
+    /// Called after the last request has been answered. Must finish writing to disk before it returns.
     func stop() async
 
     /// Its figures for `/metrics`, alerts and health.
@@ -139,7 +139,7 @@ package struct ServiceStart: Sendable {
     package let settings: NodeSettings
     package let identity: NodeIdentity
     package let group: LoopGroup
-    /// The node's own folder; nil: nothing is kept on disk (`tribe dev`).
+    /// The node's data folder, or nil if nothing is stored on disk (`tribe dev`).
     package let dataDirectory: DataDirectory?
     /// The port of the Redis protocol.
     package let respClaim: PortClaim
@@ -181,7 +181,7 @@ package struct NodeServices: Sendable {
         preconditionFailure("\(type) is not in the list of services")
     }
 
-    /// The one that answers `question`; nil: Host does.
+    /// Returns the service that answers `question`, or nil if Host answers it.
     func service(answering question: PeerQuestion) -> (any NodeService)? {
         all.first { Swift.type(of: $0).questions.contains(question) }
     }

@@ -2,19 +2,20 @@ import Reactor
 package import Web
 
 extension NodeContext {
-    /// Puts other tokens in force on every loop, and calls `completion` on the first when all have them, with the names
-    /// of those that are gone. From any thread.
+    /// Replaces the tokens on every loop. Once all loops have them, calls `completion` on the first loop with the names
+    /// of the removed tokens. Callable from any thread.
     ///
-    /// A token that is gone is revoked at once: no loop lets it in, whichever table it has yet. One whose entry says
-    /// something else now is revoked when every loop has the new entry, so that its holder is let in all the time.
+    /// A removed token is revoked at once, so even a loop that still has the old table refuses it. A changed token is
+    /// revoked only when every loop has its new entry, so that its holder is never locked out.
     package func publish(_ entries: [TokenEntry]?, completion: @escaping @Sendable (_ gone: [String]) -> Void) {
         let first = group.loops[0]
         first.executeHereOrThere { [self] in
             let access = LoopParts.of(first).access
             let former = access.tokens
             let table = entries.map { TokenTable($0, former: former) }
-            // Now, so that another table that is published meanwhile takes the place of this one.
+            // Adopt it here at once, so that a table that is published in the meantime builds on this one.
             access.adopt(table)
+
             var gone: [Token] = []
             var changed: [Token] = []
             for token in former?.tokens ?? [] {
@@ -25,6 +26,7 @@ extension NodeContext {
                 }
                 if present !== token { changed.append(token) }
             }
+
             let names = gone.map(\.name)
             let superseded = changed
             first.run { [group] in

@@ -1,8 +1,8 @@
 import Cluster
 
-/// Names of hosts, as DNS has them.
+/// Validates DNS host names.
 enum HostName {
-    /// Labels of letters, digits and dashes. Not only digits, which is an address gone wrong.
+    /// Accepts labels of letters, digits and dashes. The last needs a letter, to rule out mistyped IP addresses.
     static func isValid(_ text: String) -> Bool {
         let labels = text.split(separator: ".", omittingEmptySubsequences: false)
         let areLabels = labels.allSatisfy { label in
@@ -13,7 +13,7 @@ enum HostName {
             && labels.last?.utf8.contains { $0 > UInt8(ascii: "9") } ?? false
     }
 
-    /// The same, or `*.example.com` for every name with one label more.
+    /// Like `isValid`, but also accepts a wildcard for the first label, as in `*.example.com`.
     static func isPattern(_ text: String) -> Bool { isValid(text.hasPrefix("*.") ? String(text.dropFirst(2)) : text) }
 
     private static func isAlphanumeric(_ byte: UInt8) -> Bool {

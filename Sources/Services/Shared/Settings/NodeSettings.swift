@@ -8,13 +8,13 @@ package struct NodeSettings: Sendable {
     // MARK: Identity and location
 
     package var nodeID = "dev"
-    /// A developer's own node (`tribe dev`): it has DEBUG.
+    /// True for `tribe dev`, which enables the DEBUG command.
     package var isDevelopment = false
     /// The name that seeds the placement of keys.
     package var cluster = "dev"
-    /// Raised with every change of the file.
+    /// The roster's generation. It must rise when `cluster`, `nodes` or `replicas` change.
     package var generation = 0
-    /// The nodes of the cluster, this one among them; none: this one is alone.
+    /// The nodes of the cluster, including this one. Empty if this node runs alone.
     package var roster: [RosterNode] = []
     package var http = "127.0.0.1:8080"
     /// Where the Redis protocol is spoken.
@@ -23,14 +23,14 @@ package struct NodeSettings: Sendable {
     // MARK: The node itself
 
     package var loops = Self.defaultLoops(cores: HostProcess.coreCount)
-    /// Nil: nothing is written to disk.
+    /// Nil if nothing is written to disk.
     package var dataDir: String?
     package var secretFile: String?
     package var tokensFile: String?
     /// Listens beyond loopback without tokens or secret.
     package var insecure = false
     package var tls = TLSSettings()
-    /// Besides addresses, names without dots, and those of the roster and the certificate.
+    /// Names allowed in `Host`, besides addresses, names without dots, and those of the roster and the certificate.
     package var hostNames: [String] = []
 
     // MARK: The cluster
@@ -44,17 +44,17 @@ package struct NodeSettings: Sendable {
 
     // MARK: The cache
 
-    /// Everything counted, of all loops.
+    /// The cache's memory budget for all loops together, including overhead.
     package var memory = max(HostProcess.memoryLimit / 4, Self.memoryMin)
     package var eviction = Eviction.evict
     /// The letters of Redis' `notify-keyspace-events`.
     package var keyspaceEvents = ""
     /// The size of the largest allowed value.
     package var valueMax = 64 << 20
-    /// Between two snapshots on disk; nil: there are none.
+    /// The time between snapshots on disk. Nil disables them.
     package var snapshotInterval: UInt64?
     package var wantsDurableGroups = false
-    /// An IP address for all three ports. Nil: that of the host in the roster.
+    /// An IP address for all three ports. If nil, the node listens on its host in the roster.
     package var listen: String?
 
     // MARK: Limits
@@ -64,7 +64,7 @@ package struct NodeSettings: Sendable {
     package var outputMax = 64 << 20
     /// The request body limit of the Upstash front. Raising it allows larger values and pipelines.
     package var upstashBodyMax = 10_000_000
-    /// How long a node that was told to stop says so and goes on serving before it closes its ports.
+    /// How long a stopping node keeps serving, while it reports that it is draining, before it closes its ports.
     package var drainDelay: UInt64 = 0
 
     // MARK: Jobs, channels, breakers, metrics, alerts
@@ -81,32 +81,32 @@ package struct NodeSettings: Sendable {
     static let loopsMax = 256
     /// Less than this holds the tables of the partitions and little else.
     package static let memoryMin = 16 << 20
-    /// More than any machine has, and little enough to be multiplied.
+    /// More than any machine has, but small enough to multiply without overflow.
     package static let memoryMax = 1 << 50
     /// A value's length is kept in 32 bits.
     package static let valueMaxCeiling = 1 << 30
     /// The largest value that fits into one message between nodes.
     static let replicatedValueMax = 64 << 20
-    /// A node with peers takes no value that they could not have a copy of.
+    /// A node with peers accepts only values that are small enough to replicate.
     package var valueMaxLimit: Int { roster.isEmpty ? Self.valueMaxCeiling : Self.replicatedValueMax }
 }
 
 extension NodeSettings {
     package var placementSeed: PlacementSeed { PlacementSeed(clusterName: cluster) }
 
-    /// Messages that all subscribers and monitors together may leave unread: one may use all that it has and get the
-    /// largest message on top.
+    /// The bytes that all subscribers and monitors together may leave unread. This lets one of them fill its own limit
+    /// and still receive the largest message.
     package var pushBacklogMax: Int { 2 * max(outputMax, valueMax) }
 
     /// This node in the roster.
     package var ownNode: RosterNode? { roster.first { $0.id.text == nodeID } }
 
-    /// Hosts of the roster that are names.
+    /// The roster's hosts, without IP addresses.
     package var rosterHostNames: [String] { roster.map(\.host).filter { !SocketAddress.isNumeric(host: $0) } }
 }
 
 extension Roster {
-    /// Hosts that are names.
+    /// The nodes' hosts, without IP addresses.
     package var hostNames: [String] { nodes.map(\.host).filter { !SocketAddress.isNumeric(host: $0) } }
 }
 
@@ -116,13 +116,13 @@ package enum Eviction: CaseIterable, Sendable {
     case refuse
 }
 
-/// `tls`: the certificate of HTTP and of the Redis protocol. Paths.
+/// `tls`: the paths of the certificate and key for HTTP and the Redis protocol.
 package struct TLSSettings: Equatable, Sendable {
     var certificate: String?
     var key: String?
     package var versionMin = TLSVersion.tls12
 
-    /// Nil: connections are plain.
+    /// Nil if TLS is off.
     package var files: TLSCertificateFiles? {
         guard let certificate, let key else { return nil }
         return TLSCertificateFiles(certificate: certificate, key: key)
@@ -146,15 +146,15 @@ package struct JobSettings: Equatable, Sendable {
     package var pushKeysFile: String?
 }
 
-/// `alerts`. The URLs are secrets: whoever has one may write to what is behind it.
+/// `alerts`. The URLs are secrets, because anyone who has one can post to it.
 package struct AlertSettings: Equatable, Sendable {
     package var slackWebhookFile: String?
     package var slackWebhookURL: String?
     package var webhookURLs: [String] = []
     package var heartbeatURL: String?
-    /// After so long an alert that is still firing is sent again.
+    /// The interval at which an alert that is still firing is sent again.
     package var repeatInterval: UInt64 = 4 * 3_600_000
-    /// Milliseconds. Nil: no backups are expected.
+    /// Milliseconds. Nil if no backups are expected.
     package var backupInterval: UInt64?
 }
 

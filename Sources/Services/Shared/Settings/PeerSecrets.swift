@@ -1,7 +1,7 @@
 import Reactor
 
-/// The secrets that peers know each other by (`secretFile`): one a line, the newest first. All are accepted, the first
-/// is shown; so one is replaced by writing its successor above it on every node, then taking it away.
+/// The secrets that authenticate peers (`secretFile`), one per line, newest first. A node accepts all of them and
+/// presents the first. To rotate a secret, add the new one above it on every node, then remove the old one.
 package struct PeerSecrets: Equatable, Sendable {
     /// Not empty. Newest first.
     package let secrets: [[UInt8]]
@@ -17,7 +17,7 @@ package struct PeerSecrets: Equatable, Sendable {
     static let lengthMax = 256
 
     package enum Fault: Error, Equatable, CustomStringConvertible {
-        /// It cannot be read, or others than its owner may read it.
+        /// The file is unreadable, or users other than its owner may read it.
         case file(String)
         case none(path: String)
         case tooMany(path: String)
@@ -34,8 +34,8 @@ package struct PeerSecrets: Equatable, Sendable {
         }
     }
 
-    /// Reads the file. Blocking. What editors add is no part of a secret: a byte order mark, blanks around it, carriage
-    /// returns, empty lines.
+    /// Reads the file, and blocks. Ignores a byte order mark, surrounding blanks, carriage returns and empty lines,
+    /// which editors may add.
     package static func read(_ path: String) throws(Fault) -> PeerSecrets {
         let text: [UInt8]
         do throws(HostFile.Fault) {

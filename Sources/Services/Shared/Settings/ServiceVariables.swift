@@ -1,12 +1,12 @@
 /// The variables that Kubernetes gives each container for every Service of its namespace. Those of a Service called
 /// `tribe-cache` begin with `TRIBE_CACHE_`, as settings do, and mean something else.
 struct ServiceVariables {
-    /// `TRIBE_CACHE` of `TRIBE_CACHE_SERVICE_HOST`.
+    /// The services' prefixes, such as `TRIBE_CACHE` for `TRIBE_CACHE_SERVICE_HOST`.
     private let services: [String]
 
     private static let hostSuffix = "_SERVICE_HOST"
 
-    /// `names`: of all variables that there are.
+    /// `names` lists all variables that are set.
     init(among names: [String]) {
         services = names.filter { $0.hasSuffix(Self.hostSuffix) }.map { String($0.dropLast(Self.hostSuffix.count)) }
             .filter { names.contains("\($0)_SERVICE_PORT") }

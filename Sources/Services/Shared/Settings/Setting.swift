@@ -3,10 +3,10 @@ import Reactor
 /// One key of the settings: a row of the table. The file, variables, flags, `config show`, the rules of a reload and
 /// docs/settings.md are all made from it.
 package struct Setting: Sendable {
-    /// A dot is a nested object: `cache.memory` stands at `/cache/memory`.
+    /// Dots denote nested objects: `cache.memory` is at `/cache/memory`.
     package let key: String
     package let reload: Reload
-    /// As the manual says it.
+    /// The default value, as the manual describes it.
     let fallback: String
     /// Meaning and trade-off.
     let help: String
@@ -16,18 +16,18 @@ package struct Setting: Sendable {
     let sources: Sources
     /// Its value is never shown.
     let isSecret: Bool
-    /// Files must have it.
+    /// Whether a settings file must contain this key.
     let isRequired: Bool
-    /// Nobody but their owner may read the file that it names.
+    /// Whether the value names a file that only its owner may read.
     let isPrivateFile: Bool
-    /// A file that must be there.
+    /// Whether the value names a file that must exist.
     package let isFile: Bool
-    /// From the text of a variable or flag: what is wrong with it, or nil after having stored it.
+    /// Parses and stores the text of a variable or flag. Returns the problem if the text is invalid.
     let parse: @Sendable (String, SettingContext, inout NodeSettings) -> SettingProblem?
-    /// From the file; what is wrong is noted. False: it is.
+    /// Reads and stores a value from the file, and records any faults. Returns false if it could not be read.
     let read: @Sendable (JSONValue, SettingContext, JSONFaults, inout NodeSettings) -> Bool
     package let value: @Sendable (NodeSettings) -> SettingValue
-    /// Takes over the value that other settings have.
+    /// Copies this setting's value from one `NodeSettings` to another.
     let copy: @Sendable (NodeSettings, inout NodeSettings) -> Void
 
     /// When a change to the setting takes effect.
@@ -43,9 +43,9 @@ package struct Setting: Sendable {
     /// Where it may be set.
     package enum Sources: Sendable {
         case everywhere
-        /// It is a list of records, which variables and flags have no form for.
+        /// Only in the file, because variables and flags cannot express a list of records.
         case file
-        /// A secret, which the file has no place for.
+        /// Only in a variable, because secrets do not belong in the file.
         case variable
     }
 
@@ -78,6 +78,7 @@ package struct Setting: Sendable {
         isRequired = traits.contains(.required)
         isPrivateFile = traits.contains(.privateFile)
         isFile = !traits.isDisjoint(with: [.file, .privateFile])
+
         parse = { text, context, settings in
             switch form.parse(text, context) {
             case .success(let value): settings[keyPath: path] = value
@@ -105,7 +106,7 @@ package struct Setting: Sendable {
     /// Tells the user how to write a valid value.
     var hint: String { "Write \(phrase)\(bounds.isEmpty ? "" : ", \(bounds)")" }
 
-    /// The value for people and programs; of a secret only that there is one.
+    /// The value for display. A secret shows only whether it is set.
     package func shownValue(_ settings: NodeSettings) -> SettingValue {
         let value = value(settings)
         guard isSecret, value != .none, value != .list([]) else { return value }

@@ -6,9 +6,9 @@ package struct SettingFault: Error, Equatable {
     package let message: String
     package let hint: String
 
-    /// Where a setting stands.
+    /// Where a setting was given.
     package enum Place: Equatable, Sendable {
-        /// In the settings file, or where it would have to. Line and column from 1.
+        /// Its position in the settings file, or where it is missing. Lines and columns count from 1.
         case file(String, pointer: String, line: Int, column: Int)
         case variable(String)
         case flag(String)
@@ -59,7 +59,7 @@ extension SettingFault.Place: CustomStringConvertible {
     }
 }
 
-/// Several at once: a person wants the whole list.
+/// All faults together, so that the user can fix them in one go.
 package struct SettingFaults: Error {
     package let all: [SettingFault]
 

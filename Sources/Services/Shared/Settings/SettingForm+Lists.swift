@@ -2,8 +2,8 @@ import Cluster
 import Reactor
 
 extension SettingForm where Value == [RosterNode] {
-    /// The nodes of the cluster: ids and addresses are unique. Of wrong ones those that can be read are still read, so
-    /// that what else is wrong is found too.
+    /// The nodes of the cluster, whose ids and addresses must be unique. Reading continues after a fault, so that all
+    /// faults are reported.
     static var roster: SettingForm {
         SettingForm(
             noun: "a list of nodes",
@@ -34,7 +34,7 @@ extension SettingForm where Value == [String] {
             parse: { _, _ in .failure(SettingProblem(.invalidValue, "webhooks belong in the settings file")) },
             show: { .list($0.map { .record([.init(name: "url", value: .text($0))]) }) },
             readJSON: { value, _, faults, _ in
-                // No excerpt of what is wrong: the URL of a webhook is a secret.
+                // The fault does not quote the value, because a webhook's URL is a secret.
                 let url = JSONShape<String> { value, faults in
                     if let text = value.string, SettingForm<String>.isURL(text) { return text }
                     faults.add(.invalidValue, at: value, "expected a URL such as \"https://example.com/hook\"")
@@ -48,10 +48,10 @@ extension SettingForm where Value == [String] {
     private static var webhooksMax: Int { 32 }
 }
 
-/// Reads `nodes`, noting everything that is wrong with each of them and between them.
+/// Reads `nodes`, and records the faults of each node and the conflicts between nodes.
 private struct RosterReading {
     private let faults: JSONFaults
-    /// The pointers of the nodes with these ids, and of what has these addresses.
+    /// The JSON pointer at which each id, and each address, first appeared.
     private var ids: [String: String] = [:]
     private var addresses: [String: String] = [:]
 
@@ -79,6 +79,7 @@ private struct RosterReading {
             faults.add(.outOfRange, at: value, "expected 1 to \(Roster.nodesMax) nodes, got \(count)")
             return nil
         }
+
         var nodes: [RosterNode] = []
         while let element = elements.next() {
             if let node = node(element) { nodes.append(node) }
@@ -96,10 +97,12 @@ private struct RosterReading {
         let zone = fields.optional("zone", Self.zone)
         let weight = fields.optional("weight", .number(in: RosterNode.weights))
         fields.finish()
+
         if let id { checkID(id, in: value) }
         for (name, port) in [("peer", peer), ("http", http), ("resp", resp)] {
             if let host, let port { checkAddress(host, port, name, in: value) }
         }
+
         guard let id = id.flatMap(NodeID.init), let host, let peer, let http, let resp else { return nil }
         return RosterNode(
             id: id, host: host, peer: peer, http: http, resp: resp, zone: zone, weight: weight ?? 1)

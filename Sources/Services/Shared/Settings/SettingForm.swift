@@ -6,11 +6,11 @@ package struct SettingForm<Value: Sendable>: Sendable {
     let noun: String
     /// The same with an example: "a size such as \"64KiB\"".
     let phrase: String
-    /// The values that are allowed, for the manual: `1 to 256`. Empty: the phrase says all.
+    /// The allowed range, for the manual: `1 to 256`. Empty if `phrase` is enough.
     let bounds: String
     /// The JSON types that the settings file may use for the value.
     let kinds: [JSONValue.Kind]
-    /// From text: that of a variable or flag, the content of a JSON string, or a JSON number as it is written.
+    /// Parses the text of a variable or flag, the content of a JSON string, or the source text of a JSON number.
     let parse: @Sendable (String, SettingContext) -> Result<Value, SettingProblem>
     let show: @Sendable (Value) -> SettingValue
     /// Reads structured values from the file, such as the list of nodes. If nil, only `parse` is used.
@@ -25,7 +25,7 @@ struct SettingContext: Sendable {
     var nodeID: String?
 }
 
-/// Why a text is no value of a setting.
+/// The reason why a text is not a valid value for a setting.
 struct SettingProblem: Error {
     let code: JSONFault.Code
     let message: String
@@ -37,7 +37,7 @@ struct SettingProblem: Error {
 }
 
 extension SettingForm {
-    /// A value of the file, nil after having noted why it is none.
+    /// Reads a value from the file. If it is invalid, records the fault and returns nil.
     func read(_ value: JSONValue, _ context: SettingContext, _ faults: JSONFaults, isSecret: Bool) -> Value? {
         if let readJSON { return readJSON(value, context, faults, isSecret) }
         guard kinds.contains(value.kind), let text = value.string ?? value.scalarText else {
@@ -57,7 +57,7 @@ extension SettingForm {
     /// Tells the user how to write a valid value.
     var hint: String { "Write \(phrase)\(bounds.isEmpty ? "" : ", \(bounds)")" }
 
-    /// The same, or nothing: null in the file, an empty variable.
+    /// This form made optional: null in the file, or an empty variable, means nil.
     var optional: SettingForm<Value?> {
         SettingForm<Value?>(
             noun: noun, phrase: phrase, bounds: bounds, kinds: kinds,
@@ -106,7 +106,7 @@ extension SettingForm where Value == Int {
             show: { .number($0) })
     }
 
-    /// Bytes. `share`: also a percentage of the memory that there is.
+    /// A size in bytes. With `share`, a percentage of the process's memory limit is accepted too.
     package static func size(_ range: ClosedRange<Int>, share: Bool = false) -> SettingForm {
         let render: @Sendable (Int) -> String = { ByteSize.render($0) }
         return SettingForm(
@@ -127,7 +127,7 @@ extension SettingForm where Value == Int {
             show: { .text(render($0)) })
     }
 
-    /// `25%` of what this process may use.
+    /// Converts a percentage of the process's memory limit, such as `25%`, to bytes.
     private static func share(_ text: String) -> Int? {
         guard text.hasSuffix("%"), let percent = Int(text.dropLast()), (1...100).contains(percent) else { return nil }
         return max(HostProcess.memoryLimit / 100 * percent, NodeSettings.memoryMin)
@@ -243,7 +243,7 @@ extension SettingForm where Value == String {
             show: { .text($0) })
     }
 
-    /// A URL of HTTP. Of `https` alone where a secret is in it and it leaves the machine's network.
+    /// An IP address.
     static var address: SettingForm {
         string("an IP address such as \"0.0.0.0\"") { SocketAddress.isNumeric(host: $0) }
     }
@@ -272,7 +272,7 @@ extension SettingForm where Value == UInt64? {
 }
 
 extension SettingForm where Value == [String] {
-    /// Networks: addresses with or without the length of a prefix.
+    /// IP addresses, each with an optional prefix length.
     package static var networks: SettingForm {
         list(of: "networks", #"networks such as "10.0.0.0/8" or "fd00::/8""#) { IPNetwork($0) != nil }
     }
@@ -281,7 +281,7 @@ extension SettingForm where Value == [String] {
         list(of: "host names", #"host names such as "cache.example.com" or "*.example.com""#, HostName.isPattern)
     }
 
-    /// In a variable separated by commas.
+    /// A JSON array in the file, or comma-separated text in a variable or flag.
     private static func list(
         of noun: String, _ phrase: String, _ isValid: @escaping @Sendable (String) -> Bool
     ) -> SettingForm {

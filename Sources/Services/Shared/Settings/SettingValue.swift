@@ -2,7 +2,7 @@ package import Reactor
 
 /// The value of one setting, as it is shown and compared.
 package enum SettingValue: Equatable, Sendable {
-    /// There is none, as for a file that is not named.
+    /// Not set, such as an optional file path.
     case none
     case number(Int)
     case decimal(Double)

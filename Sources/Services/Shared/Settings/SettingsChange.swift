@@ -3,11 +3,11 @@ import Reactor
 
 /// The result of reloading the settings. If anything is invalid, nothing is applied. A pure core.
 package struct SettingsChange: Sendable {
-    /// Put in force.
+    /// Changed settings that take effect now.
     package private(set) var applied: [Setting] = []
-    /// The old value stays until the node is started again.
+    /// Changed settings that keep their old value until the node restarts.
     package private(set) var waiting: [Setting] = []
-    /// Why all of it is refused.
+    /// The reasons for rejecting the whole reload.
     package private(set) var faults: [SettingFault]
     /// The settings in force after the reload.
     package private(set) var settings: NodeSettings
@@ -16,8 +16,9 @@ package struct SettingsChange: Sendable {
 
     package var isRejected: Bool { !faults.isEmpty }
 
-    /// `current`: what is in force, and the contents of the file that it came from. `memoryMax`: to which the cache can
-    /// grow while the node runs. `clusterGeneration`: of the roster in force, which may have come from another node.
+    /// `current` has the settings in force, and `contents` is the file that they came from. `memoryMax` is the size to
+    /// which the cache can grow without a restart. `clusterGeneration` is the generation of the roster in force, which
+    /// may have come from another node.
     package init(
         from current: NodeSettings, contents: String?, to reading: SettingsReading, _ sources: SettingsSources,
         memoryMax: Int, clusterGeneration: Int
@@ -26,9 +27,11 @@ package struct SettingsChange: Sendable {
         self.contents = contents
         faults = reading.faults
         guard faults.isEmpty else { return }
+
         let changed = reading.table.all.filter { $0.value(current) != $0.value(reading.settings) }
         check(changed, reading, current, sources, clusterGeneration)
         guard faults.isEmpty else { return }
+
         self.contents = reading.contents
         for setting in changed {
             switch setting.reload {
@@ -41,17 +44,18 @@ package struct SettingsChange: Sendable {
                 waiting.append(setting)
             }
         }
+
         let own = (settings.http, settings.resp)
         if own != (reading.settings.http, reading.settings.resp) { waiting.append(reading.table["nodes"]) }
     }
 
-    /// Whether this change of a setting that can be changed at any time is one that cannot.
+    /// Whether this particular change needs a restart, although the setting is normally live.
     private static func waits(
         _ setting: Setting, _ old: NodeSettings, _ new: NodeSettings, _ memoryMax: Int
     ) -> Bool {
         switch setting.key {
         case "cache.memory": new.memory > memoryMax
-        // The peer port asks for a proof from the start, or never.
+        // Authentication on the peer port can be turned on or off only at startup.
         case "secretFile": (old.secretFile == nil) != (new.secretFile == nil)
         default: false
         }
@@ -82,6 +86,7 @@ package struct SettingsChange: Sendable {
                     hint: "Write \(value) again"))
         }
         checkOpenness(reading, current, sources)
+
         let old = current.generation
         let new = reading.settings.generation
         guard sources.file != nil, new <= old else { return }
@@ -117,7 +122,7 @@ package struct SettingsChange: Sendable {
 }
 
 extension SettingsReading {
-    /// Where a setting has its value from, or would have.
+    /// Where the setting was given, or where it would go if it was not.
     package func place(of setting: Setting, _ sources: SettingsSources) -> SettingFault.Place {
         switch origin(of: setting) {
         case .variable: .variable(setting.variable)

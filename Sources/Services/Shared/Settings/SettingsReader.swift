@@ -1,13 +1,13 @@
 import Cluster
 package import Reactor
 
-/// Where the settings of a node come from. A flag wins over a variable, that over the file, that over the default.
+/// The sources of a node's settings. Flags override variables, which override the file, which overrides the defaults.
 package struct SettingsSources: Sendable {
-    /// The path of the file, as it was given; nil: there is none (`tribe dev`).
+    /// The file's path as it was given, or nil if there is no file (`tribe dev`).
     package var file: String?
-    /// Which node of the file this is; nil: none in particular, as for a check.
+    /// This node's id in the file. Nil if no particular node is meant, as when the file is only checked.
     package var nodeID: String?
-    /// Those of the environment that begin with `TRIBE_`.
+    /// The environment variables that begin with `TRIBE_`.
     package var variables: [(name: String, value: String)] = []
     package var flags: [Flag] = []
     /// Addresses of a node without a file.
@@ -64,10 +64,10 @@ package enum SettingOrigin: Equatable, Sendable {
 package struct SettingsReading: Sendable {
     package let table: SettingsTable
     package var settings: NodeSettings
-    /// By key; what is not here has its default.
+    /// By key. A setting that is not listed has its default.
     package var origins: [String: SettingOrigin] = [:]
     package var faults: [SettingFault] = []
-    /// How many more there are in the file.
+    /// The number of faults in the file that `faults` leaves out.
     package var faultsOmitted = 0
     /// The file's contents, ignoring its generation and formatting. Nil if the file is missing or unreadable.
     package var contents: String?
@@ -87,9 +87,9 @@ package struct SettingsReader: Sendable {
         self.sources = sources
     }
 
-    /// More is not read.
+    /// The size limit of the settings file.
     static let fileBytesMax = 4 << 20
-    /// Variables that are no settings.
+    /// Variables that have our prefix but are not settings.
     private static let foreignVariables = ["TRIBE_URL", "TRIBE_TOKEN"]
 
     package func read() -> SettingsReading {
@@ -108,6 +108,7 @@ package struct SettingsReader: Sendable {
         settings.nodeID = sources.nodeID ?? settings.nodeID
         guard let file = sources.file else { return read(without: settings) }
         settings.dataDir = "{id}"
+
         do {
             let bytes = try HostFile.text(of: file, bytesMax: Self.fileBytesMax)
             let document = try JSONDocument(
@@ -144,14 +145,17 @@ package struct SettingsReader: Sendable {
         var reader = SettingsFileReading(
             table, into: settings, context: SettingContext(folder: folder, nodeID: sources.nodeID), faults: faults)
         reader.read(root)
+
         var reading = SettingsReading(
             table: table, settings: reader.settings,
             origins: reader.places.mapValues { .file(line: $0.line, column: $0.column) },
             contents: root.canonicalText(leavingOut: "generation"))
         apply(to: &reading)
+
         var rules = SettingsRules(reading, sources, faults: faults)
         rules.check(root)
         reading.settings = rules.settings
+
         let inFile = faults.report(in: root).map { fault in
             let place = SettingFault.Place.file(file, pointer: fault.pointer, line: fault.line, column: fault.column)
             return SettingFault(place, fault.message, hint: fault.hint ?? hint(for: fault.pointer))
@@ -194,6 +198,7 @@ package struct SettingsReader: Sendable {
             return reading.faults.append(
                 SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
         }
+
         if let problem = setting.parse(variable.value, context, &reading.settings) {
             let got = setting.isSecret ? "" : ", got \"\(variable.value.prefix(48))\""
             return reading.faults.append(SettingFault(place, problem.message + got, hint: setting.hint))
@@ -201,8 +206,8 @@ package struct SettingsReader: Sendable {
         reading.origins[setting.key] = .variable
     }
 
-    /// A variable that no setting has is a fault if it was meant for one. Others are not ours: a cluster manager may
-    /// make a `TRIBE_PORT` of the name of a service.
+    /// An unknown variable is a fault only if it looks like a misspelled setting. Others are ignored, because a cluster
+    /// manager may derive one such as `TRIBE_PORT` from a service's name.
     private func fault(ofUnknown name: String) -> SettingFault? {
         guard !Self.foreignVariables.contains(name) else { return nil }
         let names = table.all.filter { $0.sources != .file }.map(\.variable)
@@ -216,7 +221,7 @@ package struct SettingsReader: Sendable {
         return SettingFault(.variable(name), "no setting has this name", hint: hint)
     }
 
-    /// `TRIBE_CACHE_` of `TRIBE_CACHE_MEMORY`.
+    /// Returns a variable's prefix, such as `TRIBE_CACHE_` for `TRIBE_CACHE_MEMORY`.
     private func family(of variable: String) -> String {
         let end = variable.dropFirst("TRIBE_".count).firstIndex(of: "_")
         return end.map { String(variable[...$0]) } ?? variable
@@ -237,6 +242,7 @@ package struct SettingsReader: Sendable {
             return reading.faults.append(
                 SettingFault(place, "this can only be set in the settings file", hint: setting.hint))
         }
+
         if let problem = setting.parse(flag.text, context, &reading.settings) {
             let message = "\(problem.message), got \"\(flag.text.prefix(48))\""
             return reading.faults.append(SettingFault(place, message, hint: setting.hint))

@@ -1,11 +1,11 @@
 import Cluster
 import Reactor
 
-/// The rules that no setting can be held against alone: what must be there, what must fit together, and what the files
-/// that are named must be like.
+/// The checks that go beyond a single value: required settings, consistency between settings, and the files that
+/// settings name.
 struct SettingsRules {
     private(set) var settings: NodeSettings
-    /// Faults of variables and flags, those of before among them. Those of the file are in `faults`.
+    /// Faults in variables and flags, including those found while reading them. Faults in the file go to `faults`.
     private(set) var found: [SettingFault]
     private let table: SettingsTable
     private let origins: [String: SettingOrigin]
@@ -21,7 +21,7 @@ struct SettingsRules {
         self.faults = faults
     }
 
-    /// `root`: of the file, if there is one.
+    /// `root` is the settings file's JSON, if there is a file.
     mutating func check(_ root: JSONValue?) {
         if let root {
             checkRequired(root)
@@ -34,7 +34,7 @@ struct SettingsRules {
         checkFiles(root)
     }
 
-    /// A fault of `key`, at the place that it has its value from.
+    /// Records a fault for `key` at the source of its value.
     private mutating func add(
         _ key: String, _ root: JSONValue?, _ message: String, hint: String, code: JSONFault.Code = .invalidValue
     ) {
@@ -104,12 +104,14 @@ struct SettingsRules {
                 hint: "The header contains the target: raise limits.headerMax or lower limits.uriMax", code: .outOfRange
             )
         }
+
         for (present, missing, isMissing) in [
             ("tls.cert", "tls.key", settings.tls.certificate != nil && settings.tls.key == nil),
             ("tls.key", "tls.cert", settings.tls.key != nil && settings.tls.certificate == nil),
         ] where isMissing {
             add(missing, root, "\(present) is set and \(missing) is not", hint: "TLS needs both", code: .missingMember)
         }
+
         if settings.valueMax > settings.valueMaxLimit {
             add(
                 "cache.valueMax", root,
@@ -126,6 +128,7 @@ struct SettingsRules {
             ("membership.unreachableMin", settings.membership.unreachableMin),
             ("membership.unreachableMax", settings.membership.unreachableMax),
         ]
+
         for (earlier, later) in zip(steps, steps.dropFirst()) {
             let isLast = later.0 == "membership.unreachableMax"
             guard isLast ? later.1 < earlier.1 : later.1 <= earlier.1 else { continue }

@@ -1,7 +1,7 @@
 /// Every key of the settings, in the order of the manual.
 ///
-/// This is the one description of what can be set: a key that is not here is a fault wherever it stands, and one that
-/// is here is read from all sources, checked, shown, reloaded and described.
+/// This table alone defines the settings. An unlisted key is a fault in any source. A listed key is read from all
+/// sources, checked, shown, reloaded and documented.
 package struct SettingsTable: Sendable {
     package let all: [Setting]
     private let byKey: [String: Setting]

@@ -1,10 +1,10 @@
 import Reactor
 
-/// The keys of the table as the tree of objects that they are in the file.
+/// The table's keys, nested like the objects in the file.
 struct SettingsTree: Sendable {
-    /// The last part of the key; empty: the whole file.
+    /// The last part of the key. Empty for the root.
     let name: String
-    /// Nil: an object of others and nothing by itself.
+    /// Nil if this object only groups other settings.
     let setting: Setting?
     let branches: [SettingsTree]
 
@@ -54,6 +54,7 @@ struct SettingsFileReading {
                 "expected \(phrase) as an object, got \(value.kind.phrase)")
             return
         }
+
         var seen: Set<String> = []
         while let member = members.next() {
             guard let name = member.name.string, let branch = tree.branches.first(where: { $0.name == name }) else {
@@ -88,7 +89,7 @@ struct SettingsFileReading {
             .unknownMember, at: name, hint: hint(for: name.string ?? "", in: tree), "unknown key \(name.excerpt)")
     }
 
-    /// A longer unknown key is not compared.
+    /// Unknown keys longer than this get no spelling suggestion.
     private static let hintedMax = 64
 
     private func hint(for name: String, in tree: SettingsTree) -> String {
@@ -108,8 +109,8 @@ struct SettingsFileReading {
 }
 
 extension JSONValue {
-    /// The same for documents that differ in blanks and the order of members alone. `leavingOut`: a member of the top
-    /// that does not count.
+    /// Returns text that is equal for documents that differ only in whitespace and member order. `name` is a top-level
+    /// member to ignore.
     func canonicalText(leavingOut name: String? = nil) -> String {
         if var elements = elements {
             var parts: [String] = []

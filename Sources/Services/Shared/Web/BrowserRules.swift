@@ -34,7 +34,7 @@ package enum BrowserRules {
         }
     }
 
-    /// False after having answered that the request is refused.
+    /// Rejects unknown hosts and cross-origin writes. Returns false if it has responded.
     package static func allow(_ exchange: HTTPExchange, hosts: [String]) -> Bool {
         let head = exchange.head
         guard let refusal = refusal(of: head, hosts: hosts, isChange: !head.method.isSafe) else { return true }
@@ -42,14 +42,14 @@ package enum BrowserRules {
         return false
     }
 
-    /// False after having answered that a page of another origin may not change anything.
+    /// Rejects cross-origin writes. Returns false if it has responded.
     package static func allowChange(_ exchange: HTTPExchange) -> Bool {
         guard comesFromElsewhere(exchange.head) else { return true }
         exchange.respond(Refusal.origin.code, Refusal.origin.detail)
         return false
     }
 
-    /// Nil: the request is allowed, if it changes something (`isChange`) or not.
+    /// Returns nil if the request is allowed. Its origin is checked only if it changes something (`isChange`).
     package static func refusal(of head: HTTPRequestHead, hosts: [String], isChange: Bool) -> Refusal? {
         if let host = head[.host], !isKnown(host, hosts: hosts) { return .host }
         return isChange && comesFromElsewhere(head) ? .origin : nil
@@ -66,7 +66,7 @@ package enum BrowserRules {
         return !origin.extracting(schemeLength...).isEqual(to: host)
     }
 
-    /// `host`: a name or address with an optional port, which the gate has found well-formed.
+    /// `host` is a name or address with an optional port. `HTTPHeadValidator` has already checked its syntax.
     static func isKnown(_ host: Span<UInt8>, hosts: [String]) -> Bool {
         if !host.isEmpty, host[0] == UInt8(ascii: "[") { return true }
         var end = 0
@@ -81,6 +81,7 @@ package enum BrowserRules {
             }
             end += 1
         }
+
         if dots == 0 || (isNumeric && dots == 3) { return true }
         let name = host.extracting(..<end)
         return hosts.contains { host in

@@ -25,6 +25,7 @@ package struct EmbeddedFile: Sendable {
         }
         var isUnchanged = false
         if let tags = head[.ifNoneMatch] { isUnchanged = isNamed(in: tags, .weak) }
+
         let response = exchange.respond(isUnchanged ? .notModified : .ok)
         response.header("ETag", version.entityTag.span)
         response.headers("Cache-Control: no-cache\r\n")

@@ -1,8 +1,8 @@
 package import Reactor
 
 extension HTTPExchange {
-    /// Reads a JSON body by `read`; nil after having answered what is wrong with it. `isOptional`: an empty body reads
-    /// as an empty object.
+    /// Parses a JSON body with `read`. If the body is invalid, responds and returns nil. With `isOptional`, an empty
+    /// body counts as an empty object.
     package func readJSON<Output>(
         _ body: Span<UInt8>, isOptional: Bool = false, limits: JSONLimits = JSONLimits(),
         _ read: (inout JSONFields) -> Output?
@@ -13,7 +13,7 @@ extension HTTPExchange {
         return readJSON(text: body, limits, read)
     }
 
-    /// For a body that may be any JSON. Returns false after having answered that it is none.
+    /// Checks that the body is JSON of any shape. If it is not, responds and returns false.
     package func checkJSON(_ body: Span<UInt8>, limits: JSONLimits) -> Bool {
         guard admitsJSON() else { return false }
         var reader = JSONReader(limits: limits)
@@ -60,7 +60,7 @@ extension HTTPExchange {
         let head = head
         let encoding = head.valueOrEmpty(of: .contentEncoding)
         if encoding.isEmpty || encoding.isEqualIgnoringCase(to: "identity") { return respond(malformedBody: fault) }
-        // RFC 9110 §15.5.16: the field says which encodings are taken.
+        // RFC 9110 §15.5.16: `Accept-Encoding` lists the supported encodings.
         respond(.unsupportedMediaType, "The body is compressed: send JSON as it is, without Content-Encoding.") {
             $0.headers("Accept-Encoding: identity\r\n")
         }
@@ -82,12 +82,12 @@ extension String {
 }
 
 extension HTTPResponse {
-    /// The header fields of JSON made here. No answer is one that a browser might take for a page, whatever it quotes.
+    /// Writes the headers of a JSON response. They stop a browser from treating it as a page, whatever text it quotes.
     package func jsonHeaders() {
         headers("Content-Type: application/json\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n")
     }
 
-    /// Ends an answer with JSON that was made here and a line feed, so that a terminal's prompt gets a line of its own.
+    /// Ends the response with `json` and a line feed, so that a terminal's prompt starts on a new line.
     package consuming func finish(json: Span<UInt8>) { finish(line: json) }
 }
 
@@ -120,7 +120,7 @@ extension HTTPExchange {
     }
 }
 
-/// An error that HTTP clients can be told.
+/// An error that can be reported to HTTP clients.
 package protocol ProblemCause: Error {
     var problem: Problem { get }
 }

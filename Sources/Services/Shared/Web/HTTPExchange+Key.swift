@@ -14,6 +14,7 @@ extension HTTPExchange {
             guard !DatabaseID.isReserved(raw) else { return refuseReservedKey() }
             return body(raw)
         }
+
         var decoded: [UInt8] = []
         do throws(PercentFault) {
             try PercentCoding.decode(segment: raw, appendingTo: &decoded)
@@ -31,7 +32,7 @@ extension HTTPExchange {
         return nil
     }
 
-    /// Whether the path has a key, and it is so.
+    /// Whether the path has a key that satisfies `isMet`.
     package func hasKey(_ isMet: (Span<UInt8>) -> Bool) -> Bool {
         guard let match else { return false }
         let head = head
@@ -44,7 +45,7 @@ extension HTTPExchange {
         return key.count <= Self.keyMax && isMet(key.span)
     }
 
-    /// Bytes of a key over HTTP.
+    /// The maximum length of a key over HTTP, in bytes.
     package static let keyMax = 512
 
     private func refuseKey<Result>(length: Int) -> Result? {

@@ -1,4 +1,4 @@
-/// A metric with its values, as a service tells them: `/metrics`, alerts and health are made from these.
+/// A metric and its samples, as a service reports them for `/metrics`, alerts and health.
 package struct MetricFamily: Sendable {
     /// Carries its unit (`_seconds`, `_bytes`); counters end in `_total`.
     package let name: String
@@ -80,11 +80,11 @@ extension PrometheusText {
 }
 
 extension MetricFamily {
-    /// Carries words for alerts to the node that evaluates them. They may hold users' data, so no page shows them.
+    /// Carries alert details to the node that evaluates alerts. They may hold users' data, so no page shows them.
     package static let alertDetails = MetricFamily(
         "tribe_alert_details", .gauge, "Words for alerts.", merging: .highest)
 
-    /// Has alerts about this value of the metric `series` add `text` to their summary.
+    /// Adds `text` to the summary of alerts about the sample of `series` that has these labels.
     package mutating func add(detail text: String, to series: String, _ labels: (String, String)...) {
         samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(1)))
     }

@@ -46,7 +46,7 @@ package struct PrometheusText {
 
     private static func escaped(_ value: String) -> String {
         var result = ""
-        // By scalar: to Swift a line feed behind a carriage return, or a quote under an accent, is another character.
+        // Iterates over scalars, because Swift treats CR LF, or a quote with a combining accent, as one `Character`.
         for scalar in value.unicodeScalars {
             switch scalar {
             case "\\": result += "\\\\"

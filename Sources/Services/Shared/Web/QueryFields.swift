@@ -10,7 +10,7 @@ package struct QueryFields {
     private var known: [String] = []
     private(set) var faults: [Problem.Fault] = []
 
-    /// More than any route knows. Names are searched one by one.
+    /// More parameters than any route has. The limit bounds the linear search by name.
     private static let countMax = 64
 
     /// `query`: the raw text after the `?`.
@@ -21,6 +21,7 @@ package struct QueryFields {
                 fault("?", "At most \(Self.countMax) parameters.")
                 break
             }
+
             var name: [UInt8] = []
             var value: [UInt8] = []
             do throws(PercentFault) {
@@ -32,6 +33,7 @@ package struct QueryFields {
                 faults.append(Problem.Fault(parameter: "?", "A '%' must be followed by two hexadecimal digits."))
                 continue
             }
+
             let text = String(decoding: name, as: UTF8.self)
             if values.contains(where: { $0.name == text }) {
                 fault(text, "Given twice.")
@@ -41,7 +43,7 @@ package struct QueryFields {
         }
     }
 
-    /// The bytes of a parameter, decoded; nil: it is not there.
+    /// Returns a parameter's decoded bytes, or nil if it is absent.
     package mutating func bytes(_ name: String) -> [UInt8]? {
         if known.isEmpty { known.reserveCapacity(16) }
         known.append(name)
@@ -100,7 +102,7 @@ package struct QueryFields {
         faults.append(Problem.Fault(parameter: name, detail))
     }
 
-    /// All faults, including the parameters that nobody has asked for.
+    /// All faults, including one for each parameter that the handler never asked for.
     package var allFaults: [Problem.Fault] {
         faults
             + values.filter { !known.contains($0.name) }.map { value in
@@ -110,7 +112,7 @@ package struct QueryFields {
             }
     }
 
-    /// False after having answered what is wrong.
+    /// If there are faults, responds with them and returns false.
     package mutating func finish(_ exchange: HTTPExchange) -> Bool {
         let faults = allFaults
         if !faults.isEmpty { exchange.respond(invalid: faults) }

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Durations and times as requests have them, in milliseconds.
+/// Parses the durations and times in requests, as milliseconds.
 enum RequestTimes {
     /// A duration with a unit (`30s`), or a bare number of seconds as in Redis.
     static func duration(_ text: Span<UInt8>) -> UInt64? {
@@ -18,7 +18,7 @@ enum RequestTimes {
         return number
     }
 
-    /// Parts of a millisecond round up, but for the noise of binary fractions: 0.045 is 45 ms.
+    /// Converts seconds to milliseconds. Rounds up, but ignores floating-point noise: 0.045 is 45 ms.
     static func seconds(_ count: Double) -> UInt64? {
         guard count >= 0, count <= Double(DurationText.longest.milliseconds / 1_000) else { return nil }
         return (UInt64((count * 1e6).rounded()) + 999) / 1_000

@@ -5,7 +5,7 @@ package import Histogram
 /// Times go into a high dynamic range histogram (two digits, 1 µs to 100 s), which merges exactly with those of other
 /// loops and nodes: percentiles do not.
 package struct RouteMetrics: Sendable {
-    /// By hundreds of the status: 1xx to 5xx.
+    /// Response counts by status class, from 1xx at index 1 to 5xx.
     package private(set) var answers = InlineArray<6, UInt64>(repeating: 0)
     package private(set) var microseconds = Histogram<UInt64>(
         highestTrackableValue: Self.highestMicroseconds, numberOfSignificantValueDigits: .two)
@@ -27,7 +27,7 @@ package struct RouteMetrics: Sendable {
     }
 }
 
-/// Records the answers of one route on one loop. Its histogram is made at the first.
+/// Records the responses of one route on one loop. The histogram is allocated on first use.
 package final class RouteRecorder {
     private(set) var metrics: RouteMetrics?
 

@@ -9,7 +9,7 @@ package enum BackupBlock: Hashable, Sendable {
     /// Entries as `EntryCodec` writes them.
     case cache([[UInt8]])
     case end
-    /// The node could not finish, for this reason. The status of its answer was sent long before.
+    /// The reason why the node could not finish. It goes in the file because the HTTP status has already been sent.
     case failure(String)
 
     /// A piece of a job partition's database. One at offset 0 replaces all earlier pieces of its partition.
@@ -85,7 +85,7 @@ package struct BackupWriter: Sendable {
 
     package init() {}
 
-    /// The header comes first, and brings the start of the file with it.
+    /// Encodes a block. The header must come first; its bytes include the file's magic and format number.
     package mutating func bytes(of block: BackupBlock) -> [UInt8] {
         var writer = WireWriter()
         if case .header = block {
@@ -181,7 +181,7 @@ extension BackupBlock {
         try reader.finish()
     }
 
-    /// Small enough for any sum of them.
+    /// Reads a count, limited to 32 bits so that sums of counts cannot overflow.
     private static func count(_ reader: inout WireReader) throws(WireFault) -> Int {
         let count = try reader.count()
         guard count <= UInt32.max else { throw .invalid }

@@ -4,7 +4,7 @@ package import Web
 
 /// One service's part of a backup that is being written. Used on the first loop.
 package protocol BackupSource: AnyObject {
-    /// Brings the next block, or nil after the last one. One call is under way at a time.
+    /// Delivers the next block, or nil after the last one. Calls never overlap.
     func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void)
 }
 
@@ -13,7 +13,7 @@ package protocol RestoreSink: AnyObject {
     /// Gets every block, from the header to the end, and acts on those that concern it.
     func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void)
 
-    /// All sinks have taken the end, so the restored job files are in force.
+    /// Called once all sinks have taken the end block, so the restored job files are in force.
     func finish(completion: @escaping (Problem?) -> Void)
 
     /// The restore is over, finished or not.

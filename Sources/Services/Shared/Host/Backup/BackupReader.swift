@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// Why a file is no sound backup.
+/// The reason why a file is not a valid backup.
 package enum BackupFault: Error, Hashable, CustomStringConvertible {
     case foreign
     case laterFormat(UInt32)
@@ -25,7 +25,7 @@ package enum BackupFault: Error, Hashable, CustomStringConvertible {
 /// one block at a time. A pure core.
 package struct BackupReader: Sendable {
     package private(set) var header: BackupHeader?
-    /// By partition: its latest piece, without bytes, and with the offset of the next one.
+    /// The latest piece of each partition, with its bytes dropped and `offset` advanced to the next piece.
     private var partitions: [UInt16: BackupBlock.JobPiece] = [:]
     private var settings = 0
     private var cacheEntries = 0
@@ -49,7 +49,7 @@ package struct BackupReader: Sendable {
 
     package var completePartitions: Int { partitions.values.count { $0.offset == $0.size } }
 
-    /// Returns the blocks that are whole now.
+    /// Takes more bytes, and returns the blocks that they complete.
     package mutating func read(_ bytes: Span<UInt8>) throws(BackupFault) -> [BackupBlock] {
         buffer.append(span: bytes)
         var blocks: [BackupBlock] = []
@@ -58,11 +58,13 @@ package struct BackupReader: Sendable {
             guard try hasStart else { return [] }
             place = Self.startBytes
         }
+
         while let (block, length) = try block(at: place) {
             guard try note(block) else { throw .damaged(at: passed + place) }
             blocks.append(block)
             place += length
         }
+
         buffer.removeFirst(place)
         passed += place
         return blocks
@@ -87,7 +89,7 @@ package struct BackupReader: Sendable {
         buffer[place..<place + size].reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// Nil: it has not arrived yet.
+    /// Returns nil if the block has not fully arrived yet.
     private mutating func block(at place: Int) throws(BackupFault) -> (BackupBlock, length: Int)? {
         let damage = BackupFault.damaged(at: passed + place)
         guard !hasEnded || place == buffer.count else { throw damage }
@@ -96,6 +98,7 @@ package struct BackupReader: Sendable {
         guard length <= Self.contentsMax, let kind = BackupBlock.Kind(rawValue: buffer[place]) else { throw damage }
         let end = place + Self.headBytes + length
         guard buffer.count >= end + Self.checksumBytes else { return nil }
+
         let bytes = buffer
         checksum = XXH3.hash(bytes.span.extracting(place..<end), seed: checksum)
         guard checksum == number(at: end, size: Self.checksumBytes),
@@ -104,12 +107,13 @@ package struct BackupReader: Sendable {
         return (block, end + Self.checksumBytes - place)
     }
 
-    /// False: the block cannot stand here.
+    /// Adds the block to the totals. Returns false if it is not valid at this point in the file.
     private mutating func note(_ block: BackupBlock) throws(BackupFault) -> Bool {
         guard let header else {
             if case .header(let first) = block, first.time < 1 << 47 { header = first }
             return header != nil
         }
+
         switch block {
         case .header: return false
         case .jobs(var piece):

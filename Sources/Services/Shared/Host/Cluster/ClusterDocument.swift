@@ -44,13 +44,13 @@ package struct ClusterDocument {
             json.member("http", addresses.http)
             json.member("resp", addresses.resp)
             json.member("zone", orNull: snapshot.roster[member.id]?.zone)
-            // A number that JSON's readers may round.
+            // Written as a string, because JSON parsers may round a number this large.
             json.member("incarnation", String(member.incarnation.rawValue, radix: 16))
         }
     }
 
-    /// `{"partitions":[{"id":0,"primary":"n1","copies":["n1","n2"],…}]}`, all of them. `states`: nil: this node is
-    /// alone and has everything.
+    /// Writes all partitions: `{"partitions":[{"id":0,"primary":"n1","copies":["n1","n2"],…}]}`. `states` is nil if
+    /// this node is alone and holds everything.
     package func writePartitions(_ states: PartitionStates?, jobs: [UInt8]? = nil, to json: inout JSONWriter) {
         json.object { json in
             json.array("partitions") { json in
@@ -106,7 +106,7 @@ extension ClusterEventLog.Entry {
         }
     }
 
-    /// A condition that holds, or with another text; `text` nil: it has ended.
+    /// A condition has begun or its text has changed. `text` is nil if it has ended.
     init(number: UInt64, _ condition: ClusterCondition, text: String?, time: UInt64) {
         self.init(number: number, name: "condition") { json in
             json.member("name", condition.rawValue)
@@ -115,7 +115,7 @@ extension ClusterEventLog.Entry {
         }
     }
 
-    /// How far partitions are on their way.
+    /// The progress of a partition migration.
     init(number: UInt64, _ progress: MigrationProgress.News, time: UInt64) {
         self.init(number: number, name: "migration") { json in
             json.member("stage", progress.stage.rawValue)

@@ -1,7 +1,7 @@
 import Web
 
-/// The latest events of the cluster, as one start of this node has seen them: what a stream needs to go on where
-/// another ended. A pure core; each loop has one, and all have the same entries.
+/// The latest cluster events that this process has seen, kept so that a client can resume its stream. A pure core; each
+/// loop has one, and all have the same entries.
 package struct ClusterEventLog: Sendable {
     package struct Entry: Equatable, Sendable {
         /// From 1, without a gap.
@@ -18,13 +18,13 @@ package struct ClusterEventLog: Sendable {
         }
     }
 
-    /// Tells this start of the node from others, whose numbers mean something else.
+    /// Identifies this run of the node, because each run numbers its events from 1.
     private let start: UInt64
-    /// Ascending. Of those more than `entriesMax` before the latest, some may still be there.
+    /// In ascending order. Trimmed in batches, so it may hold more than `entriesMax`.
     private var entries: [Entry] = []
     private var latest: UInt64 = 0
 
-    /// So many can be gone back.
+    /// The number of missed events that a client can catch up on.
     private let entriesMax: Int
     static let entriesMax = 1_024
 
@@ -44,7 +44,7 @@ package struct ClusterEventLog: Sendable {
     /// The event id for the stream position after `number`.
     func id(_ number: UInt64) -> String { "\(String(start, radix: 16))-\(number)" }
 
-    /// The place behind all there is.
+    /// The id of the position after the latest event.
     var latestID: String { id(latest) }
 
     /// Returns the events after `id`. Returns nil if `id` is from another run of the process, or is so old that some of

@@ -1,10 +1,10 @@
 import Reactor
 
-/// One client that hears of events. Used on its loop.
+/// One client's stream of events. Used on its loop.
 ///
-/// It begins with `reset` and how things are, or, if the client names where another stream of this node ended
-/// (`Last-Event-ID`), with what happened since. A client that leaves a mebibyte unread is disconnected; it comes back
-/// and resumes.
+/// The stream begins with a `reset` event that carries the current state. A client that resumes an earlier stream of
+/// this node (`Last-Event-ID`) gets the events that it missed instead. A client that leaves a mebibyte unread is
+/// disconnected; it then reconnects and resumes.
 final class ClusterEventStream {
     private let didEnd: (ClusterEventStream) -> Void
     private var stream: HTTPResponseStream?
@@ -14,18 +14,20 @@ final class ClusterEventStream {
 
     init(didEnd: @escaping (ClusterEventStream) -> Void) { self.didEnd = didEnd }
 
-    /// Begins the answer to `exchange`, which ends with its client.
+    /// Starts the response to `exchange`. The stream ends when the client disconnects.
     func open(_ exchange: HTTPExchange, log: ClusterEventLog, snapshot: @autoclosure () -> String) {
         exchange.endWithClient { [self] in end() }
         let head = exchange.head
         var missed: ArraySlice<ClusterEventLog.Entry>?
         if let id = head[.lastEventID] { missed = log.entries(after: id) }
+
         let response = exchange.respond(.ok)
         response.headers("Content-Type: text/event-stream\r\nCache-Control: no-store\r\n")
         response.headers("X-Content-Type-Options: nosniff\r\nX-Accel-Buffering: no\r\n")
         let stream = response.stream()
         self.stream = stream
         stream.send("retry: \(Self.retryTime)\n\n".utf8.span)
+
         if let missed {
             for entry in missed {
                 stream.sendEvent(name: entry.name, id: log.id(entry.number), data: entry.data)

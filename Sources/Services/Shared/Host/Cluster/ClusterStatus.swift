@@ -2,7 +2,7 @@ package import Cluster
 package import Reactor
 import Replication
 
-/// How every node of the cluster is, and what is wrong: `/v1/cluster/status`. A pure core.
+/// The state of every node and the cluster's problems, for `/v1/cluster/status`. A pure core.
 package struct ClusterStatus {
     let view: ClusterView
     /// The figures of the nodes that answered.
@@ -16,7 +16,7 @@ package struct ClusterStatus {
             + growthWarnings + differences
     }
 
-    /// These are normal during an upgrade or a rotation.
+    /// Describes where the nodes' hashes and versions differ, which is normal during an upgrade or a rotation.
     private var differences: [String] {
         var texts = NodeFigures.Compared.allCases.compactMap { kind in
             let camps = nodes { $0.hashes[kind] }.values.sorted()
@@ -46,7 +46,7 @@ package struct ClusterStatus {
 
     private var moving: Int { view.partitions.census?.moving ?? 0 }
 
-    /// The reasons themselves stay as they are, because programs read them.
+    /// Rewords readiness reasons for people. The reasons themselves must not change, because programs read them.
     private static func explain(_ reasons: [String]) -> String {
         let phrases = [
             "serving draining": "it is stopping or was drained", "joined joining": "it is still looking for the others",
@@ -72,6 +72,7 @@ package struct ClusterStatus {
                 issues.append("\(id) has another roster, of generation \(figures.generation)")
             }
         }
+
         if moving > 0 { issues.append("\(moving) partitions are not yet where they belong") }
         return issues + serviceIssues + snapshot.conditions.map(\.1)
     }

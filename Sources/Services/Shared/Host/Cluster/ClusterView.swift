@@ -22,7 +22,7 @@ package struct ClusterView: Sendable {
         snapshot.members.count < 3 || snapshot.members.count(where: counts) * 2 > snapshot.members.count
     }
 
-    /// Where a member takes HTTP and the Redis protocol.
+    /// A member's HTTP and Redis addresses.
     package func addresses(of id: NodeID) -> (http: String, resp: String) {
         guard id != snapshot.own.id, let node = snapshot.roster[id] else { return (http, resp) }
         return (node.address(port: node.http), node.address(port: node.resp))
@@ -30,7 +30,7 @@ package struct ClusterView: Sendable {
 }
 
 extension ClusterView {
-    /// As a node that starts sees it: it knows of nobody but itself. Alone (`tribe dev`) it is a cluster of one.
+    /// The view at startup, when all other nodes count as unreachable. With `tribe dev` it is a cluster of one.
     init(of settings: NodeSettings, _ identity: NodeIdentity, http: String, resp: String) {
         let own = identity.peer
         let roster = Roster(of: settings, own: own.id)
@@ -41,6 +41,7 @@ extension ClusterView {
                 incarnation: isOwn ? Incarnation(startingAt: own.boot) : .none, state: isOwn ? .alive : .unreachable,
                 lag: 0, heardAgo: isOwn ? 0 : nil)
         }
+
         let others = Set(roster.nodes.map(\.id).filter { $0 != own.id })
         let placement = Placement(order: PlacementOrder(of: roster), skipping: others)
         snapshot = ClusterSnapshot(
@@ -63,7 +64,7 @@ extension Roster {
 }
 
 extension MemberState {
-    /// As it is written for clients.
+    /// The state's name as clients see it.
     package var word: String {
         switch self {
         case .alive: "alive"
@@ -78,6 +79,6 @@ extension MemberState {
 }
 
 extension NodeUID {
-    /// As UUIDs are written.
+    /// The id in UUID notation.
     package var text: String { UUIDText.text(high, low).text }
 }

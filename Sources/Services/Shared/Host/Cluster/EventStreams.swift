@@ -1,20 +1,19 @@
 package import Reactor
 import Web
 
-/// The clients of one loop that hear of events as they happen (server-sent events), and the latest of these. Used on
-/// its loop.
+/// One loop's subscribers to server-sent events, and a log of the latest events. Used on its loop.
 package final class EventStreams {
     private let loop: EventLoop
     private var log: ClusterEventLog
     private var streams: [ObjectIdentifier: ClusterEventStream] = [:]
     private var heartbeat: LoopTimer?
 
-    /// Clients on one loop.
+    /// The maximum number of streams per loop.
     static let countMax = 1_000
     /// Milliseconds.
     private static let heartbeatInterval: UInt64 = 15_000
 
-    /// `start`: names this start of the node. `keeping`: how many events a client can catch up on.
+    /// `start` identifies this run of the node. `keeping` is how many events a client can catch up on.
     package init(loop: EventLoop, start: UInt64, keeping: Int = ClusterEventLog.entriesMax) {
         self.loop = loop
         log = ClusterEventLog(start: start, entriesMax: keeping)
@@ -30,7 +29,7 @@ package final class EventStreams {
         for stream in Array(streams.values) { stream.send(text.span) }
     }
 
-    /// Answers with events until the client leaves. `snapshot`: how things are now, for clients that know nothing yet.
+    /// Streams events until the client leaves. `snapshot` is the current state, for clients that cannot resume.
     package func answer(_ exchange: HTTPExchange, isDraining: Bool, snapshot: @autoclosure () -> String) {
         guard !isDraining else { return exchange.respond(.draining, "The node is stopping.") }
         guard exchange.head.method != .head else {
@@ -42,13 +41,14 @@ package final class EventStreams {
             return exchange.respond(
                 .overloaded, "Too many event streams are open: the limit is \(Self.countMax) per loop.")
         }
+
         let stream = ClusterEventStream { [unowned self] in didEnd($0) }
         streams[ObjectIdentifier(stream)] = stream
         startHeartbeat()
         stream.open(exchange, log: log, snapshot: snapshot())
     }
 
-    /// The node stops: nobody is to wait for streams that have no end.
+    /// Ends all streams, which would otherwise keep a stopping node waiting.
     package func end() { for stream in Array(streams.values) { stream.end() } }
 
     private func didEnd(_ stream: ClusterEventStream) {

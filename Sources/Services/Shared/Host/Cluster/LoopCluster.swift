@@ -12,7 +12,7 @@ package final class LoopCluster {
         events = EventStreams(loop: loop, start: view.snapshot.own.boot.rawValue)
     }
 
-    /// Takes over what is published: how the cluster is now, and what has happened since the last time.
+    /// Stores a newly published view, and sends subscribers the events since the previous one.
     func adopt(_ view: ClusterView, _ events: [ClusterEventLog.Entry]) {
         self.view = view
         for event in events { self.events.send(event) }

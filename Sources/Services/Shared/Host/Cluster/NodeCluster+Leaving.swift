@@ -2,9 +2,9 @@ package import Cluster
 import Logging
 import Reactor
 
-/// Partitions on their way to and from this node.
+/// Moving partitions to and from this node.
 extension NodeCluster {
-    /// Begins to tell how it stands with the partitions. Once every loop has its replicas.
+    /// Starts reporting the state of the partitions. Call it once every loop has its replicas.
     package func watch(_ replication: any ReplicatedPartitions) {
         self.replication = replication
         watch = PartitionWatch(node, replication) { [unowned self] in take($0) }
@@ -19,8 +19,8 @@ extension NodeCluster {
         publish(news.summary, news.progress)
     }
 
-    /// This node is about to go: others are to have its partitions. Calls `completion` when nobody needs it any more,
-    /// or after `limit` milliseconds.
+    /// Hands this node's partitions to others before it stops. Calls `completion` when no partition needs the node any
+    /// more, or after `limit` milliseconds.
     package func handOver(within limit: UInt64, completion: @escaping () -> Void) {
         guard let watch, let replication else { return completion() }
         var timer: LoopTimer?
@@ -35,6 +35,7 @@ extension NodeCluster {
             }
             completion()
         }
+
         timer = LoopTimer(loop: loop, action: end)
         timer?.start(after: limit)
         replication.beginStopping()
@@ -42,7 +43,7 @@ extension NodeCluster {
         watch.whenNeedless(end)
     }
 
-    /// To be taken out of the roster is to be drained for good.
+    /// Drains this node and departs if the roster no longer lists it.
     func departIfRemoved(by roster: Roster) {
         let isRemoved = roster.index(of: view.snapshot.own.id) == nil
         guard isRemoved != self.isRemoved, !node.isDraining, let replication, let watch else { return }
@@ -63,15 +64,15 @@ extension NodeCluster {
 
     package enum DrainAnswer: UInt8 {
         case done = 1
-        /// It stops.
+        /// The node is stopping, or was removed from the roster.
         case stopping = 2
-        /// Nobody else could take what it holds.
+        /// No other node could take over its partitions.
         case alone = 3
         /// See `NodeService.holdsOnlyCopies`.
         case onlyCopies = 4
     }
 
-    /// Has a node own nothing, or takes it back. `completion` is called on this loop; nil: the node does not answer.
+    /// Drains a node, or undoes its drain. `completion` is called on this loop, with nil if the node does not answer.
     package func drain(_ id: NodeID, _ isLeaving: Bool, completion: @escaping (DrainAnswer?) -> Void) {
         guard id != view.snapshot.own.id else { return completion(drain(isLeaving)) }
         ask(id, isLeaving ? .drain : .undrain) { answer in
@@ -79,7 +80,7 @@ extension NodeCluster {
         }
     }
 
-    /// This node itself.
+    /// Drains this node, or undoes its drain.
     func drain(_ isLeaving: Bool) -> DrainAnswer {
         guard !node.isDraining, !isRemoved else { return .stopping }
         guard let replication, let watch else { return isLeaving ? .alone : .done }

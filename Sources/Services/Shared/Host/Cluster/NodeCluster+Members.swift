@@ -9,7 +9,7 @@ package struct MemberAnswers<Answer: Sendable>: Sendable {
 }
 
 extension NodeContext {
-    /// Asks all other members at once, from a task of any loop. `read` returns nil for an answer that is none.
+    /// Asks all other members at once, from a task of any loop. `read` returns nil for an invalid answer.
     package func askMembers<Answer: Sendable>(
         _ question: PeerQuestion, _ body: [UInt8] = [], read: @escaping @Sendable ([UInt8]) -> Answer?
     ) async -> MemberAnswers<Answer> {
@@ -35,7 +35,7 @@ extension NodeContext {
 }
 
 extension NodeCluster {
-    /// `ask` for a task of the first loop.
+    /// The async form of `ask`, for tasks on the first loop.
     package func ask(_ id: NodeID, _ question: PeerQuestion, _ body: [UInt8], time: UInt64 = answerTime) async
         -> [UInt8]?
     {

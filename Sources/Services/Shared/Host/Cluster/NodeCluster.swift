@@ -3,8 +3,8 @@ package import Logging
 package import Reactor
 package import Settings
 
-/// This node's part in the cluster, on its first loop: publishes to the other loops what the cluster is like, asks
-/// other nodes and answers them.
+/// This node's part in the cluster, on its first loop. Publishes the cluster view to the other loops, sends questions
+/// to other nodes and answers theirs.
 package final class NodeCluster: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -15,22 +15,22 @@ package final class NodeCluster: @unchecked Sendable {
     let logger: Logger
     package let registry: NodeRegistry
     private let dataDirectory: DataDirectory?
-    /// Nil: this node has no peer port.
+    /// Nil if this node has no peer port.
     private(set) var shell: ClusterShell?
     private var links: PeerLinks?
     /// Nil until the services have started.
     package var replication: (any ReplicatedPartitions)?
-    /// The same.
+    /// Nil until the services have started.
     var watch: PartitionWatch?
     /// The roster no longer has this node.
     var isRemoved = false
     private var conditionsKnown: [ClusterCondition: String] = [:]
-    /// Conditions that have changed since the last snapshot was published, in order; nil: one that has ended.
+    /// Changes of conditions since the last published snapshot, in order. `text` is nil if the condition has ended.
     private var conditionsChanged: [(condition: ClusterCondition, text: String?)] = []
 
     private var refusals = RefusalLog()
 
-    /// How long (ms) a member may take to say how it is.
+    /// The default time (ms) that a member has to answer a question.
     static let answerTime: UInt64 = 1_000
 
     package var loop: EventLoop { node.group.loops[0] }
@@ -45,8 +45,8 @@ package final class NodeCluster: @unchecked Sendable {
 
     // MARK: Life
 
-    /// Opens the peer port and finds the other nodes. `kept`: the roster on the disk; `secrets`: nil: peers prove
-    /// nothing. On the first loop.
+    /// Opens the peer port and finds the other nodes. `kept` is the roster on disk. Without `secrets`, peers are not
+    /// authenticated. Call it on the first loop.
     package func start(kept: Roster?, formerCompany: [RosterNode], claim: PortClaim, secrets: PeerSecrets?) throws {
         let shell = ClusterShell(
             loop: loop, own: node.identity.peer, file: view.snapshot.roster, kept: kept, formerCompany: formerCompany,
@@ -66,12 +66,12 @@ package final class NodeCluster: @unchecked Sendable {
         changed(view.snapshot, [], rosterChanged: false)
     }
 
-    /// The oldest version of the peer protocol that this node accepts. It learns it from peers too. Nil before `start`.
+    /// The oldest peer protocol version that this node accepts, which it also learns from peers. Nil before `start`.
     package var protocolFloor: UInt16? { shell?.protocolFloor }
 
     package func refusePeers(below version: UInt16) { shell?.protocolFloor = version }
 
-    /// Puts what was read anew in force.
+    /// Applies reloaded secrets.
     package func adopt(_ secrets: PeerSecrets?) {
         guard let links, let secrets else { return }
         do throws(TLSFault) {
@@ -85,13 +85,13 @@ package final class NodeCluster: @unchecked Sendable {
     /// The statistics of each link. Empty if this node is alone.
     var linkStatistics: [(peer: NodeID, kind: LinkKind, statistics: LinkStatistics)] { shell?.linkStatistics ?? [] }
 
-    /// Messages to other nodes, in their order.
+    /// Sends messages to other nodes, in order.
     package func send(_ messages: [PeerMessage]) { shell?.send(messages) }
 
-    /// The roster no longer has this node, and nobody needs what it holds.
+    /// Called once this node is out of the roster and has handed over all its data.
     func depart() { shell?.depart() }
 
-    /// Says to the others that this node goes, and calls `completion` when they have been told.
+    /// Tells the other nodes that this one is leaving, then calls `completion`.
     package func leave(completion: @escaping () -> Void) {
         watch?.close()
         replication?.close()
@@ -100,7 +100,7 @@ package final class NodeCluster: @unchecked Sendable {
         shell.close(whenClosed: completion)
     }
 
-    /// By how much (ms) this loop was late.
+    /// Reports how late this loop's timer was.
     func lag(_ milliseconds: UInt64) { shell?.lag(milliseconds) }
 
     // MARK: Settings
@@ -122,7 +122,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     // MARK: Publishing
 
-    /// Lets every loop have a snapshot that has changed, with what happened in between.
+    /// Publishes a new snapshot to every loop, with the events since the previous one.
     func publish(_ snapshot: ClusterSnapshot, members: [MemberEvent] = [], rosterChanged: Bool = false) {
         loop.assertInLoop()
         let time = loop.now
@@ -133,9 +133,11 @@ package final class NodeCluster: @unchecked Sendable {
             events.append(.init(number: number(), condition, text: text, time: time))
         }
         conditionsChanged = []
+
         view.snapshot = snapshot
         view.versions = view.versions.filter { snapshot.roster[$0.key] != nil }
         spread(events)
+
         guard rosterChanged else { return }
         node.live.adopt(snapshot.roster)
         let hosts = snapshot.roster.hostNames
@@ -144,7 +146,7 @@ package final class NodeCluster: @unchecked Sendable {
         }
     }
 
-    /// Lets every loop know how it stands with the partitions.
+    /// Publishes the state of the partitions to every loop.
     func publish(_ partitions: PartitionSummary, _ progress: MigrationProgress.News?) {
         loop.assertInLoop()
         view.partitions = partitions
@@ -175,7 +177,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     // MARK: Asking and answering
 
-    /// Asks every member how it is, and returns what has come in time. For a task of the first loop.
+    /// Builds the status from the figures of the members that answer in time. Call it from a task on the first loop.
     package func status() async -> ClusterStatus {
         loop.assertInLoop()
         let others = await node.askMembers(.figures) { NodeFigures(bytes: $0) }
@@ -187,8 +189,8 @@ package final class NodeCluster: @unchecked Sendable {
             growthWarnings: view.snapshot.members.count == 1 ? node.services.growthWarnings : [])
     }
 
-    /// Asks another node, which gets `body` behind the question's byte: at most `RequestTable.payloadMax` bytes in all.
-    /// Nil: no answer has come within `time` milliseconds. An empty answer: it does not know the question.
+    /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
+    /// answer is nil if none arrives within `time` milliseconds, and empty if the node does not know the question.
     package func ask(
         _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: UInt64 = answerTime,
         completion: @escaping ([UInt8]?) -> Void
@@ -202,7 +204,7 @@ package final class NodeCluster: @unchecked Sendable {
         shell.ask(id, payload, time: time, completion: completion)
     }
 
-    /// Answers what another node asks; an empty answer says that this one does not know the question.
+    /// Answers another node's question. The answer is empty if this node does not know the question.
     private func answer(_ payload: [UInt8], from peer: PeerIdentity, completion: @escaping ([UInt8]) -> Void) {
         loop.assertInLoop()
         let question = PeerQuestion(payload: payload)
@@ -212,6 +214,7 @@ package final class NodeCluster: @unchecked Sendable {
                 service.answer(question, Array(payload.dropFirst()), from: peer) { completion.value($0) }
             }
         }
+
         switch question {
         case .figures: gatherOwnFigures { completion($0.bytes) }
         case .drain: completion([drain(true).rawValue])
@@ -230,7 +233,7 @@ package final class NodeCluster: @unchecked Sendable {
         }
     }
 
-    /// Learns which version a member runs that has come.
+    /// Asks a member that has become alive for its version.
     func meet(_ id: NodeID) {
         loop.assertInLoop()
         guard view.snapshot[id]?.isPresent == true, id != view.snapshot.own.id else { return }
@@ -263,8 +266,9 @@ extension NodeCluster: ClusterObserver {
         replication?.adopt(snapshot)
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
-        // Not from within the shell's step, because a change of the registry sends to peers.
+        // Deferred until after the shell's step, because changing the registry sends messages to peers.
         if !registry.view.isGateOpen { loop.execute { [self] in reviewGate() } }
+
         for event in events {
             log(event)
             if event.state == .alive {
@@ -272,6 +276,7 @@ extension NodeCluster: ClusterObserver {
                 meet(event.id)
             }
         }
+
         guard rosterChanged else { return }
         logger.info(
             "roster in force",

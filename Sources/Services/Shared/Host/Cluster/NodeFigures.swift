@@ -28,16 +28,16 @@ package struct NodeFigures: Equatable, Sendable {
     /// Bytes.
     package var memoryUsed = 0
     package var memoryBudget = 0
-    /// Milliseconds that its loops were late at worst, since its start.
+    /// The worst lag of any loop since the node started, in milliseconds.
     var lagMax = 0
     var connections = 0
     /// The generation of the roster in force.
     var generation = 0
     package var rosterHash = ""
-    /// Partitions that still need it; nil: it does not leave, or has not looked yet.
+    /// The number of partitions that still need the node. Nil if it is not leaving, or has not counted them yet.
     package var needing: Int?
 
-    /// JSON, as members send it each other: figures that are added later are passed over by older nodes.
+    /// The JSON that members exchange. Older nodes ignore figures that they do not know.
     var bytes: [UInt8] {
         var json = JSONWriter()
         json.object { json in
@@ -67,7 +67,7 @@ package struct NodeFigures: Equatable, Sendable {
 }
 
 extension NodeFigures {
-    /// Reads what `write` has written; nil: some figure is missing.
+    /// Parses the output of `write`. Returns nil if a required figure is missing.
     package init?(_ value: JSONValue) {
         func number(_ name: String) -> Int? { value.member(name)?.integer(as: Int.self) }
         func texts(_ name: String) -> [String] {
@@ -76,12 +76,14 @@ extension NodeFigures {
             while let element = elements.next() { all.append(element.string ?? "") }
             return all
         }
+
         guard let version = value.member("version")?.string, let isReady = value.member("ready")?.boolean,
             let uptimeSeconds = number("uptimeSeconds"), let keys = number("keys"),
             let memoryUsed = number("memoryUsed"), let memoryBudget = number("memoryBudget"),
             let lagMax = number("lagMaxMilliseconds"), let connections = number("connections"),
             let generation = number("generation"), let rosterHash = value.member("rosterHash")?.string
         else { return nil }
+
         self.version = version
         self.isReady = isReady
         reasons = texts("reasons")
@@ -108,12 +110,13 @@ extension NodeFigures {
 }
 
 extension NodeFigures {
-    /// Reads every loop, for a task of the first.
+    /// Collects the figures of every loop. Call it from a task on the first loop.
     static func gather(_ node: NodeContext, on loop: EventLoop) async -> NodeFigures {
         let readings = await LoopReading.gather(node)
         let view = LoopParts.of(loop).cluster.view
         let roster = view.snapshot.roster
         let readiness = NodeReadiness(node, view)
+
         var figures = NodeFigures()
         figures.isReady = readiness.isReady
         figures.reasons = readiness.reasons
@@ -123,6 +126,7 @@ extension NodeFigures {
             figures.hashes[kind] = shortHash(of: text)
             if kind == .settings, let file = try? JSONDocument(Array(text.utf8)) { figures.hashSettings(file.root) }
         }
+
         figures.uptimeSeconds = Int(node.uptimeSeconds)
         figures.keys = readings.reduce(0) { $0 + $1.keys }
         figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }

@@ -1,12 +1,12 @@
 package import Cluster
 
-/// Whether this node can serve, as `/readyz` says it: the checks that decide, and those that only inform.
+/// The checks behind `/readyz`. Some decide whether this node can serve, and the others only inform.
 package struct NodeReadiness {
     struct Check {
         let name: String
         let detail: String
         let isMet: Bool
-        /// Whether the node is not ready without it.
+        /// Whether failing this check makes the node unready.
         let decides: Bool
     }
 
@@ -29,6 +29,7 @@ package struct NodeReadiness {
         let isolation = snapshot.conditions.first { $0.0 == .isolated }.map {
             Check(name: "isolated", detail: $0.1, isMet: false, decides: false)
         }
+
         checks =
             [
                 Check(name: "serving", detail: draining ? "draining" : "ok", isMet: !draining, decides: true),
@@ -56,7 +57,7 @@ package struct NodeReadiness {
     /// Why it is not ready.
     var reasons: [String] { checks.filter { !$0.isMet && $0.decides }.map { "\($0.name) \($0.detail)" } }
 
-    /// In one word.
+    /// The detail of the first check that makes the node unready, or "ok".
     package var word: String { checks.first { !$0.isMet && $0.decides }?.detail ?? "ok" }
 
     /// A line for each check.

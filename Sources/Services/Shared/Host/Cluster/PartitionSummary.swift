@@ -3,37 +3,37 @@ package import Replication
 
 /// A node's report on partitions: the progress of their migration, and the state of its own copies.
 package struct PartitionSummary: Equatable, Sendable {
-    /// Nil: nothing is known yet, or this node has no others beside it.
+    /// Nil if nothing is known yet, or if this node is alone.
     package var census: PartitionCensus?
-    /// Since its start this node has once held everything whose home it is.
+    /// True once this node has received all its home partitions, or has given up waiting. See `FillingGate`.
     package var isFilled = true
-    /// It was told to own nothing: it is being drained.
+    /// Whether the node is being drained.
     package var isLeaving = false
-    /// The primaries of the homes of databases 8 to 15, and during a takeover the last ones.
+    /// The primary of the partition of each database from 8 to 15. During a takeover, the last known one.
     package var groupPrimaries: [DatabaseID: NodeID] = [:]
-    /// Partitions that would lose something, or a copy that they can have, if it were gone. Nil: it does not leave, or
-    /// nobody has looked yet.
+    /// The number of partitions that would lose data, or a copy that they could otherwise have, if this node stopped
+    /// now. Nil if it is not leaving, or has not counted them yet.
     var needing: Int?
-    /// Removed from the roster, it has handed everything over and closed its links.
+    /// The node was removed from the roster, has handed everything over, and has closed its links.
     var hasDeparted = false
 
-    /// The primary of database 8. Nil: none since the start.
+    /// The primary of database 8, or nil if there has been none since this node started.
     package var master: NodeID? { groupPrimaries[DatabaseID.allDurable[0].shown] }
 
     /// A node that has departed no longer learns who has its data, and can hand nothing over: waiting is of no use.
     mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }
 }
 
-/// When a node that has started may be asked: once it has held everything whose home it is. From then on for good. A
-/// pure core.
+/// Decides when a starting node is ready for requests: once it holds all its home partitions. The gate then stays open.
+/// A pure core.
 ///
-/// Where nothing comes any more (a copy that finds no memory here, a link that cannot be made) waiting longer helps
-/// nobody: what a node does not hold it forwards.
+/// The gate also opens if the transfer stalls, for example when a copy does not fit in memory or a link cannot be made.
+/// Waiting longer would not help, and the node forwards requests for data that it lacks.
 struct FillingGate {
     enum Look: Equatable {
         case closed
         case opens
-        /// So many partitions still lack something.
+        /// The gate opens although this many partitions are incomplete.
         case givesUp(lacking: Int)
     }
 
@@ -41,14 +41,14 @@ struct FillingGate {
     private var leastLacking = Int.max
     private var progressAt: UInt64
 
-    /// Milliseconds without headway.
+    /// The gate gives up after this many milliseconds without progress.
     static let patience: UInt64 = 30_000
 
     init(now: UInt64) {
         progressAt = now
     }
 
-    /// Looks again, while it is closed.
+    /// Takes the current number of incomplete partitions. Call it only while the gate is closed.
     mutating func look(lacking: Int, now: UInt64) -> Look {
         if lacking < leastLacking {
             leastLacking = lacking
@@ -59,8 +59,8 @@ struct FillingGate {
     }
 }
 
-/// When clients are told how far partitions are on their way: as it begins, once a second at most while it goes on, and
-/// as it is over. A pure core.
+/// Decides when clients are told about a migration: when it begins, at most once a second while it runs, and when it
+/// ends. A pure core.
 struct MigrationProgress {
     struct News: Equatable, Sendable {
         enum Stage: String, Sendable {
@@ -77,7 +77,7 @@ struct MigrationProgress {
     /// Milliseconds.
     static let interval: UInt64 = 1_000
 
-    /// Nil: there is nothing to tell.
+    /// Returns nil if there is nothing to report.
     mutating func look(moving left: Int, now: UInt64) -> News? {
         guard left > 0 else {
             defer { told = nil }

@@ -2,8 +2,8 @@ import Cluster
 import Reactor
 import Replication
 
-/// Looks at the partitions ten times a second, on the first loop: how far they are on their way, whether this node
-/// holds what it is to hold, and whether it may go.
+/// Checks the partitions ten times a second, on the first loop: how far their migration is, whether this node holds all
+/// its copies, and whether it may leave.
 final class PartitionWatch: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -11,7 +11,7 @@ final class PartitionWatch: @unchecked Sendable {
     struct News {
         let summary: PartitionSummary
         let progress: MigrationProgress.News?
-        /// The node is taken to be filled though so many partitions lack something here.
+        /// The number of incomplete partitions, if the node has just given up waiting for them.
         let unfilled: Int?
     }
 
@@ -26,11 +26,11 @@ final class PartitionWatch: @unchecked Sendable {
     private var revisionSeen: UInt64?
     /// The states that `summary.census` was computed from.
     private var statesSeen: PartitionStates?
-    /// Counting all partitions takes its time: it is not to fill the loop's.
+    /// A census of all partitions is slow, so it is spaced out to leave the loop time for other work.
     private var nextCensusAt: UInt64 = 0
     private var nextCountAt: UInt64 = 0
     private var isCounting = false
-    /// Rises with `isLeaving`: what was counted before it does not count.
+    /// Incremented whenever `isLeaving` changes, so that an earlier count cannot set `summary.needing`.
     private var round = 0
     private var waiters: [() -> Void] = []
     private var timer: LoopTimer?
@@ -38,10 +38,10 @@ final class PartitionWatch: @unchecked Sendable {
     /// Milliseconds.
     private static let interval: UInt64 = 100
     private static let groups = DatabaseID.all.filter(\.isGroup)
-    /// Between two looks, times what one takes.
+    /// The minimum time between two censuses, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
 
-    /// `tell` is called on the first loop, never within a call.
+    /// `tell` is called on the first loop, and never from within this initializer.
     init(_ node: NodeContext, _ replication: any ReplicatedPartitions, tell: @escaping (News) -> Void) {
         group = node.group
         services = node.services
@@ -60,7 +60,7 @@ final class PartitionWatch: @unchecked Sendable {
         waiters = []
     }
 
-    /// The node is told to own nothing, or no longer to.
+    /// Records that a drain of this node has begun or was undone.
     func setLeaving(_ isLeaving: Bool) {
         oneLoop.assertSame()
         guard summary.isLeaving != isLeaving else { return }
@@ -72,7 +72,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     func setDeparted(_ hasDeparted: Bool) { summary.hasDeparted = hasDeparted }
 
-    /// Calls `completion` once no partition needs this node, which leaves.
+    /// Calls `completion` once this node is leaving and no partition needs it.
     func whenNeedless(_ completion: @escaping () -> Void) { waiters.append(completion) }
 
     private func look() {
@@ -80,6 +80,7 @@ final class PartitionWatch: @unchecked Sendable {
         oneLoop.assertSame()
         let before = summary
         let start = Self.now
+
         if start >= nextCensusAt, revisionSeen != replication.revision, let states = replication.partitions {
             revisionSeen = replication.revision
             var census = summary.census ?? PartitionCensus()
@@ -88,6 +89,7 @@ final class PartitionWatch: @unchecked Sendable {
             statesSeen = states
             nextCensusAt = start + (Self.now - start) * Self.restMin
         }
+
         if let states = replication.partitions {
             for group in Self.groups {
                 if let primary = group.partition.flatMap({ states[$0].primary }) {
@@ -95,6 +97,7 @@ final class PartitionWatch: @unchecked Sendable {
                 }
             }
         }
+
         let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }
         if start >= nextCountAt, !summary.isFilled || summary.isLeaving { count() }
@@ -102,7 +105,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     private static var now: UInt64 { EventLoop.nanoseconds / 1_000_000 }
 
-    /// Asks every loop how it stands with its partitions.
+    /// Collects the `ReplicaHoldings` of every loop.
     private func count() {
         guard !isCounting else { return }
         isCounting = true
@@ -115,6 +118,7 @@ final class PartitionWatch: @unchecked Sendable {
             guard timer != nil, !holdings.contains(nil) else { return }
             take(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
         }
+
         for loop in group.loops {
             loop.execute { [replication] in
                 let holdings = replication.holdings(of: loop)
@@ -132,10 +136,12 @@ final class PartitionWatch: @unchecked Sendable {
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen
         }
+
         if summary.isLeaving, round == self.round {
             summary.note(needing: holdings.needing + services.needing)
         }
         if summary != before { tell(News(summary: summary, progress: nil, unfilled: unfilled)) }
+
         guard summary.needing == 0 else { return }
         let waiters = waiters
         self.waiters = []

@@ -1,16 +1,16 @@
 /// A request to another node over the control link: one byte for the kind, followed by its arguments.
 package enum PeerQuestion: UInt8, CaseIterable {
-    /// "How are you?" Answered with `NodeFigures`.
+    /// Asks for the node's `NodeFigures`.
     case figures = 1
-    /// "How far is your clock?" Answered with `ClockAnswer`.
+    /// Asks for the node's clock. Answered with `ClockAnswer`.
     case clock = 2
-    /// "These tags are invalidated." See `TagQuestion`.
+    /// Invalidates tags. See `TagQuestion`.
     case invalidate = 3
-    /// "Own nothing." Answered with a `NodeCluster.DrainAnswer`.
+    /// Tells the node to hand over its partitions. Answered with a `NodeCluster.DrainAnswer`.
     case drain = 4
-    /// "Own again what is yours." The same.
+    /// Undoes a drain. Answered with a `NodeCluster.DrainAnswer`.
     case undrain = 5
-    /// About the registry of what operators change.
+    /// About the registry of operators' runtime changes.
     case registry = 6
     /// About circuit breakers.
     case breakers = 7
@@ -18,7 +18,7 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case metrics = 8
     /// About who leads job partitions.
     case jobs = 9
-    /// "Who has asked you for jobs?"
+    /// Asks which workers have requested jobs from the node.
     case workers = 10
     /// About Lua scripts: see `ScriptQuestion`.
     case scripts = 11
@@ -26,12 +26,12 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case hotKeys = 12
     /// "How many clients have subscribed to these channels?" See `SubscriberQuestion`.
     case subscribers = 13
-    /// "How far have you switched to durable groups?" Both ways it has a `DurableMode`.
+    /// Asks how far the node has switched to durable databases. Question and answer each carry a `DurableMode`.
     case groups = 14
 
     package var payload: [UInt8] { [rawValue] }
 
-    /// Nil: a later version asks something that this one does not know.
+    /// Returns nil if the payload is empty or the question is unknown, as one from a later version may be.
     init?(payload: [UInt8]) {
         guard let first = payload.first else { return nil }
         self.init(rawValue: first)

@@ -20,7 +20,7 @@ extension RegistryView {
 }
 
 extension NodeCluster {
-    /// The answer to a request that needs the gate. Nil: it may pass.
+    /// The problem to return for a request that needs the gate, or nil if the request may proceed.
     package var gateRefusal: Problem? { refusalOfGate(without: []) }
 
     private func refusalOfGate(without absent: [NodeID]) -> Problem? {

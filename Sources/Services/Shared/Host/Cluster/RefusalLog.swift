@@ -1,10 +1,10 @@
 import Cluster
 
-/// Decides which refused connections the log mentions. A refused node dials again several times a second, for as long
-/// as nobody mends the cause: each kind of refusal is logged once, and then once an hour with its count. A pure core.
+/// Decides which refused connections are logged. A refused node redials several times a second until the cause is
+/// fixed, so each kind of refusal is logged once, and then once an hour with its count. A pure core.
 struct RefusalLog {
     private struct Kind: Hashable {
-        /// Nil: it has not said which node it is.
+        /// Nil if the peer has not identified itself.
         let node: NodeID?
         let reason: GoodbyeReason
         let isByPeer: Bool
@@ -14,10 +14,10 @@ struct RefusalLog {
 
     /// Milliseconds.
     static let interval: UInt64 = 3_600_000
-    /// Without a secret anybody may claim to be any node. Beyond this many kinds, names no longer tell them apart.
+    /// Without a secret, a peer can claim any node id. Beyond this many kinds, new ones are counted without their id.
     static let kindsMax = 1_000
 
-    /// How often the same has happened since it was last logged; nil: not to be logged now.
+    /// Returns how often this refusal was suppressed since it was last logged, or nil if it should not be logged now.
     mutating func note(_ node: NodeID?, _ rejection: LinkRejection, at now: UInt64) -> Int? {
         var kind = Kind(node: node, reason: rejection.reason, isByPeer: rejection.isByPeer)
         if logged[kind] == nil, logged.count >= Self.kindsMax {
@@ -31,6 +31,6 @@ struct RefusalLog {
         return logged[kind]?.repeats ?? 0
     }
 
-    /// The node was let in: what happens to it from now on is news.
+    /// Called when the node is accepted, so that its next refusal is logged at once.
     mutating func forget(_ node: NodeID) { logged = logged.filter { $0.key.node != node } }
 }

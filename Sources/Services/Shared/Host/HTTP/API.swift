@@ -2,17 +2,17 @@ package import Reactor
 import Settings
 package import Web
 
-/// One line of the route table with what answers it.
+/// One row of the route table, with its handler.
 package final class APIRoute: Sendable {
     package typealias Handler = @Sendable (APIService, HTTPExchange, _ body: Span<UInt8>) -> Void
 
     package let route: Route<RouteHandler>
-    /// Bytes of a body that this route takes; none says no more than a client may send by mistake.
+    /// The largest body that this route accepts, in bytes. The default only allows for a body sent by mistake.
     let bodyMax: @Sendable (NodeContext) -> Int
     /// Reads from the query how many milliseconds a long poll adds to the deadline. Nil if the route never waits.
     let wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)?
 
-    /// A body that a route has no use for is read up to this and forgotten.
+    /// A route that takes no body reads and discards up to this many bytes.
     package static let unusedBodyMax = 64 << 10
     package static let batchBodyMax = 16 << 20
 

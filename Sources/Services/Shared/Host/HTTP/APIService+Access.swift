@@ -22,7 +22,7 @@ struct RouteAccess: Sendable {
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
             var name: [UInt8] = []
-            // A name that cannot be read is none that demands anything: the handler will refuse it.
+            // A malformed name needs no role, because the handler will reject it.
             try? PercentCoding.decode(query: query.extracting(pair.name), appendingTo: &name)
             if let parameter = parameters.first(where: { $0.name == name }) { found.append(parameter.roles) }
         }
@@ -31,7 +31,7 @@ struct RouteAccess: Sendable {
 }
 
 extension APIService {
-    /// Whether a request of this route may be made; false after having answered that not.
+    /// Checks that the caller has the route's roles. Returns false if it has responded with a refusal.
     func admits(_ exchange: HTTPExchange, to access: RouteAccess) -> Bool {
         let head = exchange.head
         let demands = access.demands(head.query)
@@ -44,8 +44,8 @@ extension APIService {
         return true
     }
 
-    /// The token of a request that has a right one, one use of which it takes; nil after having answered that it has
-    /// none, or has used it too often.
+    /// Authenticates a request and counts it against its token's rate limit. If the token is missing, invalid or over
+    /// its limit, responds and returns nil.
     func identify(_ exchange: HTTPExchange) -> Token? {
         switch access.requester(of: exchange) {
         case .token(let token):

@@ -22,11 +22,11 @@ package final class APIService: HTTPService {
         case fallback
     }
 
-    /// By the index of the route: who may.
+    /// The required permissions, by route index.
     private let accesses: [RouteAccess]
-    /// By the index of the route: balancers and orchestrators ask for it, by whatever name they know the node.
+    /// Whether each route is a health probe. Load balancers and orchestrators may request these under any host name.
     private let isProbe: [Bool]
-    /// By the index of the route; the last is for requests of no route.
+    /// By route index. The last one records requests that match no route.
     private let recorders: [RouteRecorder]
 
     init(node: NodeContext, loop: EventLoop, access: LoopAccess) {
@@ -102,6 +102,7 @@ package final class APIService: HTTPService {
             exchange.match = match
             return fallback.admits(exchange, hosts: hosts) ? .fallback : nil
         }
+
         switch answer {
         case .found(let match):
             let isOpenProbe = isProbe[match.route] && head.query.isEmpty
@@ -129,8 +130,8 @@ package final class APIService: HTTPService {
         .badRequest, "A PUT replaces the whole value; partial updates are not supported.",
         faults: [Problem.Fault(header: "Content-Range", "Omit this header and send the whole value.")])
 
-    /// Whether anybody may know what the router says of a request without a route: OPTIONS, and other methods on paths
-    /// that are open.
+    /// Whether a request that matches no route may be answered without a token. True for OPTIONS, and for unsupported
+    /// methods on open paths.
     private func isOpen(_ head: HTTPRequestHead, _ answer: RouteAnswer) -> Bool {
         switch answer {
         case .options: return true
@@ -184,8 +185,8 @@ package final class APIService: HTTPService {
         fallback.respond(to: exchange, body: body)
     }
 
-    /// The deadline in milliseconds: the node's, or what the caller asks for if that is shorter. Nil: it asks for what
-    /// cannot be read.
+    /// Returns the timeout in milliseconds: the node's, or the caller's `X-Request-Timeout` if that is shorter. Returns
+    /// nil if that header is invalid.
     package func requestTime(of head: HTTPRequestHead) -> UInt64? {
         let time = node.live.requestTime
         guard let text = head[.xRequestTimeout] else { return time }
@@ -193,8 +194,7 @@ package final class APIService: HTTPService {
         return min(time, UInt64(asked))
     }
 
-    /// Takes the caller's deadline, and adds a long poll's `wait`. False after having answered that the field cannot be
-    /// read.
+    /// Applies the caller's timeout plus a long poll's `wait`. If the header is invalid, responds and returns false.
     private func setDeadline(of exchange: HTTPExchange, route index: Int) -> Bool {
         let head = exchange.head
         let wait = head.query.isEmpty ? nil : node.api.routes[index].wait

@@ -15,7 +15,7 @@ extension HTTPExchange {
 }
 
 extension NodeContext {
-    /// `NodeRegistry.note` from any loop. Without `members`, the thing was deleted.
+    /// Calls `NodeRegistry.note` from any loop. Omit `members` to record a deletion.
     package func audit(_ key: String, by author: String, _ members: ((inout JSONWriter) -> Void)? = nil) {
         let value = members.map { members in
             var json = JSONWriter()

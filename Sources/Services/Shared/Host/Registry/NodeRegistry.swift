@@ -11,19 +11,19 @@ package final class NodeRegistry: @unchecked Sendable {
     private let node: NodeContext
     private var registry: Registry
     private var changes: ChangeLog
-    /// Nil: nothing is kept.
+    /// Nil if nothing is stored on disk.
     private let file: RegistryStore?
     package private(set) var view: RegistryView
     package private(set) var peers: RegistryPeers?
-    /// Ends values whose time is over.
+    /// Expires values whose end time has passed.
     private var endTimer: LoopTimer?
 
-    /// How often (ms) to look for marks that may be forgotten.
+    /// How often (ms) to look for tombstones that may be forgotten.
     private static let tidyInterval: UInt64 = 3_600_000
 
     private var loop: EventLoop { node.group.loops[0] }
 
-    /// Reads the file in `dataDirectory`; nil: nothing is kept. Blocking, for the start.
+    /// Reads the file in `dataDirectory`. Without one, nothing is stored. Blocks, so call it only at startup.
     init(_ node: NodeContext, _ dataDirectory: DataDirectory?, logger: Logger) {
         self.node = node
         file = dataDirectory.map { RegistryStore(path: $0.registryFile) }
@@ -38,7 +38,7 @@ package final class NodeRegistry: @unchecked Sendable {
         publish()
     }
 
-    /// The file was unreadable at the start, and no other node has made up for it.
+    /// Whether the file was unreadable at startup, and this node has not yet caught up from its peers.
     package var isLost: Bool { file?.wasUnreadable == true && peers?.hasCaughtUp != true }
 
     // MARK: Changes
@@ -58,6 +58,7 @@ package final class NodeRegistry: @unchecked Sendable {
         } catch {
             return completion(.refused(error))
         }
+
         var failure: String?
         var pending: [NodeID] = []
         let countdown = Countdown(from: 2) { [unowned self] in
@@ -67,6 +68,7 @@ package final class NodeRegistry: @unchecked Sendable {
                 completion(failure.map { .notKept($0) } ?? .done(pending: pending))
             }
         }
+
         took([record]) {
             failure = $0
             countdown.arrive()
@@ -85,13 +87,13 @@ package final class NodeRegistry: @unchecked Sendable {
         save { _ in }
     }
 
-    /// Takes what another node has.
+    /// Merges records from another node.
     func learn(_ records: [RegistryRecord]) {
         let news = registry.merge(records, now: loop.now)
         if !news.isEmpty { took(news) { _ in } }
     }
 
-    /// `completion` is called with the reason why they are not on disk, if there is one.
+    /// Logs, publishes and saves new records. If saving fails, `completion` gets the reason.
     private func took(_ records: [RegistryRecord], completion: @escaping (_ failure: String?) -> Void) {
         changes.append(records)
         publish()
@@ -137,7 +139,7 @@ package final class NodeRegistry: @unchecked Sendable {
         changes.page(before: place, limit: limit)
     }
 
-    /// Answers a question of another node; an empty answer says that it makes no sense.
+    /// Answers another node's question. The answer is empty if the question cannot be decoded.
     func answer(_ question: [UInt8]) -> [UInt8] {
         switch try? RegistryMessage(decoding: question.span) {
         case .take(let records):
@@ -159,7 +161,7 @@ package enum RegistryOutcome: Equatable, Sendable {
     /// In force. `pending`: members that have not confirmed it; they get it when they are linked again.
     case done(pending: [NodeID])
     case refused(Registry.Refusal)
-    /// Somebody else changed the same key at the same moment, and that change holds.
+    /// Another author changed the same key at the same time, and that change won.
     case overtaken(by: String)
     /// In force, but a restart may lose it: the disk refused it for this reason.
     case notKept(String)

@@ -1,13 +1,13 @@
 package import Cluster
 import Reactor
 
-/// Makes the registries of linked nodes alike. A change is sent to all of them at once. Each node also compares its
-/// registry with the others', on every new link and from time to time, and pulls what it lacks: that is how a change
-/// reaches nodes that were away, and those that are linked to some members only. Used on the first loop.
+/// Keeps the registries of linked nodes in sync. A change is sent to all of them at once. Each node also compares its
+/// registry with the others', on every new link and periodically, and pulls the records that it lacks. This is how a
+/// change reaches nodes that were away, or are linked to only some members. Used on the first loop.
 package final class RegistryPeers {
     private unowned let cluster: NodeCluster
     private unowned let registry: NodeRegistry
-    /// The links that were compared over, by their numbers.
+    /// The number of each peer's link when it was last seen. A new link triggers a comparison.
     private var compared: [NodeID: UInt64] = [:]
     private var comparing: Set<NodeID> = []
     private var finished = RegistryComparisons()
@@ -28,7 +28,7 @@ package final class RegistryPeers {
         self.timer = timer
     }
 
-    /// It is being found out what other members know that this one doesn't.
+    /// Whether a comparison with another member is in progress.
     package var isComparing: Bool { !comparing.isEmpty }
 
     /// See `RegistryComparisons`.
@@ -88,7 +88,7 @@ package final class RegistryPeers {
         }
     }
 
-    /// Nil: there is no answer, or none that this node understands.
+    /// Completes with nil if the peer does not answer, or does not understand the question.
     private func ask(_ id: NodeID, _ question: RegistryMessage, completion: @escaping ([UInt8]?) -> Void) {
         guard cluster.view.snapshot.links[id] != nil else { return completion(nil) }
         cluster.ask(id, .registry, question.bytes) { answer in
@@ -106,19 +106,20 @@ package final class RegistryPeers {
             noteCatchingUp()
             if cluster.view.snapshot.links[id] != link { compare(with: id) }
         }
+
         ask(id, .digest) { [self] answer in
             guard let digest = answer.flatMap(RegistryMessage.decode(digest:)) else { return end(false) }
             if digest == registry.digest { end(true) } else { pull(from: id, after: nil, end) }
         }
     }
 
-    /// Gets what this node lacks of the keys behind `key`.
+    /// Fetches the records after `key` that this node lacks.
     private func pull(from id: NodeID, after key: String?, _ end: @escaping (_ isWhole: Bool) -> Void) {
         ask(id, .compare(registry.range(after: key))) { [self] answer in
             guard let news = answer.flatMap(RegistryNews.init(answer:)) else { return end(false) }
             registry.learn(news.records)
             guard let next = news.next else { return end(true) }
-            // The keys must go on rising, or this would have no end.
+            // Each page must advance the key, or the pull would never end.
             guard key.map({ $0.utf8.lexicographicallyPrecedes(next.utf8) }) ?? true else { return end(false) }
             pull(from: id, after: next, end)
         }

@@ -2,12 +2,11 @@ import Cluster
 import Logging
 import Reactor
 
-/// The registry's file. Changes that come while it is being written go together into the next writing. Used on the
-/// first loop.
+/// The registry's file. Changes that arrive during a write are batched into the next one. Used on the first loop.
 final class RegistryStore {
     private let path: String
     private var isWriting = false
-    /// To be told of the next writing.
+    /// Completions that wait for the next write.
     private var waiting: [(String?) -> Void] = []
     /// Whether `load` has found the file damaged or deleted.
     private(set) var wasUnreadable = false
@@ -19,7 +18,8 @@ final class RegistryStore {
     /// An empty file that tells a deleted registry from one that was never written.
     private var marker: String { path + ".expected" }
 
-    /// Nil: there is none yet. One that cannot be read is set aside. Blocking, for the start.
+    /// Returns nil if the file is missing or unreadable, and sets an unreadable one aside. Blocks, so call it only at
+    /// startup.
     func load(_ logger: Logger) -> (Registry, ChangeLog)? {
         guard HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil else { return nil }
         let now = UInt64(max(0, HostProcess.wallMilliseconds))
@@ -29,6 +29,7 @@ final class RegistryStore {
             Self.create(marker)
             return kept
         }
+
         wasUnreadable = true
         HostFile.remove(marker)
         guard !HostFile.isMissing(path) else {
@@ -44,8 +45,8 @@ final class RegistryStore {
         return nil
     }
 
-    /// Writes what `current` returns when the disk is free. `completion` is called on `loop` when that is on disk, or
-    /// with the reason why it is not.
+    /// Writes the result of `current` once any write in progress has ended. `completion` is called on `loop` when the
+    /// data is on disk, or with the reason for the failure.
     func save(
         on loop: EventLoop, _ current: @escaping () -> (Registry, ChangeLog),
         completion: @escaping (_ failure: String?) -> Void
@@ -65,6 +66,7 @@ final class RegistryStore {
         waiting = []
         let (registry, changes) = current()
         let path = path
+
         loop.offload { [marker] in
             do throws(HostFile.Fault) {
                 try HostFile.replace(path, with: RegistryFile.write(registry, changes))

@@ -1,11 +1,10 @@
 package import Reactor
 import Synchronization
 
-/// Writes the log on a thread of its own. A terminal that was stopped with Ctrl-S, or a pipe that nobody reads, blocks
-/// whoever writes to it: that may be this thread, but never a loop. Lines that come while the queue is full are dropped
-/// and counted.
+/// Writes the log on its own thread, so that a terminal stopped with Ctrl-S, or a pipe that nobody reads, never blocks
+/// a loop. Lines that arrive while the queue is full are dropped and counted.
 package final class LogWriter: Sendable {
-    /// Bytes of lines that wait.
+    /// The queue's capacity in bytes.
     package static let bytesMax = 1 << 20
     /// The number of lines dropped since the process started.
     package static var droppedTotal: UInt64 { dropped.load(ordering: .relaxed) }
@@ -18,11 +17,11 @@ package final class LogWriter: Sendable {
     /// The state that both threads share.
     private final class Queue: Sendable {
         let bytes = Atomic<Int>(0)
-        /// Lines dropped since the log last said so.
+        /// Lines dropped since the last notice.
         let gap = Atomic<UInt64>(0)
     }
 
-    /// `output` may block. `notice`: the line that stands where so many lines are missing.
+    /// `output` may block. `notice` makes the line that reports how many lines were dropped.
     package init(
         output: @escaping @Sendable (String) -> Void = HostProcess.writeToStandardError,
         notice: @escaping @Sendable (_ dropped: UInt64) -> String
@@ -51,6 +50,6 @@ package final class LogWriter: Sendable {
         thread.send(line)
     }
 
-    /// Every line is written.
+    /// Whether all queued lines have been written.
     package var isIdle: Bool { queue.bytes.load(ordering: .relaxed) == 0 }
 }

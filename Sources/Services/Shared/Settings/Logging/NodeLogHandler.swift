@@ -1,7 +1,7 @@
 package import Logging
 import Reactor
 
-/// Log lines on standard error: for a person if that is a terminal, else one JSON object a line.
+/// Logs to standard error: plain text if that is a terminal, otherwise one JSON object per line.
 package struct NodeLogHandler: LogHandler {
     package enum Style: String, Sendable {
         case text

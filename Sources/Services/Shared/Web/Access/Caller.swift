@@ -2,7 +2,7 @@
 package enum Caller: Sendable {
     /// There is no tokens file: anybody may do everything.
     case anybody
-    /// Has shown no token that is valid.
+    /// The client has not presented a valid token.
     case stranger
     case token(Token)
 
@@ -14,7 +14,7 @@ package enum Caller: Sendable {
         }
     }
 
-    /// The keys and channels that he is bound to; nil: he may have all.
+    /// The keys and channels that the caller is bound to, or nil if it may access all.
     package var patterns: NamePatterns? {
         switch self {
         case .anybody, .stranger: nil
@@ -22,7 +22,7 @@ package enum Caller: Sendable {
         }
     }
 
-    /// As CLIENT LIST calls users.
+    /// The user name that CLIENT LIST shows.
     package var userName: String {
         switch self {
         case .anybody, .stranger: "default"
@@ -30,8 +30,8 @@ package enum Caller: Sendable {
         }
     }
 
-    /// Takes one use of his token at `now` (monotonic nanoseconds). Not nil: its rate is used up for so many
-    /// nanoseconds.
+    /// Counts one use against the token's rate limit at `now` (monotonic nanoseconds). Returns nil if the use is
+    /// allowed, and otherwise the nanoseconds to wait.
     package func take(now: UInt64) -> UInt64? {
         guard case .token(let token) = self else { return nil }
         return token.limiter?.take(now: now)

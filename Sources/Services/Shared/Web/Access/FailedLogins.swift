@@ -1,16 +1,16 @@
 package import Reactor
 import Synchronization
 
-/// Counts logins that failed, by the address that they came from (of IPv6 by its first 64 bits, which one subscriber
-/// has as a whole), so that nobody tries tokens at the speed of the network.
+/// Counts failed logins by source address, to slow down token guessing. An IPv6 address counts by its first 64 bits,
+/// because one subscriber owns that whole prefix.
 ///
-/// The table has a fixed size, whoever comes: a set of places for each value of some bits of a keyed hash. A new
-/// address takes a free place or one whose minute is over, else that of the lowest count in its set. So many addresses
-/// at once can make the table forget others, which forgives these their failures, but never count a failure against
-/// an address that did not have it: a place is told by 28 further bits of the hash. Right tokens are not counted and
-/// are never refused. Loops share the table without a lock: a place is one atomic number.
+/// The table is set-associative and has a fixed size: some bits of a keyed hash choose a set of slots. A new address
+/// takes a free or expired slot, or else the one with the lowest count in its set. A flood of addresses can therefore
+/// evict others and erase their failures. It cannot charge a failure to the wrong address, because 28 further bits of
+/// the hash identify a slot's owner. Valid tokens are never counted or refused. Each slot is one atomic word, so loops
+/// share the table without a lock.
 package final class FailedLogins: Sendable {
-    /// So many may fail within `window`; those beyond are told to wait.
+    /// The number of failures allowed within `window`. After further ones, the client is told to wait.
     package static let perWindowMax: UInt64 = 60
     /// Seconds, from the first failure on.
     static let window: UInt64 = 60
@@ -23,7 +23,7 @@ package final class FailedLogins: Sendable {
     private let table: [Place]
     private let failures = Atomic<UInt64>(0)
 
-    /// 28 bits of the hash, 24 of the second of the first failure, 12 of the count; zero: it is free.
+    /// A slot: 28 bits of the hash, 24 for the time of the first failure in seconds, and 12 for the count. 0 if free.
     private final class Place: Sendable {
         let word = Atomic<UInt64>(0)
     }
@@ -38,15 +38,16 @@ package final class FailedLogins: Sendable {
         table = (0..<Self.places).map { _ in Place() }
     }
 
-    /// Since the start.
+    /// The number of failed logins since the node started.
     package var total: UInt64 { failures.load(ordering: .relaxed) }
 
-    /// Notes that a login from `network` failed at `now` (monotonic seconds). Not nil: too many have; the seconds until
-    /// they are forgotten.
+    /// Records a failed login from `network` at `now` (monotonic seconds). If too many have failed, returns the seconds
+    /// until they are forgotten.
     func note(_ network: UInt64, now: UInt64) -> UInt64? {
         failures.add(1, ordering: .relaxed)
         let hash = hash(network)
         let mark = hash >> Self.markShift
+
         while true {
             let (place, seen) = place(of: mark, in: Int(hash & UInt64(Self.sets - 1)), now: now)
             let isKnown = isLive(seen, now: now) && seen >> Self.markShift == mark
@@ -54,13 +55,13 @@ package final class FailedLogins: Sendable {
             let since = isKnown ? seen >> Self.secondShift : now
             let word = mark << Self.markShift | (since & Self.secondMask) << Self.secondShift | count
             let (isDone, _) = table[place].word.compareExchange(expected: seen, desired: word, ordering: .relaxed)
-            // Another loop was faster: its count is to be seen.
+            // Another loop changed the slot first, so retry with its count.
             guard isDone else { continue }
             return count > Self.perWindowMax ? Self.window - Self.age(of: word, now: now) : nil
         }
     }
 
-    /// The place that `mark` has in its set, else the one that it takes, with what stands there.
+    /// Returns the index and contents of the slot that has the hash bits `mark`, or else of the slot to replace.
     private func place(of mark: UInt64, in set: Int, now: UInt64) -> (Int, UInt64) {
         var poorest = (place: 0, word: UInt64(0), rank: UInt64.max)
         for place in set * Self.ways..<(set + 1) * Self.ways {

@@ -5,7 +5,7 @@ package import Reactor
 /// A new table is sent to every loop and swapped in whole (`NodeContext.publish`). A token that is held elsewhere, by a
 /// connection or a request in flight, is checked with `Token.isRevoked`.
 package final class LoopAccess {
-    /// Nil: there is no tokens file, and anybody may do everything.
+    /// Nil if there is no tokens file, in which case everyone has full access.
     package private(set) var tokens: TokenTable?
     private let failures: FailedLogins
 
@@ -23,7 +23,7 @@ package final class LoopAccess {
     /// The identity of a client that has not presented a token.
     package var newcomer: Caller { isUnguarded ? .anybody : .stranger }
 
-    /// Whether connections may have this name of a user. Everybody without a token is `default`.
+    /// Whether a connection can have this user name. Clients without a token are `default`.
     package func isUser(_ name: String) -> Bool {
         name == "default" || tokens?.tokens.contains { $0.name == name } ?? false
     }
@@ -31,7 +31,7 @@ package final class LoopAccess {
     package enum Login {
         case token(Token)
         case wrong
-        /// Too many from this address have failed; seconds until another attempt is worth while.
+        /// Too many logins from this address have failed. Carries the seconds to wait.
         case tooMany(UInt64)
     }
 
@@ -41,7 +41,7 @@ package final class LoopAccess {
         return failed(from: address())
     }
 
-    /// Counts an attempt that could not be right.
+    /// Counts a failed login.
     package func failed(from address: SocketAddress?) -> Login {
         let seconds = EventLoop.nanoseconds / 1_000_000_000
         return failures.note(address?.network ?? 0, now: seconds).map { .tooMany($0) } ?? .wrong
@@ -91,7 +91,7 @@ extension LoopAccess {
         }
     }
 
-    /// Where the token behind `Bearer` (RFC 6750 §2.1, in any case) begins.
+    /// Returns the offset of the token after `Bearer` (RFC 6750 §2.1, case-insensitive).
     private static func startOfToken(in field: Span<UInt8>) -> Int? {
         let scheme = 6
         guard field.count > scheme + 1, field[scheme] == UInt8(ascii: " "),
@@ -110,7 +110,7 @@ extension LoopAccess {
     }
 }
 
-/// The token that the latest request of a connection had: the next one will have it too, and need not be hashed.
+/// The token of a connection's latest request. The next request usually has the same one, which saves hashing it.
 private final class RememberedLogin {
     let token: Token
     let presented: [UInt8]

@@ -8,16 +8,16 @@ package struct NamePatterns: Sendable {
         /// As it stands in the tokens file.
         let text: [UInt8]
         let glob: GlobPattern
-        /// The pattern means every name that begins so; nil: it means something else.
+        /// Set only if the pattern is a literal prefix followed by `*`.
         let prefix: [UInt8]?
     }
 
     private let patterns: [Pattern]
-    /// One of them is `*` alone.
+    /// Whether one of the patterns is just `*`.
     package let meansAll: Bool
 
     package static let countMax = 64
-    /// Bytes of a pattern. A comparison costs at most the length of the name times that of the pattern.
+    /// The maximum length of a pattern in bytes. Matching costs at most the name's length times the pattern's.
     static let lengthMax = 256
 
     init(_ texts: [String]) { self.init(texts.map { Array($0.utf8) }) }
@@ -41,7 +41,7 @@ package struct NamePatterns: Sendable {
             || byte == UInt8(ascii: "\\")
     }
 
-    /// Whether `name` is one of them.
+    /// Whether `name` matches any pattern.
     package func contain(_ name: Span<UInt8>) -> Bool {
         for pattern in patterns {
             if let prefix = pattern.prefix {
@@ -53,8 +53,8 @@ package struct NamePatterns: Sendable {
         return false
     }
 
-    /// Whether every name that begins with `prefix` surely is one of them. Patterns that are not a prefix and a star
-    /// are not looked through: for them the answer is no.
+    /// Whether every name that begins with `prefix` is certain to match. Only patterns that are a prefix and a star are
+    /// considered.
     package func containAll(beginningWith prefix: Span<UInt8>) -> Bool {
         patterns.contains { pattern in
             guard let own = pattern.prefix else { return false }
@@ -62,8 +62,8 @@ package struct NamePatterns: Sendable {
         }
     }
 
-    /// Whether every name that matches `pattern` surely is one of them: it is written the same, or begins with
-    /// characters that say so.
+    /// Whether every name that matches `pattern` is certain to match these patterns: it equals one of them, or they
+    /// cover its literal prefix.
     package func containAll(matching pattern: Span<UInt8>) -> Bool {
         if patterns.contains(where: { pattern.isEqual(to: $0.text.span) }) { return true }
         let plain = pattern.indices.first { Self.isSpecial(pattern[$0]) } ?? pattern.count

@@ -2,9 +2,9 @@ import Synchronization
 
 /// How often a token may be used.
 package struct RateLimit: Hashable, Sendable {
-    /// On average.
+    /// The sustained rate.
     package let perSecond: Int
-    /// At once, after a pause.
+    /// The number of uses allowed at once after a pause.
     package let burst: Int
 
     package init(perSecond: Int, burst: Int) {
@@ -15,12 +15,12 @@ package struct RateLimit: Hashable, Sendable {
     package static let max = 1_000_000
 }
 
-/// Holds the users of one token to its `RateLimit`: GCRA, the generic cell rate algorithm (ITU-T I.371).
+/// Enforces one token's `RateLimit` with GCRA, the generic cell rate algorithm (ITU-T I.371).
 ///
-/// All that there is to know is one time: when the limit would be fully available again. Each use moves it on by the
-/// interval between two uses; a use that would move it further ahead than a burst reaches is refused. It is one atomic
-/// number of the whole node: a share for each loop would refuse a client whose connections happen to be on one loop at
-/// a fraction of its rate, and only tokens with a limit pay for the exchange between cores.
+/// The only state is the time at which the limit would be fully available again. Each use advances it by `interval`,
+/// and a use that would push it more than a burst ahead is refused. The whole node shares one atomic. Splitting the
+/// limit among loops would give a client only a fraction of its rate if its connections happened to be on one loop, and
+/// only tokens with a limit pay for the traffic between cores.
 package final class RateLimiter: Sendable {
     let limit: RateLimit
     /// Nanoseconds between two uses at the full rate.
@@ -36,8 +36,8 @@ package final class RateLimiter: Sendable {
         tolerance = interval * UInt64(limit.burst)
     }
 
-    /// Takes one use at `now` (monotonic nanoseconds). Nil: it is granted; else the nanoseconds after which one would
-    /// be, and nothing is taken.
+    /// Counts one use at `now` (monotonic nanoseconds) and returns nil. If the limit is reached, counts nothing and
+    /// returns the nanoseconds to wait.
     package func take(now: UInt64) -> UInt64? {
         var seen = availableAt.load(ordering: .relaxed)
         while true {

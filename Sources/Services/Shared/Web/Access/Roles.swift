@@ -20,7 +20,7 @@ package struct Roles: OptionSet, Hashable, Sendable, BitwiseCopyable {
     /// The roles of every caller when there is no tokens file.
     package static let everything: Roles = [.open, .authenticated, .read, .write, .jobs, .admin, .scripts]
 
-    /// Whether somebody with these roles may do what demands one of `demanded`.
+    /// Whether these roles include at least one of `demanded`.
     @inline(__always)
     package func satisfy(_ demanded: Roles) -> Bool { rawValue & demanded.rawValue != 0 }
 }
@@ -41,6 +41,6 @@ package enum RoleName: String, CaseIterable, Sendable {
 }
 
 extension Roles {
-    /// The names of those that a tokens file can give.
+    /// The names of these roles, without the automatic ones.
     package var names: [String] { RoleName.allCases.filter { contains($0.role) }.map(\.rawValue) }
 }

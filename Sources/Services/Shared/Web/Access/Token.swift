@@ -2,13 +2,13 @@ package import Cluster
 package import Reactor
 import Synchronization
 
-/// One entry of the tokens file: who it is, and what he may do. The token itself is not known here, only its digest.
+/// The identity and permissions from one entry of the tokens file. Only the token's digest is stored, not the token.
 package final class Token: Sendable {
     package let name: String
     package let digest: SHA256Digest
-    /// `open` and `authenticated` among them.
+    /// Always includes `open` and `authenticated`.
     package let roles: Roles
-    /// The keys and channels that it is bound to; nil: none, it may have all.
+    /// The keys and channels that the token is bound to, or nil if it may access all.
     package let keys: NamePatterns?
     package let queues: NamePatterns?
     package let limiter: RateLimiter?
@@ -18,7 +18,7 @@ package final class Token: Sendable {
     private let entry: TokenEntry
     private let revoked = Atomic<Bool>(false)
 
-    /// `former`: the token of the same entry in the table before, whose uses go on counting.
+    /// `former` is the same token in the previous table. Its rate limiter carries over if the limit is unchanged.
     init(_ entry: TokenEntry, former: Token? = nil) {
         self.entry = entry
         name = entry.name
@@ -34,7 +34,7 @@ package final class Token: Sendable {
         }
     }
 
-    /// Whether it may have every key: it is bound to none, or to `*`.
+    /// Whether the token may access every key: it is unbound, or bound to `*`.
     package var hasAllKeys: Bool { keys?.meansAll ?? true }
     package var hasAllQueues: Bool { queues?.meansAll ?? true }
     /// An admin that is bound to keys or queues could otherwise give itself the rest.
@@ -44,14 +44,14 @@ package final class Token: Sendable {
 
     package func permits(queue: Span<UInt8>) -> Bool { queues?.contain(queue) ?? true }
 
-    /// Whether it needs no look at keys and no count: its roles say all.
+    /// Whether checking roles is enough, because the token has no key restrictions and no rate limit.
     package var isPlain: Bool { hasAllKeys && limiter == nil }
 
-    /// It is not in the table any more, or says something else there. From any thread.
+    /// Whether the token's entry has been removed or changed. Readable from any thread.
     package var isRevoked: Bool { revoked.load(ordering: .relaxed) }
     package func revoke() { revoked.store(true, ordering: .relaxed) }
 
-    /// Whether the file says the same of it as of `other`.
+    /// Whether both tokens have equal entries.
     func isSame(as other: Token) -> Bool { entry == other.entry }
 }
 
@@ -60,7 +60,7 @@ package struct TokenEntry: Equatable, Sendable {
     package let name: String
     package let digest: SHA256Digest
     package let roles: [RoleName]
-    /// Nil: all.
+    /// Nil allows all keys.
     package var keys: [String]?
     package var queues: [String]?
     package var rate: RateLimit?

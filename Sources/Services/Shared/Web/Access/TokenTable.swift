@@ -1,14 +1,14 @@
 import Cluster
 package import Reactor
 
-/// All tokens that are valid now. It never changes: another file is another table.
+/// All currently valid tokens. The table is immutable, so any change creates a new one.
 package final class TokenTable: Sendable {
     package let tokens: [Token]
     private let byDigest: [[UInt8]: Token]
 
     package static let countMax = 1_000
 
-    /// `former`: the table that this one takes the place of.
+    /// `former` is the table that this one replaces.
     package init(_ entries: [TokenEntry], former: TokenTable? = nil) {
         precondition(entries.count <= Self.countMax, "\(entries.count) tokens")
         tokens = entries.map { entry in
@@ -19,7 +19,7 @@ package final class TokenTable: Sendable {
         byDigest = Dictionary(uniqueKeysWithValues: tokens.map { ($0.digest.bytes, $0) })
     }
 
-    /// The token that somebody presents. Every entry is compared, by its digest: how long that takes tells nothing.
+    /// Looks up the token that a client presents. Compares every entry's digest, so that timing reveals nothing.
     func token(presented: Span<UInt8>) -> Token? {
         guard presented.count <= Self.lengthMax else { return nil }
         let digest = SHA256Digest(of: presented)
@@ -28,20 +28,20 @@ package final class TokenTable: Sendable {
         return found
     }
 
-    /// Longer ones are not looked at.
+    /// Longer tokens are rejected without being hashed.
     static let lengthMax = 1_024
 
-    /// The token of a digest that is no secret, since it comes from another table.
+    /// A lookup that is not constant-time, for digests that come from another table and so are not secret.
     package func token(known digest: SHA256Digest) -> Token? { byDigest[digest.bytes] }
 }
 
 // MARK: - The tokens file
 
 extension TokenTable {
-    /// Bytes of a tokens file.
+    /// The size limit of a tokens file, in bytes.
     static let fileMax = 4 << 20
 
-    /// Reads the text of a tokens file; throws all that is wrong with it.
+    /// Parses a tokens file, or throws all its faults at once.
     package static func entries(in text: Span<UInt8>) throws(TokenFaults) -> [TokenEntry] {
         switch read(text) {
         case .success(let entries): return entries
@@ -63,7 +63,7 @@ extension TokenTable {
     }
 }
 
-/// All that is wrong with a tokens file, each with its place.
+/// All faults of a tokens file, each with its position.
 package struct TokenFaults: Error {
     package let faults: [JSONFault]
 }
@@ -71,7 +71,7 @@ package struct TokenFaults: Error {
 extension TokenEntry {
     package static func read(_ fields: inout JSONFields) -> TokenEntry? { TokenShapes.read(&fields) }
 
-    /// As it stands in a tokens file.
+    /// The entry as a line of a tokens file.
     package var line: String {
         var writer = JSONWriter()
         writer.object { write(to: &$0, withDigest: true) }
@@ -104,7 +104,7 @@ private enum TokenShapes {
         return entries
     }
 
-    /// A name or digest that stands twice would make it chance which entry counts.
+    /// Rejects duplicate names and digests, which would make it ambiguous which entry applies.
     private static func checkOnce(_ elements: inout JSONElements, _ faults: JSONFaults) {
         var names: Set<String> = []
         var digests: Set<String> = []
@@ -139,7 +139,7 @@ private enum TokenShapes {
         TokenName.isValid(text) ? text : nil
     }
 
-    /// Not quoted when it is wrong: somebody may have written the token itself.
+    /// The fault does not quote the value, because the user may have written the token itself.
     private static let digest = JSONShape<SHA256Digest> { value, faults in
         if let text = value.string, let digest = SHA256Digest(hex: text.utf8.span) { return digest }
         faults.add(

@@ -2,13 +2,13 @@ package import Reactor
 
 /// The OpenAPI 3.1 document of a route table.
 ///
-/// It is made from the very routes that the router is made from, so it cannot drift; a route whose description does not
-/// fit its pattern stops the node at start. What every route has in common is added here: the access rules, the fields
-/// of all requests and answers, and the problems that any route may answer with.
+/// It is built from the same routes as the router, so the two cannot drift apart. A route whose description does not
+/// fit its pattern stops the node at startup. The parts that all routes share are added here: access rules, common
+/// request and response headers, and the problems that any route may return.
 package struct OpenAPIDocument: Sendable {
     let title: String
     let version: String
-    /// In the order of the table. Operations of one path stand together where the path first occurs.
+    /// In the order of the table. A path's operations are grouped where the path first occurs.
     private let paths: [Path]
 
     private struct Path {
@@ -125,7 +125,7 @@ package struct OpenAPIDocument: Sendable {
     }
 }
 
-/// The fields that all requests may have or all answers of a kind do have; the document refers to them by name.
+/// Header fields that requests or responses have in common. The document refers to them by name.
 enum CommonField {
     static let requestFields: [(name: String, parameter: Operation.Parameter)] = [
         (

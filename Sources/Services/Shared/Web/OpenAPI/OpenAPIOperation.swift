@@ -11,7 +11,7 @@ struct OpenAPIOperation {
     }
 
     func write(to writer: inout JSONWriter) {
-        // GET's description serves HEAD as well; ids are unique.
+        // HEAD reuses GET's description, but needs its own id.
         writer.member("operationId", method == .head ? "\(operation.id)Head" : operation.id)
         writer.member("summary", operation.summary)
         if !operation.detail.isEmpty {
@@ -19,6 +19,7 @@ struct OpenAPIOperation {
         }
         writer.array("tags") { $0.string(operation.tag.rawValue) }
         writeAccess(to: &writer)
+
         writer.array("parameters") { writer in
             for parameter in operation.parameters {
                 writer.object { Self.write(parameter, to: &$0) }
@@ -27,6 +28,7 @@ struct OpenAPIOperation {
                 writer.object { $0.member("$ref", "#/components/parameters/\(field.name)") }
             }
         }
+
         if let body = operation.body {
             writer.object("requestBody") { writer in
                 writer.member("description", body.detail)
@@ -34,6 +36,7 @@ struct OpenAPIOperation {
                 Self.write(body.content, to: &writer)
             }
         }
+
         writer.object("responses") { writer in
             for response in responses {
                 writer.object("\(response.status)") { write(response, to: &$0) }
@@ -86,8 +89,8 @@ struct OpenAPIOperation {
 // MARK: - Responses
 
 extension OpenAPIOperation {
-    /// All that is said of one status: a success, problems, or both (a readiness check that fails has its own body, and
-    /// the same status may come from the gate).
+    /// The answers and problems that share one status. There may be both: a failed readiness check has its own body,
+    /// but a request that is refused before it reaches the handler may get the same status.
     private struct Response {
         let status: UInt16
         var answers: [Operation.Answer] = []
@@ -107,7 +110,7 @@ extension OpenAPIOperation {
         return byStatus.values.sorted { $0.status < $1.status }
     }
 
-    /// Whether routes like this one may answer so, whatever they do.
+    /// Whether any route of this kind can return `code`, regardless of its handler.
     private func isCommon(_ code: ProblemCode) -> Bool {
         switch code {
         case .badRequest, .hostNotAllowed, .requestTimeout, .uriTooLong, .headerTooLarge, .tooManyRequests, .overloaded,
@@ -148,6 +151,7 @@ extension OpenAPIOperation {
                 writer.object(header.name) { Self.write(header, to: &$0) }
             }
         }
+
         // The answer to HEAD has the fields of GET's and no body.
         var content = method == .head ? [] : response.answers.flatMap(\.content)
         if method != .head, !response.problems.isEmpty {

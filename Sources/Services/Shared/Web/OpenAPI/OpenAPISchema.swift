@@ -1,6 +1,6 @@
 import Reactor
 
-/// The shape of a JSON value or of a text: the part of JSON Schema that OpenAPI documents of ours need.
+/// The shape of a JSON value or of a text: the subset of JSON Schema that our OpenAPI document needs.
 package indirect enum Schema: Sendable {
     case string
     case formatted(String)

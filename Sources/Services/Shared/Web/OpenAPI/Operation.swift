@@ -1,6 +1,6 @@
 /// A route's OpenAPI description, apart from its method and path.
 package struct Operation: Sendable {
-    /// Unique, camelCase: generated clients make a function of it.
+    /// Unique and in camelCase, because generated clients use it as a function name.
     let id: String
     let summary: String
     let detail: String
@@ -11,9 +11,9 @@ package struct Operation: Sendable {
     let body: Body?
     /// The successful responses, and any extra fields of a problem with the same status.
     let answers: [Answer]
-    /// Its own; those that any route may answer with are added by the document.
+    /// The problems specific to this route. The document adds those that any route may return.
     let problems: [ProblemCode]
-    /// False: whatever goes wrong is answered as `answers` say, never as a problem.
+    /// False if the route reports errors only as described in `answers`, never as a problem.
     let hasProblems: Bool
 
     package enum Tag: String, CaseIterable, Sendable {
@@ -87,7 +87,7 @@ extension Operation {
     package struct Body: Sendable {
         package let detail: String
         package let content: [Content]
-        /// False: the request may come without one.
+        /// False if the request may omit the body.
         var isRequired = true
 
         package init(detail: String, content: [Content], isRequired: Bool = true) {
@@ -129,7 +129,7 @@ extension Operation {
         }
     }
 
-    /// A field of an answer.
+    /// A response header.
     package struct Header: Sendable {
         let name: String
         let schema: Schema

@@ -18,7 +18,7 @@ extension HTTPExchange {
         response.finish(json: writer.span)
     }
 
-    /// Parameters or header fields that are impossible.
+    /// Reports invalid parameters or header fields.
     package func respond(invalid faults: [Problem.Fault]) {
         respond(Problem(.invalidParameter, "The request has invalid parameters or headers.", faults: faults))
     }

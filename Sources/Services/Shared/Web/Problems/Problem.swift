@@ -1,9 +1,9 @@
 package import Reactor
 
-/// An error answer as RFC 9457 has it: `application/problem+json`, for every 4xx and 5xx.
+/// An error response in the format of RFC 9457 (`application/problem+json`), used for every 4xx and 5xx.
 ///
-/// `type` is the path of a page on the node that explains the code (`ProblemPage`). `code` is the stable word for
-/// programs; `title` is the same for every problem of a code; `detail` is about this one.
+/// `type` is the path of a page on the node that explains the code (`ProblemPage`). `code` is a stable identifier for
+/// programs. `title` is the same for every problem with that code, while `detail` describes this occurrence.
 package struct Problem: Error, Hashable, Sendable {
     package let entry: ProblemEntry
     package let detail: String
@@ -11,7 +11,7 @@ package struct Problem: Error, Hashable, Sendable {
     package let faults: [Fault]
     /// For 405: what `Allow` lists.
     let allow: HTTPMethodSet
-    /// Seconds; there are some for every 429 and 503, and for nothing else.
+    /// Seconds. Set for every 429 and 503, and for no other status.
     let retryAfter: Int?
 
     /// One thing that is wrong with a request.
@@ -42,14 +42,14 @@ package struct Problem: Error, Hashable, Sendable {
         }
     }
 
-    /// `detail`: a sentence about this very request. `retryAfter`: seconds, if more is known than the catalogue says.
+    /// `detail` is a sentence about this particular request. `retryAfter`, in seconds, overrides the catalogue's value.
     package init(
         _ code: ProblemCode, _ detail: String, faults: [Fault] = [], allow: HTTPMethodSet = [], retryAfter: Int? = nil
     ) {
         self.init(code.entry, detail, faults: faults, allow: allow, retryAfter: retryAfter)
     }
 
-    /// A refusal that another layer has named: its status and code stand.
+    /// Wraps a refusal from another layer, keeping its status and code.
     init(status: UInt16, code: String, detail: String) {
         let named = ProblemEntry.named(code)
         let entry = named?.status == status ? named : nil
@@ -66,7 +66,7 @@ package struct Problem: Error, Hashable, Sendable {
         self.retryAfter = entry.retryAfter.map { retryAfter ?? $0 }
     }
 
-    /// The path of the page that explains the code; of the status, if the code has none.
+    /// The path of the page that explains the code, or of the status's general page if the code has none.
     private var type: String {
         let page = ProblemEntry.named(entry.code) ?? ProblemCode.general(entry.status).entry
         return "/v1/errors/\(page.code)"
@@ -87,8 +87,7 @@ package struct Problem: Error, Hashable, Sendable {
         return headers
     }
 
-    /// The id of the request as a URI reference. Clients may name a request as they like: an id that is no UUID becomes
-    /// a fragment.
+    /// The request id as a URI reference. Clients may choose any id, so one that is not a UUID becomes a fragment.
     private static func instance(_ requestID: String) -> String {
         guard UUIDText.parse(requestID.lowercased()) == nil else { return "urn:uuid:\(requestID)" }
         return "#" + PercentCoding.encode(requestID.utf8.span)

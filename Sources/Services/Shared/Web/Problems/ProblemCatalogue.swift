@@ -1,6 +1,6 @@
 import Reactor
 
-/// The stable word of an error, for programs. Never renamed.
+/// The stable identifier of an error, for programs. Never renamed.
 package enum ProblemCode: String, CaseIterable, Sendable {
     case badRequest = "bad_request"
     case invalidKey = "invalid_key"
@@ -61,7 +61,7 @@ package struct ProblemEntry: Hashable, Sendable {
     let meaning: String
     /// Advice for the caller.
     let remedy: String
-    /// Seconds of `Retry-After`, unless the problem itself knows better. Every 429 and 503 has them.
+    /// The default for `Retry-After`, in seconds. Set for every 429 and 503.
     package let retryAfter: Int?
 
     fileprivate init(
@@ -75,8 +75,8 @@ package struct ProblemEntry: Hashable, Sendable {
         self.retryAfter = retryAfter
     }
 
-    /// The entry of a refusal that another layer has named: its status and code stand, title and remedy are those of
-    /// the status in general.
+    /// Creates the entry for a refusal from another layer. It keeps its status and code, and takes the title and remedy
+    /// of the status's general code.
     init(refusal code: String, status: UInt16, meaning: String) {
         let general = ProblemCode.general(status).entry
         self.code = code
@@ -107,7 +107,7 @@ extension ProblemCode {
         return entry
     }
 
-    /// The code that says no more than the status does.
+    /// The generic code for a status.
     static func general(_ status: UInt16) -> ProblemCode {
         switch status {
         case 401: .unauthorized

@@ -5,8 +5,8 @@ package struct ProblemPage {
     package let contentType: StaticString
     package let body: [UInt8]
 
-    /// `code` and `accept`: the raw path segment and the `Accept` field. Nil: there is no such code, and the answer is
-    /// 404. Answers vary by `Accept`.
+    /// `code` is the raw path segment, and `accept` the `Accept` header, by which responses vary. Returns nil if the
+    /// code is unknown, which calls for a 404.
     package init?(code: Span<UInt8>, accept: Span<UInt8>?) {
         guard let entry = ProblemEntry.named(Self.text(code)) else { return nil }
         if let accept, Self.prefersHTML(Self.text(accept)) {
@@ -22,8 +22,8 @@ package struct ProblemPage {
         String(decoding: bytes.indices.map { bytes[$0] }, as: UTF8.self)
     }
 
-    /// Whether `text/html` is named, and not with a weight of 0 (RFC 9110 §12.5.1). Ranges like `*/*` are what programs
-    /// send.
+    /// Whether `text/html` is listed with a non-zero weight (RFC 9110 §12.5.1). Ranges such as `*/*` do not count,
+    /// because programs send them.
     static func prefersHTML(_ accept: String) -> Bool {
         accept.lowercased().split(separator: ",").contains { range in
             let parts = range.split(separator: ";").map { $0.filter { $0 != " " && $0 != "\t" } }
@@ -44,7 +44,7 @@ package struct ProblemPage {
         return writer.bytes
     }
 
-    /// The catalogue has no character that HTML would read as markup; a test sees to it.
+    /// Needs no escaping: a test ensures that the catalogue contains no HTML markup characters.
     private static func html(_ entry: ProblemEntry) -> String {
         """
         <!doctype html>
