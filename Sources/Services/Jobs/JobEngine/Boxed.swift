@@ -11,6 +11,6 @@ package enum Boxed<Value: Hashable & Sendable>: Hashable, Sendable {
         set { self = Boxed(wrappedValue: newValue) }
     }
 
-    /// Whether there is a value, without a copy of it.
+    /// Whether there is a value. Unlike a comparison with nil, this does not copy it.
     package var projectedValue: Bool { if case .full = self { true } else { false } }
 }

@@ -3,7 +3,7 @@ package import Cluster
 /// The time that most nodes agree on, which leaders go by instead of their own clock (Job rule 19). A pure core.
 package struct ClusterClock: Hashable, Sendable {
     package enum Trust: Hashable, Sendable {
-        /// The node has just started and waits for other clocks. Nothing gets a time.
+        /// The node has just started and is waiting to hear other clocks. No entry gets a timestamp yet.
         case unknown
         /// No other clock has been heard since the start. A partition goes on from the time of its last entry.
         case unchecked
@@ -15,15 +15,15 @@ package struct ClusterClock: Hashable, Sendable {
     }
 
     package private(set) var trust: Trust
-    /// The time minus the monotonic clock, in milliseconds. Nil: the machine's wall clock is the time.
+    /// The cluster's time minus the monotonic clock, in milliseconds. If nil, the machine's wall clock is used.
     private var origin: Int64?
     private let startedAt: UInt64
-    /// When this node started, by the slowest clock. Nil: it has heard no other.
+    /// When this node started, by the slowest clock. Nil until it has heard another clock.
     private(set) var slowestStart: UInt64?
-    /// This node's clock was the one that counted when it last heard another. Nil: it has heard none.
+    /// Whether this node's own clock was chosen in the last comparison. Nil until it has heard another clock.
     private var wasOwnRight: Bool?
 
-    /// Milliseconds: between clocks that agree, and how long `unknown` and `unchecked` last at most.
+    /// In milliseconds: how far clocks may differ and still agree, and how long `unknown` and `unchecked` may last.
     private static let tolerance: Int64 = 1_000
     private static let unknownTime: UInt64 = 3_000
     private static let uncheckedTime: UInt64 = 60_000
@@ -50,7 +50,7 @@ package struct ClusterClock: Hashable, Sendable {
     ///
     /// - Parameters:
     ///   - others: the wall clock of each other node that is present, minus this node's monotonic clock.
-    ///   - nodes: in the roster.
+    ///   - nodes: the number of nodes in the roster.
     package mutating func compare(with others: [Int64], nodes: Int, at moment: Moment) {
         guard nodes > 1 else {
             trust = .sole
@@ -58,6 +58,7 @@ package struct ClusterClock: Hashable, Sendable {
             wasOwnRight = true
             return
         }
+
         let own = Int64(moment.wall) - Int64(moment.monotonic)
         let all = (others + [own]).sorted()
         if !others.isEmpty { slowestStart = UInt64(max(0, all[0] + Int64(startedAt))) }
@@ -69,6 +70,7 @@ package struct ClusterClock: Hashable, Sendable {
             if wasOwnRight != false { origin = own }
             return
         }
+
         let lowest = agreed ?? all[0]
         wasOwnRight = abs(own - lowest) <= Self.tolerance
         trust = agreed == nil ? .disputed : .agreed

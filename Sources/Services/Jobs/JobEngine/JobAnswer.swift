@@ -7,10 +7,10 @@ package enum JobAnswer: Hashable, Sendable {
     case leased([LeasedJob])
     case settled([Settled])
     indirect case job(JobDetails)
-    /// `next`: where the following page begins; nil: that was all.
+    /// `next` is where the following page begins, or nil on the last page.
     case jobs([JobSummary], next: JobPosition?)
     case queues([QueueFigures])
-    /// How many jobs a step has changed, and whether there are more of them.
+    /// How many jobs the command changed, and whether more remain.
     case changed(count: Int, hasMore: Bool)
     case refused(JobRefusal)
     case filePart(JobFilePart)
@@ -25,7 +25,7 @@ package enum JobAnswer: Hashable, Sendable {
     case many([JobAnswer])
     case steps([JobStep])
 
-    /// On how many disks its new jobs or records are.
+    /// The number of disks that hold the new jobs or records.
     package var copies: Int {
         if case .group(let answer) = self { return answer.copies }
         if case .many(let answers) = self { return answers.reduce(1) { max($0, $1.copies) } }
@@ -44,24 +44,24 @@ package enum JobAnswer: Hashable, Sendable {
     }
 }
 
-/// Why nothing was done.
+/// The reason a request was refused.
 package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case notFound = 1
-    /// The idempotency key came with another body before.
+    /// The idempotency key was already used with a different body.
     case keyReused = 2
     /// The job's state does not allow it: a running job can't be retried.
     case conflict = 3
     /// The disk has less room than `jobs.diskReserve`.
     case storageFull = 4
-    /// The store can't be written or read; the node's log says why. The change may stand all the same.
+    /// The store can't be written or read; the node's log says why. The change may still have taken effect.
     case storageFailed = 5
     /// The partition has as many queues as it can (`JobLimits.queuesMax`).
     case tooManyQueues = 6
-    /// More requests wait for the disk than may (`JobStoreSettings.waitingMax`). Nothing was done.
+    /// Too many requests are waiting for the disk (`JobStoreSettings.waitingMax`). Nothing was done.
     case busy = 7
     /// A backup is being restored, which needs a cluster without jobs.
     case restoring = 8
-    /// Some node of the cluster may be of a release that does not know the request.
+    /// Some node may be running an older release that does not support the request.
     case upgradePending = 9
     /// The partition has as many schedules as it can (`JobLimits.schedulesMax`).
     case tooManySchedules = 10
@@ -89,9 +89,9 @@ package struct JobFilePart: Hashable, Sendable {
 
 package struct Enqueued: Hashable, Sendable {
     package var id: JobID
-    /// The job was there already: its unique key is held.
+    /// An existing job holds the unique key, and `id` is that job's.
     package var isDuplicate = false
-    /// On how many disks it is. The leader adds this; it is not among the bytes of an answer.
+    /// The number of disks that hold the job. The leader fills this in; it is not encoded with the answer.
     package var copies = 1
 
     package init(id: JobID, isDuplicate: Bool = false) {
@@ -105,16 +105,16 @@ package struct LeasedJob: Hashable, Sendable {
     package var queue: String
     package var type: String
     package var payload: [UInt8]
-    /// From 1 on.
+    /// Starts at 1.
     package var attempt: UInt32
     package var attemptsMax: UInt32
     package var token: JobToken
-    /// Since 1970.
+    /// Milliseconds since 1970.
     package var expiresAt: UInt64
     package var enqueuedAt: UInt64
     package var priority: UInt8
     package var tags: [String]
-    /// Set if its queue is pushed. It has secrets, so it is not among the bytes of an answer.
+    /// Set if the job's queue is pushed. It contains secrets, so it is not encoded with the answer.
     @Boxed package var push: PushOrder?
 
     package init(
@@ -136,9 +136,9 @@ package struct LeasedJob: Hashable, Sendable {
 }
 
 package enum Settled: Hashable, Sendable {
-    /// `expiresAt`: of a lease that was extended, since 1970.
+    /// `expiresAt` is the new end of an extended lease, in milliseconds since 1970.
     case done(JobState, expiresAt: UInt64?)
-    /// Another lease was given out since, or the job had settled otherwise.
+    /// The job has been leased again, or was already settled in a different way.
     case leaseLost
     case cancelled
     case notFound
@@ -152,10 +152,10 @@ package struct JobSummary: Hashable, Sendable {
     package var priority: UInt8
     package var attempt: UInt32
     package var attemptsMax: UInt32
-    /// When it was enqueued, since 1970.
+    /// Milliseconds since 1970.
     package var enqueuedAt: UInt64
-    /// When it is due, loses its lease, became ready or settled, by its state; since 1970.
-    /// 0 for a job that keeps its place between two runs.
+    /// Depending on the state: when the job is due, loses its lease, became ready or settled, in milliseconds since
+    /// 1970. It is 0 for a job that keeps its place between two runs.
     package var stateAt: UInt64
     package var tags: [String]
 
@@ -179,7 +179,7 @@ package struct JobSummary: Hashable, Sendable {
 package struct JobDetails: Hashable, Sendable {
     package var summary: JobSummary
     package var payload: [UInt8]
-    /// JSON; nil: none.
+    /// JSON, if the worker has reported any.
     package var progress: [UInt8]?
     package var result: [UInt8]?
     /// The last ten.
@@ -211,7 +211,7 @@ package struct JobAttempt: Hashable, Sendable {
 
     package var number: UInt32
     package var worker: String
-    /// Since 1970.
+    /// Milliseconds since 1970.
     package var startedAt: UInt64
     package var endedAt: UInt64?
     package var ending: Ending
@@ -236,11 +236,11 @@ package struct QueueFigures: Hashable, Sendable {
     package var retention: JobRetention
     /// By `JobState.rawValue`.
     package var counts: [Int]
-    /// When the job that has been ready for longest became so, since 1970; nil: none is.
+    /// When the oldest ready job became ready, in milliseconds since 1970. Nil if no job is ready.
     package var oldestReadyAt: UInt64?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0
-    /// Jobs since the queue exists.
+    /// Totals since the queue was created.
     package var enqueued: UInt64 = 0
     package var completed: UInt64 = 0
     package var failed: UInt64 = 0

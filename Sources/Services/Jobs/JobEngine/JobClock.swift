@@ -1,5 +1,5 @@
-/// The time of a partition's entries (Job rule 19). It never goes back, and setting the machine's clock ends no lease:
-/// it runs by the monotonic clock and nears the wall clock by a tenth of the time that passes, at most.
+/// The clock for a partition's entries (Job rule 19). It never goes back, and setting the machine's clock expires no
+/// lease: it follows the monotonic clock, and runs up to 10 % faster or slower to approach the wall clock.
 package struct JobClock: Sendable {
     /// Microseconds since 1970.
     private var time: UInt64
@@ -14,7 +14,7 @@ package struct JobClock: Sendable {
         self.monotonic = monotonic
     }
 
-    /// Milliseconds since 1970. `wall`: nil if it is not to be trusted.
+    /// Returns milliseconds since 1970. Pass nil for `wall` if the wall clock cannot be trusted.
     package mutating func now(wall: UInt64?, monotonic: UInt64) -> UInt64 {
         let elapsed = monotonic - min(self.monotonic, monotonic)
         self.monotonic = max(self.monotonic, monotonic)

@@ -1,7 +1,7 @@
 import Cluster
 
 extension JobCommand {
-    /// About what it needs in memory.
+    /// The command's approximate size in memory.
     package var byteCount: Int {
         let own = 200
         return switch self {

@@ -3,32 +3,32 @@ import Cluster
 // The requests that a job partition accepts. The requesting node validates everything that does not depend on the
 // stored jobs, so the machine trusts these values. Times are in milliseconds.
 
-/// Changes a partition. `JobEntry` writes it down. Large cases are indirect, because a command is copied often.
+/// Changes a partition. `JobEntry` encodes it. Large cases are indirect, because a command is copied often.
 package enum JobCommand: Hashable, Sendable {
-    /// All of them or none. At most 1,000 jobs.
+    /// Enqueues up to 1,000 jobs atomically.
     indirect case enqueue(EnqueueRequest)
     indirect case lease(LeaseRequest)
-    /// Each by itself; the answers are in the same order.
+    /// Each settlement succeeds or fails independently. The answers are in the same order.
     case settle([Settlement])
-    /// Ends jobs that have not settled. A worker that has one learns it at its next settlement.
+    /// Cancels an unsettled job. A worker that is running it finds out at its next settlement.
     case cancel(JobID)
-    /// A settled job starts anew with all its attempts; one that waits for its time starts now.
+    /// Restarts a settled job with all its attempts, or makes a delayed job ready now.
     case retry(JobID)
     indirect case configure(queue: String, QueueChange)
-    /// Removes up to 1,000 waiting jobs of these states; the answer says how many are left.
+    /// Removes up to 1,000 jobs in these states, but no leased ones. The answer says whether any are left.
     case purge(queue: String, states: [JobState])
     /// Makes up to `max` dead jobs ready again.
     case redrive(queue: String, type: String?, max: Int)
     indirect case setRules(queue: String, RulesChange)
     indirect case schedule(ScheduleRequest)
     case fire([Firing])
-    /// Deletes those of up to 1,000 jobs that are dead.
+    /// Deletes up to 1,000 jobs, skipping any that are not dead.
     case removeDead([JobID])
     /// Lets pushes and schedules go on after a restore.
     case resume
     /// A claim or an append.
     indirect case group(DurableLogCall)
-    /// Enqueues that need no raise, each by itself and in order.
+    /// Independent enqueues, applied in order. None may need version 3 of the tables (`needsRaise`).
     case many([EnqueueRequest])
     indirect case step(StepRequest)
 
@@ -59,9 +59,9 @@ package enum JobCommand: Hashable, Sendable {
 package struct EnqueueRequest: Hashable, Sendable {
     package var queue: String
     package var jobs: [NewJob]
-    /// Nil: a request that comes twice enqueues twice.
+    /// Without a key, a repeated request enqueues its jobs again.
     package var idempotency: IdempotencyKey?
-    /// For a queue that takes no messages yet.
+    /// Rules for the queue, ignored if it already takes messages.
     @Boxed package var rules: QueueRules?
 
     package init(queue: String, jobs: [NewJob], idempotency: IdempotencyKey? = nil) {
@@ -71,7 +71,7 @@ package struct EnqueueRequest: Hashable, Sendable {
     }
 }
 
-/// The same key with the same body gets the first answer again for as long as it is kept (Job rule 24).
+/// While the key is kept, a request with the same key and body gets the original answer (Job rule 24).
 package struct IdempotencyKey: Hashable, Sendable {
     package var key: String
     /// XXH3 of the body.
@@ -92,7 +92,7 @@ package struct NewJob: Hashable, Sendable {
     package var start = Start.now
     /// 0 to 9; 9 is first.
     package var priority: UInt8 = 5
-    /// The first included.
+    /// Includes the first attempt.
     package var attemptsMax: UInt32 = 20
     package var backoff = Backoff()
     /// How long an attempt may take: the lease that a worker gets unless it asks for another.
@@ -104,7 +104,7 @@ package struct NewJob: Hashable, Sendable {
     package enum Start: Hashable, Sendable {
         case now
         case after(UInt64)
-        /// Since 1970.
+        /// Milliseconds since 1970.
         case at(UInt64)
     }
 
@@ -131,12 +131,12 @@ package struct Backoff: Hashable, Sendable {
     package init() {}
 }
 
-/// While a job holds the key, another one with it is not enqueued: the answer names the one that is there.
+/// While a job holds the key, no other job with that key is enqueued. The answer names the existing job.
 package struct UniqueKey: Hashable, Sendable {
     package enum Until: Hashable, Sendable {
         case started
         case finished
-        /// For so long, whatever becomes of the job.
+        /// The key is held for this long, whatever happens to the job.
         case window(UInt64)
     }
 
@@ -150,14 +150,14 @@ package struct UniqueKey: Hashable, Sendable {
 }
 
 package struct LeaseRequest: Hashable, Sendable {
-    /// In the order in which they are looked at; all are of this partition.
+    /// The queues to try, in order. All belong to this partition.
     package var queues: [String]
-    /// None: any type.
+    /// If empty, any type matches.
     package var types: [String] = []
     package var max = 1
-    /// Nil: each job's own timeout.
+    /// The length of the lease. If nil, each job's own timeout applies.
     package var time: UInt64?
-    /// As the worker calls itself.
+    /// The name that the worker reports.
     package var worker = ""
 
     package init(queues: [String]) { self.queues = queues }
@@ -167,11 +167,11 @@ package struct Settlement: Hashable, Sendable {
     package enum Outcome: Hashable, Sendable {
         /// `result`: JSON.
         case complete(result: [UInt8]?)
-        /// `retryIn`: in place of the backoff. `isFinal`: no further attempt.
+        /// `retryIn` overrides the backoff. `isFinal` rules out further attempts.
         case fail(JobError, retryIn: UInt64?, isFinal: Bool)
-        /// Nil: as long as the lease was at first. `progress`: JSON.
+        /// If `lease` is nil, the lease is renewed for its original length. `progress` is JSON.
         case extend(lease: UInt64?, progress: [UInt8]?)
-        /// Back to the queue at once, or after a while. It is no attempt.
+        /// Returns the job to its queue, at once or after a delay. This does not count as an attempt.
         case release(after: UInt64?)
     }
 
@@ -219,15 +219,15 @@ package struct JobRetention: Hashable, Sendable {
     }
 }
 
-/// Changes nothing.
+/// A read-only request to a partition.
 package enum JobQuery: Hashable, Sendable {
     case job(JobID)
     case list(JobFilter, after: JobPosition?, limit: Int)
-    /// All, by name.
+    /// All queues, sorted by name.
     case queues
     case queue(String)
-    /// A piece of the partition's file, for a backup. The file stands still from offset 0 to the last piece. The answer
-    /// is `busy` while it stands still for something older, and `notFound` if the transfer has to begin again.
+    /// A piece of the partition's file, for a backup. The file is frozen from offset 0 until the last piece. The answer
+    /// is `busy` while it is frozen at an older state, and `notFound` if the transfer has to restart.
     case filePart(transfer: UInt64, offset: UInt64)
     case schedules(ScheduleFilter)
     /// Up to 1,000 schedules that were changed after this revision, in that order.
@@ -244,7 +244,7 @@ package struct JobFilter: Hashable, Sendable {
     package var state: JobState?
     package var type: String?
     package var tag: String?
-    /// When they were enqueued, since 1970.
+    /// Bounds on the enqueue time, in milliseconds since 1970.
     package var from: UInt64?
     package var to: UInt64?
 

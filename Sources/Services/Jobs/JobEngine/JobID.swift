@@ -1,7 +1,7 @@
 package import Cluster
 
-/// The name of a job: when it was enqueued, a counter, and its partition. So ids sort by time, and any node knows from
-/// the id alone whom to ask (Job rule 20).
+/// A job's id: its enqueue time, a counter, and its partition. Ids therefore sort by time, and any node can route a
+/// request by the id alone (Job rule 20).
 package struct JobID: Hashable, Comparable, Sendable {
     /// 44 bits of milliseconds since 1970, 12 of a counter, 8 of the partition.
     package let rawValue: UInt64
@@ -13,14 +13,14 @@ package struct JobID: Hashable, Comparable, Sendable {
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// The next id of a partition: of the millisecond `time`, or above `last` where that is as late.
+    /// The partition's next id: the first one of the millisecond `time`, or the one after `last` if that is higher.
     package init(after last: JobID?, at time: UInt64, in partition: JobPartitionID) {
         let fresh = time << Self.counterBits
         let next = last.map { ($0.rawValue >> Self.partitionBits) + 1 } ?? 0
         rawValue = max(fresh, next) << Self.partitionBits | UInt64(partition.rawValue)
     }
 
-    /// The lowest of those that are later than the millisecond `time`.
+    /// The lowest id after the millisecond `time`.
     init(firstAfter time: UInt64) {
         let bits = Self.counterBits + Self.partitionBits
         rawValue = (min(time, Self.highest.rawValue >> bits - 1) + 1) << bits
@@ -39,7 +39,7 @@ extension JobID: CustomStringConvertible {
         return String(repeating: "0", count: 16 - digits.utf8.count) + digits
     }
 
-    /// Nil: it is no id.
+    /// Returns nil if the text is not a valid id.
     package init?(_ text: String) {
         let signs = "+-".utf8
         guard text.utf8.count == 16, !text.utf8.contains(where: signs.contains),
@@ -59,7 +59,7 @@ package struct JobToken: Hashable, Comparable, Sendable {
     package static func < (left: JobToken, right: JobToken) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Where a job stands. Numbers are kept on disk.
+/// A job's state. The raw values are stored on disk.
 package enum JobState: UInt8, CaseIterable, Sendable {
     /// Waits for its time.
     case scheduled = 0
@@ -78,6 +78,6 @@ package enum JobState: UInt8, CaseIterable, Sendable {
 
     package var isSettled: Bool { self == .completed || self == .dead || self == .cancelled }
 
-    /// As it is written for clients.
+    /// The name that clients see.
     package var word: String { "\(self)" }
 }

@@ -8,7 +8,7 @@ package enum JobLimits {
     package static let searchBytesMax = 1 << 20
     /// Unicode scalars of an error's class or message in a list.
     package static let listedErrorLengthMax = 200
-    /// Attempts that are kept of a job.
+    /// Attempts kept in each job's history.
     package static let attemptsKeptMax = 10
     package static let tagsMax = 10
     /// Steps per job, and the bytes of their names and results together.
@@ -43,14 +43,14 @@ package enum JobLimits {
     package static let errorBytesMax = 16 << 10
     /// Bytes of payloads that one lease hands out, unless its first job is longer.
     package static let leaseBytesMax = 4 << 20
-    /// Leases in a row that end without an answer before a job is dead (Job rule 23).
+    /// A job dies after this many expired leases in a row (Job rule 23).
     package static let lostLeasesMax = 3
     /// Milliseconds for which the outcome of a request is known (Job rule 5): longer than any request lives.
     package static let requestMemory: UInt64 = 120_000
     /// Milliseconds for which dead jobs are kept (Job rule 25).
     package static let deadKeptFor: UInt64 = 30 * 86_400_000
-    /// Jobs that died within so many milliseconds count as dead recently, up to `rowsPerPageMax`.
+    /// A death counts as recent for this many milliseconds. At most `rowsPerPageMax` are counted.
     package static let recentTime: UInt64 = 300_000
-    /// No job waits longer for its time: ten years, in milliseconds.
+    /// The longest delay of a job: ten years, in milliseconds.
     package static let waitMax: UInt64 = 3_650 * 86_400_000
 }

@@ -1,11 +1,11 @@
-/// In which order a list goes (Job rule 26): who merges the pages of several partitions needs it too.
+/// The sort order of a list (Job rule 26). Merging the pages of several partitions needs it too.
 extension JobFilter {
     private enum Order {
         /// Latest first.
         case id
-        /// The next one first: those that wait, or run.
+        /// For waiting and running jobs: the next one due comes first.
         case rank
-        /// Those that ended last first.
+        /// For settled jobs: the most recently settled comes first.
         case fallingRank
     }
 
@@ -14,7 +14,7 @@ extension JobFilter {
         return state.isSettled ? .fallingRank : .rank
     }
 
-    /// Where a job of the list stands in it.
+    /// Returns the job's position in the list.
     package func position(of job: JobSummary) -> JobPosition {
         let rank =
             switch order {

@@ -1,8 +1,8 @@
 // The workers that wait for jobs at the node that leads their partitions (Job rules 29 to 31).
 //
-// Waiting costs no work until a job comes. A ready job wakes one worker: of all nodes' workers that take it, the one
-// that has waited longest. A worker that waits at several nodes would be woken by all of them for jobs of which it gets
-// one, so each node begins at another place of the line.
+// Waiting costs nothing until a job arrives. A ready job wakes one worker: the longest waiting one that accepts it,
+// from whichever node. A worker that waits on several nodes could be woken by all of them and take only one job, so
+// each node starts at a different position in the line.
 
 import DequeModule
 
@@ -10,13 +10,13 @@ import DequeModule
 package struct LeaseWaiters: Sendable {
     package struct Waiter: Hashable, Sendable {
         package var queues: [String]
-        /// None: any type.
+        /// If empty, any type matches.
         package var types: [String]
-        /// Jobs that it takes at once.
+        /// The most jobs that the worker takes at once.
         package var max: Int
         /// When it began to wait.
         package var since: UInt64
-        /// It waits at so many nodes, and this one is the `place`th of them, from 0.
+        /// The number of nodes that the worker waits on. `place` is this node's index among them.
         package var nodes: Int
         package var place: Int
 
@@ -34,11 +34,11 @@ package struct LeaseWaiters: Sendable {
 
     private struct Seat: Sendable {
         let waiter: Waiter
-        /// A lease is being tried for it.
+        /// A lease request for this worker is in progress.
         var isBusy = true
-        /// Jobs for it became ready meanwhile, and found nobody else.
+        /// Matching jobs became ready while the worker was busy, so it must look again.
         var isCalled = false
-        /// The jobs that it was woken for. Nobody else is woken for them.
+        /// The jobs that the worker was woken for. No other worker is woken for them.
         var claim: ReadyJobs?
     }
 
@@ -50,10 +50,10 @@ package struct LeaseWaiters: Sendable {
     }
 
     private var seats: [UInt64: Seat] = [:]
-    /// By queue, those that have waited longest first.
+    /// The waiters of each queue, oldest first.
     private var lines: [String: Deque<Ticket>] = [:]
 
-    /// Workers that wait here at once; one more is told that there are no jobs.
+    /// The most workers that may wait here. Any further worker is told that there are no jobs.
     package static let waitersMax = 100_000
 
     package init() {}
@@ -63,13 +63,13 @@ package struct LeaseWaiters: Sendable {
     /// Workers that wait for jobs of a queue.
     package func count(of queue: String) -> Int { lines[queue]?.count ?? 0 }
 
-    /// Queues that somebody waits for, by name.
+    /// The queues that have waiters, sorted by name.
     package var queues: [String] { lines.keys.sorted() }
 }
 
 extension LeaseWaiters {
-    /// A worker takes its place. The caller is about to look for jobs, and tells by `wait` if there were none. So no
-    /// job is missed that becomes ready while it looks.
+    /// Adds a worker to the line. The caller then looks for jobs, and calls `wait` if there are none. This order
+    /// ensures that a job which becomes ready during the search is not missed.
     package mutating func enter(_ id: UInt64, _ waiter: Waiter) {
         precondition(seats[id] == nil, "waiter \(id) enters twice")
         seats[id] = Seat(waiter: waiter)
@@ -80,7 +80,7 @@ extension LeaseWaiters {
         }
     }
 
-    /// Nothing was found for it. True: jobs became ready meanwhile, so the caller looks again.
+    /// Notes that no jobs were found. Returns true if some became ready meanwhile, so the caller must look again.
     package mutating func wait(_ id: UInt64) -> Bool {
         guard let seat = seats[id] else { return false }
         seats[id]?.isBusy = seat.isCalled
@@ -89,7 +89,8 @@ extension LeaseWaiters {
         return seat.isCalled
     }
 
-    /// It has got jobs, or has gone. If it was woken for other jobs than it took, returns for whom to look now.
+    /// Removes a worker that has received jobs or has gone. If it did not take all the jobs that it was woken for,
+    /// returns the workers to wake instead.
     @discardableResult
     package mutating func leave(_ id: UInt64, with taken: [LeasedJob] = []) -> [UInt64] {
         guard let seat = seats.removeValue(forKey: id) else { return [] }
@@ -101,12 +102,13 @@ extension LeaseWaiters {
             if place < line.count, line[place] == ticket { line.remove(at: place) }
             if !line.isEmpty { lines[queue] = line }
         }
+
         guard var claim = seat.claim else { return [] }
         claim.count -= taken.count { $0.queue == claim.queue && $0.type == claim.type }
         return wake([claim])
     }
 
-    /// Jobs have become ready. Returns for whom the caller is to look for jobs.
+    /// Returns the workers for which the caller should try to lease these newly ready jobs.
     package mutating func wake(_ ready: [ReadyJobs]) -> [UInt64] {
         var woken: [UInt64] = []
         for jobs in ready {
@@ -122,7 +124,7 @@ extension LeaseWaiters {
         return woken
     }
 
-    /// A queue may have jobs of any type. Returns for whom the caller is to look.
+    /// Wakes all workers of a queue that may have jobs of any type. Returns those that were not already busy.
     package mutating func wakeAll(of queue: String) -> [UInt64] {
         (lines[queue] ?? []).map(\.id).filter { id in
             let wasBusy = seats[id]?.isBusy == true
@@ -131,7 +133,7 @@ extension LeaseWaiters {
         }
     }
 
-    /// The next worker that waits for such jobs. If there are only busy ones, they are called.
+    /// Returns the next idle worker that accepts these jobs. Busy ones on the way are told to look again.
     private mutating func next(for jobs: ReadyJobs) -> UInt64? {
         guard let line = lines[jobs.queue], let first = seats[line[0].id]?.waiter else { return nil }
         let start = first.nodes > 1 ? first.place * line.count / first.nodes : 0

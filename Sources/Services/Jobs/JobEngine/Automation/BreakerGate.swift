@@ -10,17 +10,17 @@ package struct BreakerGate: Sendable {
 
     /// When each half-open queue may hand out its next job.
     private var nextAt: [String: UInt64] = [:]
-    /// Queues that were kept from a lease, which may be waiting now.
+    /// Queues that were left out of a lease request, so workers may be waiting for them.
     private var barred: Set<String> = []
 
     private static let trickleInterval: UInt64 = 1_000
 
     package init() {}
 
-    /// False: `reopened` has nothing to do.
+    /// Whether `reopened` may have anything to do.
     package var isBusy: Bool { !barred.isEmpty || !nextAt.isEmpty }
 
-    /// The request without the queues that are barred, and the half-open queues whose turn it has taken.
+    /// Returns the request without the barred queues, and the half-open queues whose turn the request has taken.
     package mutating func admit(
         _ request: LeaseRequest, at now: UInt64, _ passage: (String) -> Passage
     ) -> (request: LeaseRequest, turns: [String]) {

@@ -1,7 +1,7 @@
-/// The extras of a job that few jobs have. They are kept in a row of their own, so plain jobs don't pay for them.
+/// Rarely used options of a job. They are kept in a row of their own, so plain jobs don't pay for them.
 package struct JobPlan: Hashable, Sendable {
     package var limit: KeyLimit?
-    /// Their own plans have no follow-ups, or one job could multiply without bound.
+    /// Follow-ups cannot have follow-ups of their own, or one job could multiply without bound.
     package var followUps: [FollowUp] = []
     /// Set if the job came through the QStash front.
     package var message: PushMessage?
@@ -45,7 +45,7 @@ package struct KeyLimit: Hashable, Sendable {
 package struct KeyFigures: Hashable, Sendable {
     package var limit: JobLimit
     package var running: Int
-    /// Held or ready, counted up to `JobLimits.concurrencyMax` each.
+    /// The number of held and ready jobs, each counted up to `JobLimits.concurrencyMax`.
     package var waiting: Int
     /// Leases that count against the rate now.
     package var recent: Int
@@ -133,7 +133,7 @@ package struct PushOrder: Hashable, Sendable {
     package var destination: Destination
     /// Milliseconds that the job waits if this attempt fails.
     package var backoff: UInt64
-    /// A follow-up gets the result.
+    /// Whether a follow-up receives the result.
     package var passesResultOn: Bool
     /// Milliseconds.
     package var timeout: UInt64

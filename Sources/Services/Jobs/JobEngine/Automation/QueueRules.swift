@@ -4,7 +4,7 @@ package struct QueueRules: Hashable, Sendable {
     /// A job that is waiting for its next attempt keeps its slot and its place.
     package var isOrdered = false
     package var target: PushTarget?
-    /// Its jobs are pushed to targets of their own (`JobPlan.message`).
+    /// The queue's jobs are each pushed to their own target (`JobPlan.message`).
     package var takesMessages = false
     /// No jobs are handed out while this breaker is open.
     package var breaker: String?

@@ -4,12 +4,12 @@ import Cluster
 /// edge. Rates above 32 round their leases up to a grid, which bounds the list and costs at most 3 % of the rate.
 struct RateWindow: Hashable, Sendable {
     private struct Grant: Hashable, Sendable {
-        /// When it stops counting.
+        /// When these leases stop counting against the rate.
         let end: UInt64
         var count: Int
     }
 
-    /// By their ends.
+    /// Sorted by `end`.
     private var grants: [Grant] = []
 
     private static let steps = 32

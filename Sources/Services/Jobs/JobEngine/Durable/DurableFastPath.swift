@@ -2,34 +2,36 @@ import Cluster
 import DequeModule
 package import Raft
 
-/// A leader's plain appends to durable groups (Job rule 59). Their answers follow from the groups' rows, so they are
-/// answered when Raft commits them, and applied later, many at a time.
+/// Tracks a leader's plain appends to durable databases (Job rule 59). Their answers can be predicted from the
+/// databases' rows, so they are answered when Raft commits them, and applied later in batches.
 package struct DurableFastPath: Sendable {
     struct Append: Sendable {
         let ticket: UInt64
         let position: LogPosition
         let group: UInt8
-        /// After the append.
+        /// The state after the append.
         let state: DurableLogState
     }
 
-    /// The last entry that may change a group in another way. Until it is applied, only the copy knows the rows.
+    /// The last entry that may change a durable database outside the fast path. Until it is applied, only `JobDatabase`
+    /// knows the rows.
     package var barrier = LogIndex.zero
-    /// The last entry that is not such an append, so that somebody may wait for it to be applied.
+    /// The last entry that did not take the fast path, so a request may be waiting for it to be applied.
     private(set) var lastOther = LogIndex.zero
-    /// At most one for each group.
+    /// At most one for each durable database.
     private var uncommitted: Deque<Append> = []
-    /// Each group's last committed one.
+    /// The last committed append of each durable database.
     private var latest: [UInt8: Append] = [:]
 
-    /// A group's state as of the last `takeCommitted`. Nil: only the copy knows it.
+    /// Returns a durable database's state as of the last `takeCommitted`, or nil if only `JobDatabase` knows it.
     func state(of group: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard status.isUsed, status.applied >= barrier else { return nil }
         if let latest = latest[group], latest.position.index > status.applied { return latest.state }
         return status.groups[group]?.state
     }
 
-    /// The state that `DurableTables` will answer with. Nil: it is not a plain append, or the answer is not certain.
+    /// Predicts the state that `DurableTables` will answer with. Returns nil if the call is not a plain append, or the
+    /// answer is uncertain.
     func predict(_ call: DurableLogCall, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard case .append(let append) = call.request, append.base.isEmpty, append.seals == nil,
             !uncommitted.contains(where: { $0.group == call.group }), var state = state(of: call.group, status),
@@ -53,7 +55,7 @@ package struct DurableFastPath: Sendable {
         return uncommitted.removeFirst()
     }
 
-    /// Trusts nothing until the log is applied through `last`. Returns the tickets of the appends that it forgets.
+    /// Predicts nothing until the log is applied through `last`. Returns the tickets of the appends that it forgets.
     mutating func reset(through last: LogIndex) -> [UInt64] {
         defer {
             barrier = last

@@ -1,6 +1,6 @@
 package import Cluster
 
-/// A request to the log of a durable group, as a `JobCommand` or a `JobQuery` carries it:
+/// A request to the log of a durable database, as a `JobCommand` or a `JobQuery` carries it:
 ///
 ///     call  group 1 | kind 1 | fields
 package struct DurableLogCall: Hashable, Sendable {
@@ -46,7 +46,7 @@ package struct DurableLogCall: Hashable, Sendable {
         }
     }
 
-    /// - Parameter isChange: it came as a command. A change in a query would reach only one copy.
+    /// - Parameter isChange: whether the call came as a command. A change in a query would reach only one copy.
     init(reading reader: inout WireReader, isChange: Bool) throws(WireFault) {
         group = try reader.number()
         switch try reader.word(Kind.self) {
@@ -67,7 +67,7 @@ package struct DurableLogCall: Hashable, Sendable {
 }
 
 extension JobPartitionID {
-    /// The one of so many that has the log of the database with this number.
+    /// The partition, out of `count`, that holds the log of this durable database.
     package init(logOf group: UInt8, count: Int) { self.init(rawValue: UInt16(Int(group) % count)) }
 }
 

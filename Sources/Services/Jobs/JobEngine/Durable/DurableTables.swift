@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The logs of durable groups: the tables of version 4, which a file gets with its first claim.
+/// The logs of durable databases: the tables of version 4, which a file gets with its first claim.
 final class DurableTables {
     private let database: Database
     private let selectGroup: Statement
@@ -11,15 +11,15 @@ final class DurableTables {
     private let selectLengths: Statement
     private let deleteChunks: Statement
 
-    /// The rows that were read or written. A rollback needs new `DurableTables`.
+    /// Caches the rows that were read or written. After a rollback, create a new `DurableTables`.
     private(set) var rows: [UInt8: Row] = [:]
 
-    /// The groups whose rows in the table are out of date.
+    /// The durable databases whose rows in the table are out of date.
     private var unsaved: Set<UInt8> = []
 
     struct Row {
         var state = DurableLogState()
-        /// How many there are, so that a salvage can tell whether any is missing.
+        /// The number of stored chunks, so that a salvage can tell whether any is missing.
         var chunks = 0
     }
 
@@ -29,7 +29,7 @@ final class DurableTables {
     private static let trimMax = (chunks: 256, bytes: 2 << 20)
     private static let numberMax: UInt64 = 1 << 52 - 1
 
-    /// Nil: the file is of an earlier version.
+    /// Returns nil if the file has an earlier version.
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.hasGroups(database) else { return nil }
         self.database = database
@@ -43,12 +43,12 @@ final class DurableTables {
         deleteChunks = try database.prepare("DELETE \(range)")
     }
 
-    /// Nil: refused.
+    /// Returns nil if the call is refused.
     func perform(_ call: DurableLogCall, at time: UInt64) throws(DatabaseFault) -> DurableLogAnswer? {
         var row = try row(of: call.group) ?? Row()
         switch call.request {
         case .claim:
-            // By the clock, so that a restored log does not give out an epoch again.
+            // Epochs follow the clock, so that a restored log never reuses one.
             row.state.epoch = max(row.state.epoch + 1, time)
             try save(row, of: call.group)
         case .append(let append):
@@ -73,6 +73,7 @@ final class DurableTables {
             try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
             row.chunks += 1
         }
+
         row.state.last = append.number
         row.state.size = append.size
         if let start = append.seals, start > 0 {
@@ -80,6 +81,7 @@ final class DurableTables {
             row.state.sealed = append.number
             row.state.hasGarbage = true
         }
+
         if row.state.hasGarbage {
             let count = try trim(group, .base, before: row.state.start) + trim(group, .tail, before: row.state.start)
             row.chunks -= count
@@ -157,21 +159,23 @@ final class DurableTables {
 // MARK: - Restore and salvage
 
 extension DurableTables {
-    /// Shuts out the primaries that the backup knew, and returns the number of keys. Nil: no group was ever claimed.
+    /// Fences off the primaries from before the restore. Returns the number of keys, or nil if no durable database was
+    /// ever claimed.
     func restore(at time: UInt64) throws(DatabaseFault) -> Int? {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
         rows = [:]
         return try database.prepare("SELECT sum(keys) FROM groups").first { $0.isNull(0) ? nil : $0.int(0) } ?? nil
     }
 
-    /// By the number that clients use.
+    /// Returns the number of keys in each database, by the database number that clients use.
     func keyCounts() throws(DatabaseFault) -> [UInt8: Int] {
         var counts: [UInt8: Int] = [:]
         for group in DatabaseID.allDurable.map(\.shown.number) { counts[group] = try row(of: group)?.state.size.keys }
         return counts
     }
 
-    /// The groups that lack their row or a chunk. The rest of such a log would give contents that never existed.
+    /// Returns the durable databases that lack their row, or have a missing or damaged chunk. Replaying the rest of
+    /// such a log would produce contents that never existed.
     func damagedGroups() throws(DatabaseFault) -> [UInt8] {
         var damaged: [UInt8] = []
         for group in DatabaseID.allDurable.map(\.shown.number) {

@@ -11,13 +11,13 @@ package enum CopyMessage: Hashable, Sendable {
     case noCopy(log: UInt64)
     case part(SnapshotPart)
     case receipt(transfer: UInt64, SnapshotReceipt)
-    /// A leader asks for a checksum. This and the next two are of version 4 of the peer protocol.
+    /// A leader asks for a checksum. This and the next two need version 4 of the peer protocol.
     case probe(StateProbe)
     case checksum(StateChecksum)
-    /// The leader says that most voters have another checksum than this one.
+    /// The leader reports that this checksum differs from that of most voters.
     case differs(StateChecksum)
 
-    /// About how many bytes it takes.
+    /// The approximate size in bytes.
     package var size: Int {
         switch self {
         case .raft(let message): message.size
@@ -39,9 +39,9 @@ package enum CopyMessage: Hashable, Sendable {
 /// A piece of a leader's file. The next one is sent when this one has its receipt.
 package struct SnapshotPart: Hashable, Sendable {
     package var log: UInt64 = 0
-    /// Tells one attempt from the next.
+    /// Identifies this attempt to send the file.
     package var transfer: UInt64 = 0
-    /// The leader's.
+    /// The leader's term.
     package var term = Term.zero
     /// The last entry that is applied in the file, and the members at that point.
     package var last = LogPosition.zero
@@ -54,7 +54,7 @@ package struct SnapshotPart: Hashable, Sendable {
 
     package init() {}
 
-    /// Nil: the receiver wants the snapshot. `core`: nil if it has no file.
+    /// Returns nil if the receiver wants the snapshot. `core` is nil if the receiver has no file.
     package func refusal(by own: RaftMember, _ core: RaftCore?) -> SnapshotReceipt? {
         if let core { return core.needs(snapshotAt: last) ? nil : .installed }
         // A member that has lost its file has lost its votes, and may come back only as a learner.

@@ -1,25 +1,25 @@
 package import Cluster
 package import Raft
 
-// Where the logs of job partitions begin, and how a cluster comes to know it (Job rule 3).
+// How a cluster agrees on where the logs of its job partitions begin (Job rule 3).
 //
-// A queue that begins twice loses jobs: an empty one would stand in for a full one. So jobs begin once. The node with
-// the lowest id drafts a record of all founders when all nodes of the roster are linked, and asks each to keep it. A
-// node keeps one draft at a time and answers only when it is on its disk; when all have it, jobs have begun, and
-// whoever has the record gives it to nodes that come later. A draft that others do not agree to is made again with a
+// A queue that begins twice loses jobs, because an empty one would replace a full one. So jobs begin only once. When
+// all nodes of the roster are linked, the one with the lowest id drafts a manifest of all founders, and asks each node
+// to store it. A node keeps one draft at a time, and answers only when it is on disk. Once all have it, jobs have
+// begun, and any node with the manifest passes it to nodes that join later. A rejected draft is replaced by one with a
 // higher revision.
 //
-// The same way leads to new logs, when an operator recovers partitions that have lost their majority, or restores a
+// The same procedure starts new logs when an operator recovers partitions that have lost their majority, or restores a
 // backup.
 //
-// Two records meet when a node that has run alone joins a cluster. The one that has had jobs wins, then the one with
+// Two manifests meet when a node that has run alone joins a cluster. The one that has had jobs wins, then the one with
 // more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs (Job rule 44).
 
 package enum JobBootstrapDirective: Hashable, Sendable {
-    /// Keep `record` on the disk, then call `kept`.
+    /// Write `record` to disk, then call `kept`.
     case keep
     case ask(NodeID, JobManifestQuestion)
-    /// `manifest` is another one.
+    /// `manifest` has changed.
     case changed
 }
 
@@ -27,9 +27,9 @@ package enum JobBootstrapDirective: Hashable, Sendable {
 package struct JobBootstrap: Sendable {
     /// The state that a node keeps on disk.
     package struct Record: Hashable, Sendable {
-        /// In force.
+        /// The manifest in force.
         package var manifest: JobManifest?
-        /// This node has agreed to it; whether all have is not known here.
+        /// A manifest that this node has agreed to, without knowing yet whether all others have.
         package var draft: JobManifest?
 
         package init(manifest: JobManifest? = nil, draft: JobManifest? = nil) {
@@ -51,34 +51,35 @@ package struct JobBootstrap: Sendable {
     private let partitions: Int
     private let seed: PlacementSeed
     package private(set) var record: Record
-    /// The record is on the disk as it is here.
+    /// Whether the current `record` is on disk.
     package private(set) var isKept = true
     private var roster: Roster
-    /// Members with a link that knows jobs, by id.
+    /// The linked members that support jobs, by id.
     private var linked: [NodeID: NodeUID] = [:]
-    /// Those that keep the draft.
+    /// The nodes that have stored the draft.
     private var agreed: Set<NodeID> = []
     private var asked: Set<NodeID> = []
-    /// An operator has told this node to go on without these; nil: none has.
+    /// The nodes that an operator has told this node to go on without. Nil if there is no such request.
     private var givenUp: Set<NodeID>?
-    /// Partitions that begin anew with their founders.
+    /// The partitions that get a new log, each with its founder.
     private var renewed: [JobPartitionID: NodeID] = [:]
-    /// The logs of those of them whose files are made already.
+    /// The log ids of the renewed partitions whose files already exist.
     private var logs: [JobPartitionID: UInt64] = [:]
-    /// The records in force at linked nodes.
+    /// The manifests in force at linked nodes.
     private var manifests: [NodeID: JobManifest] = [:]
-    /// Since when this node's record has been outranked and without jobs, in monotonic milliseconds.
+    /// Since when this node's manifest has been outranked and without jobs, in monotonic milliseconds.
     private var worthlessSince: UInt64?
-    /// The nodes with a record that outranks this node's. While there are any, this node must refuse jobs.
+    /// The nodes with a manifest that outranks this node's. While there are any, this node must refuse jobs.
     package private(set) var outrankedBy: [NodeID] = []
 
-    /// The node has a record that it may have made alone, and its roster has other nodes. The jobs may be elsewhere, so
-    /// it serves nothing until a peer has the same record, or it finds data that it stored under this cluster's name.
+    /// The node has a manifest that it may have made alone, and its roster has other nodes. The jobs may be elsewhere,
+    /// so it serves nothing until a peer has the same manifest, or it finds data that it stored under this cluster's
+    /// name.
     package private(set) var isUnconfirmed: Bool
     /// The node's data is from a cluster of another name, as on a server that was tried out before it joined.
     private var isRenamed: Bool
 
-    /// Milliseconds: requests that were taken before the two records met have their effect by then.
+    /// Milliseconds to wait before yielding, so that requests accepted before the two manifests met can take effect.
     private static let yieldTime: UInt64 = 2_000
 
     package init(
@@ -94,14 +95,14 @@ package struct JobBootstrap: Sendable {
         self.isRenamed = isRenamed
     }
 
-    /// Nil: jobs have not begun.
+    /// Nil until jobs have begun.
     package var manifest: JobManifest? { record.manifest }
 
     private var isAlone: Bool { roster.nodes.allSatisfy { $0.id == own.id } }
 
     private var others: [NodeID] { roster.nodes.map(\.id).filter { $0 != own.id && givenUp?.contains($0) != true } }
 
-    /// Nodes without which jobs can't begin, and that can't be reached.
+    /// The unreachable nodes that keep jobs from beginning.
     package var missing: [NodeID] { manifest == nil || isUnconfirmed ? others.filter { linked[$0] == nil } : [] }
 
     private var isProposing: Bool {
@@ -124,7 +125,7 @@ extension JobBootstrap {
         if wasAlone, !isAlone, manifest != nil { isUnconfirmed = true }
         asked = asked.filter { linked[$0] != nil }
         manifests = manifests.filter { linked[$0.key] != nil }
-        // A newly linked peer may have a later record, or a different one.
+        // A newly linked peer may have a later manifest, or a different one.
         let questions = new.map { JobBootstrapDirective.ask($0, .know(above: 0)) }
         return questions + advance(using: &random)
     }
@@ -189,7 +190,8 @@ extension JobBootstrap {
         return JobManifest(id: manifest?.id ?? random.next(), revision: revision + 1, partitions: led)
     }
 
-    /// An operator has the others go on without these nodes. `founders`: the partitions that get a new log, and where.
+    /// Goes on without these nodes, at an operator's request. `founders` maps each partition that gets a new log to the
+    /// node that founds it.
     package mutating func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID] = [:], logs: [JobPartitionID: UInt64] = [:],
         using random: inout some RandomNumberGenerator
@@ -203,7 +205,7 @@ extension JobBootstrap {
         return advance(using: &random)
     }
 
-    /// The others have not agreed in time: nobody is given up.
+    /// Cancels `giveUp` when the other nodes have not agreed in time.
     package mutating func stopGivingUp() {
         guard givenUp != nil else { return }
         givenUp = nil
@@ -217,7 +219,7 @@ extension JobBootstrap {
 // MARK: - Questions and answers
 
 extension JobBootstrap {
-    /// Another node asks. The answer must wait until `keep` is done, if that is directed.
+    /// Answers another node. If the directives include `keep`, send the answer only once that is done.
     package mutating func answer(
         _ question: JobManifestQuestion, from node: NodeID
     ) -> (JobManifestAnswer, [JobBootstrapDirective]) {
@@ -242,18 +244,18 @@ extension JobBootstrap {
         let hadRivals = !rivals.isEmpty
         if linked[node] != nil { manifests[node] = manifest }
         let directives = take(manifest)
-        // Nodes that had no record when they were linked count too.
+        // Nodes that had no manifest when they were linked count too.
         return hadRivals || rivals.isEmpty ? directives : directives + askAll()
     }
 
-    /// A record that is in force elsewhere.
+    /// Adopts a manifest that is in force elsewhere, if this node has none or an earlier revision of it.
     private mutating func take(_ other: JobManifest) -> [JobBootstrapDirective] {
         guard other.partitions.count == partitions else { return [] }
         guard manifest.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
         return adopt(other)
     }
 
-    /// - Parameter answer: nil: none has come.
+    /// - Parameter answer: nil if the node did not answer.
     package mutating func answered(
         _ node: NodeID, _ question: JobManifestQuestion, _ answer: JobManifestAnswer?,
         using random: inout some RandomNumberGenerator
@@ -270,24 +272,24 @@ extension JobBootstrap {
             record.draft = makeDraft(above: max(revision, draft.revision), using: &random)
             agreed = []
             return keep()
-        // Another roster, or no answer: it is asked again within a second.
+        // The node has a different roster, or did not answer. It is asked again within a second.
         case .no, .begun, nil: return []
         }
     }
 }
 
-// MARK: - Two records
+// MARK: - Two manifests
 
 extension JobBootstrap {
     private var rivals: [NodeID: JobManifest] { manifests.filter { manifest != nil && $0.value.id != manifest?.id } }
 
     private func askAll() -> [JobBootstrapDirective] { linked.keys.sorted().map { .ask($0, .know(above: 0)) } }
 
-    /// Decides between this node's record and those of others. To be called when reports change, and once a second.
+    /// Decides between this node's manifest and those of others. To be called when reports change, and once a second.
     ///
     /// - Parameters:
-    ///   - use: what nodes report, this one too.
-    ///   - holders: the nodes that have copies under this node's record.
+    ///   - use: the use that each node reports, including this one.
+    ///   - holders: the nodes that have copies under this node's manifest.
     package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64)
         -> [JobBootstrapDirective]
     {
@@ -298,22 +300,25 @@ extension JobBootstrap {
         if isAlone || (use[own.id] == .used && !isRenamed) || manifests.count > rivals.count { isUnconfirmed = false }
         if !isUnconfirmed { isRenamed = false }
         guard !rivals.isEmpty else { return [] }
+
         let allies = (manifests.keys.filter { rivals[$0] == nil } + [own.id]).sorted()
         let sides = Dictionary(grouping: rivals.keys.sorted()) { rivals[$0]?.id }.values + [allies]
         let rank = { (side: [NodeID]) in (side.contains { use[$0] == .used } ? 1 : 0, side.count) }
         let best = sides.max { rank($0) == rank($1) ? $0[0] > $1[0] : rank($0) < rank($1) }
         guard let best, best != allies else { return [] }
         outrankedBy = best
+
         let witnesses = holders.filter { roster[$0] != nil && rivals[$0] == nil }.union(allies)
         guard witnesses.allSatisfy({ use[$0] == .unused }),
             let winner = best.compactMap({ rivals[$0] }).max(by: { $0.revision < $1.revision }),
             winner.partitions.count == partitions
         else { return [] }
+
         worthlessSince = since
         guard now >= since + Self.yieldTime else { return [] }
         outrankedBy = []
         worthlessSince = nil
-        // Told at once, or the others would count this node's next job for the record that it has given up.
+        // Tell the others at once, or they would count this node's next job towards the manifest it has given up.
         return adopt(winner) + linked.keys.sorted().map { .ask($0, .begun(winner)) }
     }
 }

@@ -4,7 +4,7 @@
 package struct JobBundle {
     private var enqueues: [EnqueueRequest] = []
     private var settlements: [Settlement] = []
-    /// The jobs of each command.
+    /// The number of jobs in each command.
     private var counts: [Int] = []
     private var jobCount = 0
     private var byteCount = 0
@@ -13,13 +13,14 @@ package struct JobBundle {
 
     package init() {}
 
-    /// False: the command has to go without these, and nothing has changed.
+    /// Returns false, and changes nothing, if the command cannot join this bundle.
     package mutating func add(_ command: JobCommand) -> Bool {
         let count: Int = Self.jobCount(of: command)
         let bytes: Int = command.byteCount
         guard count > 0, jobCount + count <= JobLimits.jobsPerEntryMax, byteCount + bytes <= Self.bytesMax else {
             return false
         }
+
         if case .enqueue(let request) = command, settlements.isEmpty {
             enqueues.append(request)
         } else if case .settle(let more) = command, enqueues.isEmpty {
@@ -33,7 +34,7 @@ package struct JobBundle {
         return true
     }
 
-    /// Zero for a command that joins no bundle.
+    /// Returns zero for a command that cannot be bundled.
     private static func jobCount(of command: JobCommand) -> Int {
         if case .settle(let settlements) = command { return settlements.count }
         if case .enqueue(let request) = command, !command.needsRaise { return request.jobs.count }
@@ -44,7 +45,7 @@ package struct JobBundle {
         enqueues.isEmpty ? .settle(settlements) : enqueues.count == 1 ? .enqueue(enqueues[0]) : .many(enqueues)
     }
 
-    /// The answer of each command, in the order of `add`. A refusal is for all.
+    /// Returns an answer for each command, in the order of `add`. A refusal applies to all of them.
     package func split(_ answer: JobAnswer) -> [JobAnswer] {
         if case .many(let answers) = answer, answers.count == counts.count { return answers }
         guard case .settled(let all) = answer, all.count == jobCount else { return counts.map { _ in answer } }

@@ -1,10 +1,10 @@
 package import Cluster
 package import Raft
 
-/// Where the log of each job partition begins. All nodes of a cluster keep the same record of it on their disks.
+/// Where the log of each job partition begins. All nodes of a cluster store the same manifest on disk.
 package struct JobManifest: Hashable, Sendable {
     package struct Partition: Hashable, Sendable {
-        /// Random: a partition that is begun anew has another log.
+        /// A random id, which changes when the partition is founded again.
         package let log: UInt64
         /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
         package let founder: RaftMember
@@ -15,7 +15,7 @@ package struct JobManifest: Hashable, Sendable {
         }
     }
 
-    /// Random: jobs begin once in the life of a cluster.
+    /// A random id, chosen once in the life of a cluster, when jobs begin.
     package let id: UInt64
     /// Rises when partitions begin anew, and with each attempt to begin.
     package let revision: UInt32
@@ -56,13 +56,13 @@ extension WireReader {
     }
 }
 
-/// A request to another node about the record, sent over the control link.
+/// A request to another node about the manifest, sent over the control link.
 package enum JobManifestQuestion: Hashable, Sendable {
-    /// "Which record do you have?" Of those above this revision; 0: any.
+    /// Asks for the node's manifest, if its revision is above this one. Pass 0 for any revision.
     case know(above: UInt32)
-    /// "Will you keep this one, and no other?" `roster`: the one that it was made for.
+    /// Asks the node to store this draft and no other. `roster` is the version that the draft was made for.
     case agree(JobManifest, roster: RosterVersion)
-    /// "All have agreed to it."
+    /// Announces that all nodes have agreed to this manifest.
     case begun(JobManifest)
 
     private enum Kind: UInt8 {
@@ -103,13 +103,13 @@ package enum JobManifestQuestion: Hashable, Sendable {
 }
 
 package enum JobManifestAnswer: Hashable, Sendable {
-    /// It has no newer record, or doesn't agree now.
+    /// The node has no newer manifest, or cannot agree now.
     case no
-    /// It keeps the record.
+    /// The node has accepted the manifest.
     case agreed
-    /// Jobs have begun, with this record.
+    /// Jobs have begun, with this manifest.
     case begun(JobManifest)
-    /// It has agreed to another record of this revision.
+    /// The node has already agreed to another draft, which has this revision.
     case promised(UInt32)
 
     private enum Kind: UInt8 {

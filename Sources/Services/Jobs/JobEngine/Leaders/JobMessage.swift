@@ -1,10 +1,10 @@
 package import Cluster
 
-/// The head of what nodes say to each other about jobs, in frames of the type `jobs`:
+/// The head of a message between nodes about jobs, sent in frames of the type `jobs`:
 ///
 ///     message  kind 1 | number 8 | partition 2 | body
 ///
-/// The number is the asking node's own. A body may have 64 MiB, so it is written and read in place.
+/// The requesting node chooses the number. A body can reach 64 MiB, so it is written and read in place.
 package struct JobMessage: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// A change: a `JobEntry`.
@@ -13,9 +13,9 @@ package struct JobMessage: Hashable, Sendable {
         case query = 2
         /// A lease that may wait at the leader: a `LeaseCall`.
         case lease = 3
-        /// Nobody waits for that lease any more.
+        /// Cancels a waiting lease request.
         case withdrawal = 4
-        /// On how many disks new jobs are (1 byte), and a `JobAnswer`.
+        /// The number of disks that hold the new jobs (1 byte), then a `JobAnswer`.
         case answer = 5
         /// The node does not lead that partition, as far as it knows. The request may be sent again.
         case notLeader = 6
@@ -23,11 +23,11 @@ package struct JobMessage: Hashable, Sendable {
         case report = 7
         /// `CopyMessage`s of any partitions.
         case copies = 8
-        /// A `JobReport` with its notes. This and the next two are of version 4 of the peer protocol.
+        /// A `JobReport` with its notes. This and the next two need version 4 of the peer protocol.
         case reportWithNotes = 9
-        /// "Pass this on": the id of the node, and a message for it.
+        /// A message to pass on: the destination's node id, then the message.
         case relay = 10
-        /// The identity of the node that has sent it, and a message.
+        /// A message that was passed on: the original sender's identity, then the message.
         case relayed = 11
     }
 
@@ -46,7 +46,7 @@ package struct JobMessage: Hashable, Sendable {
         self.partition = partition
     }
 
-    /// The whole message. `capacity`: about the length of the body.
+    /// Encodes the whole message. `capacity` is the approximate length of the body.
     package func bytes(capacity: Int = 0, body write: (inout WireWriter) -> Void = { _ in }) -> [UInt8] {
         var writer = writer(capacity: capacity)
         write(&writer)

@@ -16,9 +16,9 @@ package enum JobRoute: Hashable, Sendable {
 /// The voters that keep a partition from having a majority.
 package struct JobOutage: Hashable, Sendable {
     package var unreachable: [NodeID]
-    /// They are running, but have lost their file or can't write to it.
+    /// Voters that are running, but have lost their file or can't write to it.
     package var broken: [NodeID]
-    /// Waiting is unlikely to help: the files are gone, or it has lasted long.
+    /// Waiting is unlikely to help: the files are gone, or the outage has lasted a long time.
     package var isLasting: Bool
 
     package init(unreachable: [NodeID] = [], broken: [NodeID] = [], isLasting: Bool = false) {
@@ -33,7 +33,7 @@ package struct JobOutage: Hashable, Sendable {
 /// This node's view of one node's job state. That node may be this one.
 package enum JobPeer: Hashable, Sendable {
     case linked(NodeUID, JobReport)
-    /// It is there, or may soon be, but has not reported.
+    /// The node is present, or may be soon, but has not reported yet.
     case awaited
 }
 
@@ -47,12 +47,12 @@ package struct JobPartitionView: Sendable {
     /// The leader of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
-    /// The primary of a durable database whose log this is. If it leads, its calls make one round trip less.
+    /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
     private let revision: UInt32
     private let peers: [NodeID: JobPeer]
 
-    /// - Parameter peers: nodes that aren't among them are unreachable.
+    /// - Parameter peers: any node that is missing from it counts as unreachable.
     package init(
         _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil,
         peers: [NodeID: JobPeer]
@@ -62,10 +62,12 @@ package struct JobPartitionView: Sendable {
         for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {
             copies[RaftMember(id: node, uid: uid)] = report.copies[id]
         }
+
         let leader = copies.filter(\.value.isLeader).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }
         let known = copies.filter { $0.value.members != .none }
         let latest = leader ?? known.max { ($0.value.last, $0.key) < ($1.value.last, $1.key) }
         members = latest?.value.members ?? RaftMembers(voters: [origin.founder])
+
         self.id = id
         self.homes = homes
         self.copies = copies
@@ -97,6 +99,7 @@ extension JobPartitionView {
             return .awaited
         }
         guard !members.hasQuorum(mayVote) else { return .awaited }
+
         let out = members.voters.filter { !mayVote($0) }
         let lost = out.filter { peers[$0.id] != nil && copies[$0]?.state != .failed }
         return .blocked(
@@ -133,7 +136,7 @@ extension JobPartitionView {
     }
 
     /// Whether a node that is leaving has to stay a little longer: until another one leads, and the group can do
-    /// without its vote. It doesn't wait for what can't happen.
+    /// without its vote. It does not wait for a handover that cannot happen.
     package func needs(_ own: RaftMember) -> Bool {
         // Until its file is open, the members may be a guess.
         if leader == nil, copies[own]?.state == .opening { return true }
@@ -145,7 +148,7 @@ extension JobPartitionView {
         return leader == nil ? route == .awaited : members.voters.count < 3 && canSettle
     }
 
-    /// The entry that removed it may be uncommitted, and another leader would then undo it.
+    /// The entry that removed this voter may be uncommitted, and another leader would then undo it.
     private func mayVoteAgain(_ own: RaftMember) -> Bool {
         !homes.contains(own.id) && copies[own]?.members.voters.contains(own) == true
             && leader.flatMap { copies[$0] }?.isSettled != true
@@ -173,7 +176,7 @@ extension JobPartitionView {
 extension JobPartitionView {
     package enum State: String, CaseIterable, Sendable {
         case ok
-        /// It has fewer sound copies than it should, or is electing a leader.
+        /// The partition has too few sound copies, or is electing a leader.
         case atRisk = "at-risk"
         /// Most voters are unavailable.
         case noQuorum = "no-quorum"
@@ -185,13 +188,13 @@ extension JobPartitionView {
         return counted.count { isOpen($0) && copies[$0]?.trouble == nil } >= homes.count ? .ok : .atRisk
     }
 
-    /// Its members or its leader are not yet those that it should have.
+    /// Whether the partition's members or leader still differ from their target.
     package var isMoving: Bool {
         members.all.map(\.id).sorted() != homes.sorted() || members.voters.count != (homes.count == 2 ? 1 : homes.count)
             || leader.flatMap { copies[$0] }?.isSettled != true || preferredLeader.map { $0 != leader?.id } ?? false
     }
 
-    /// The entries that a member lacks. Nil: no leader knows.
+    /// Returns the number of entries that a member lacks, or nil if no leader knows.
     package func behind(_ member: RaftMember) -> UInt64? {
         guard let lead = leader.flatMap({ copies[$0] }) else { return nil }
         let count = zip(members.all, lead.behind).first { $0.0 == member }?.1
@@ -199,7 +202,7 @@ extension JobPartitionView {
         return count == lead.last.index.rawValue && !isOpen(member) ? nil : count
     }
 
-    /// Why a member is of no use at the moment, or soon won't be.
+    /// Describes why a member is unusable, or soon will be.
     package func trouble(of member: RaftMember) -> String? {
         if let copy = copies[member] { return copy.trouble }
         return report(of: member.id) == nil ? "it can't be reached" : "it is waiting for a copy"

@@ -1,14 +1,14 @@
 package import Cluster
 
-/// Chooses the way of messages about jobs to each other node: over their link, or through a third node while that link
-/// is down or silent (Job rule 43). A pure core.
+/// Chooses the path for job messages to each other node: over their link, or through a third node while that link is
+/// down or silent (Job rule 43). A pure core.
 package struct JobPaths: Sendable {
     package enum Path: Hashable, Sendable {
         case direct
         case through(NodeID)
     }
 
-    /// Nodes that are not in it cannot be reached.
+    /// Nodes without a path are unreachable.
     package private(set) var paths: [NodeID: Path] = [:]
     /// For each linked node, the seconds since a report came over the link.
     private var silence: [NodeID: Int] = [:]
@@ -29,7 +29,7 @@ package struct JobPaths: Sendable {
     /// Returns the nodes whose path has changed: messages to and from them may have been lost.
     ///
     /// - Parameters:
-    ///   - present: the other nodes that somebody hears.
+    ///   - present: the other nodes that at least one node hears.
     ///   - unheard: for each node that can pass messages on, the nodes that it does not hear.
     package mutating func choose(linked: Set<NodeID>, present: [NodeID], unheard: [NodeID: [NodeID]]) -> [NodeID] {
         silence = Dictionary(uniqueKeysWithValues: linked.map { ($0, silence[$0] ?? 0) })

@@ -20,16 +20,16 @@ package struct JobReport: Hashable, Sendable {
     package var mayLead = true
     package var copies: [JobPartitionID: Copy] = [:]
 
-    /// Nil: the node speaks version 3 of the peer protocol.
+    /// Nil if the node speaks version 3 of the peer protocol.
     package var notes: Notes?
 
     package init() {}
 
     package struct Notes: Hashable, Sendable {
         package var use = JobUse.unknown
-        /// It takes a backup in, so no node may take new jobs.
+        /// The node is restoring a backup, so all nodes must refuse new jobs.
         package var isRestoring = false
-        /// Nodes that it cannot pass messages on to.
+        /// The nodes to which this node cannot relay messages.
         package var unheard: [NodeID] = []
         /// Problems and advice for the operator, shown by `tribe status`.
         package var notices: [String] = []
@@ -41,7 +41,7 @@ package struct JobReport: Hashable, Sendable {
         package enum State: UInt8, Sendable {
             case opening = 0
             case open = 1
-            /// The disk refuses. The node keeps trying.
+            /// A disk operation failed. The node keeps trying.
             case failed = 2
             /// The file is gone or was set aside.
             case missing = 3
@@ -51,7 +51,7 @@ package struct JobReport: Hashable, Sendable {
         package var state: State
         package var term = Term.zero
         package var isLeader = false
-        /// It leads, and `members` are committed.
+        /// This copy leads, and `members` are committed.
         package var isSettled = false
         package var last = LogPosition.zero
         package var members = RaftMembers.none
@@ -80,6 +80,7 @@ extension JobReport {
             writer.append(list: notes.unheard) { $0.append($1) }
             writer.append(list: Array(notes.notices.prefix(Self.noticesMax))) { $0.append(text: $1) }
         }
+
         writer.append(revision)
         writer.append(mayLead)
         for (id, copy) in copies.sorted(by: { $0.key < $1.key }) {
@@ -108,6 +109,7 @@ extension JobReport {
             notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
             self.notes = notes
         }
+
         revision = try reader.number()
         mayLead = try reader.flag()
         while reader.remaining > 0 {

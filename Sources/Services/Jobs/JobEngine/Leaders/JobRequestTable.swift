@@ -1,24 +1,24 @@
 package import Cluster
 
-// The requests of this node about jobs, on their way to the nodes that lead the partitions.
+// Tracks this node's job requests on their way to the partitions' leaders.
 //
-// A request is answered once. Until then it is sent again whenever its answer may have been lost: the leader knows it
-// by its id and does nothing twice (Job rule 5). While a leader is elected, requests wait; once a majority is
-// unreachable they end, and say whether the change may have been made (rule 8). Patient ones, which are leases of
-// workers that wait for work, are kept until their time is over, so that no worker idles after an outage (rule 30).
+// A request is answered once. Until then it is resent whenever its answer may have been lost: the leader recognises its
+// id and does nothing twice (Job rule 5). Requests wait during an election. Once a majority is unreachable they fail,
+// and say whether the change may have been made (rule 8). Patient requests, the leases of waiting workers, are kept
+// until their deadline, so that no worker idles after an outage (rule 30).
 
 /// The reason a request ended without an answer.
 package enum JobRequestEnd: Hashable, Sendable {
-    /// `mayStand`: the leader may have done what it was asked for.
+    /// `mayStand` is true if the leader may have carried out the request.
     case unavailable(JobOutage, mayStand: Bool)
     case late(mayStand: Bool)
     case full
 }
 
 package enum JobRequestDirective: Hashable, Sendable {
-    /// If it does not leave: `unsent`.
+    /// Send the request, and call `unsent` if that fails.
     case send(UInt64, to: NodeID)
-    /// Nobody waits for its answer any more.
+    /// Tell the node that the answer is no longer needed.
     case recall(UInt64, from: NodeID)
     case end(UInt64, JobRequestEnd)
 }
@@ -30,24 +30,24 @@ package struct JobRequestTable: Sendable {
         let bytes: Int
         let deadline: UInt64
         let isPatient: Bool
-        /// Where it is; nil: it waits to be sent.
+        /// Nil while the request waits to be sent.
         var sentTo: NodeID?
-        /// It was sent before, and nothing has come back.
+        /// The request was sent before, and may have taken effect.
         var mayStand = false
     }
 
     private var requests: [UInt64: Request] = [:]
-    /// By partition; none: jobs have not begun.
+    /// Indexed by partition. Empty until jobs have begun.
     package private(set) var routes: [JobRoute] = []
     private var bytes = 0
     private var outbox: [JobRequestDirective] = []
-    /// When what waits is to be tried again.
+    /// When to retry the unsent requests.
     private var retryAt: UInt64?
 
-    /// Bytes of requests that are not answered.
+    /// The limit on the total size of unanswered requests.
     package static let bytesMax = 64 << 20
     package static let countMax = 100_000
-    /// Milliseconds until a request is tried again that did not leave.
+    /// Milliseconds before an unsent request is retried.
     package static let retryTime: UInt64 = 20
 
     package init() {}
@@ -63,8 +63,8 @@ package struct JobRequestTable: Sendable {
 
 extension JobRequestTable {
     /// - Parameters:
-    ///   - number: of the caller's choice, above all before.
-    ///   - isPatient: it waits for its leader however long that takes.
+    ///   - number: chosen by the caller, and higher than all earlier ones.
+    ///   - isPatient: whether the request waits through an outage, until its deadline.
     package mutating func begin(
         _ number: UInt64, _ partition: JobPartitionID, bytes: Int, deadline: UInt64, isPatient: Bool = false,
         at now: UInt64
@@ -79,7 +79,7 @@ extension JobRequestTable {
         return takeOutbox()
     }
 
-    /// A node has answered. False: nobody waits for that, or the request has gone on to the next leader.
+    /// Notes a node's answer. Returns false if the request has already ended, or has gone to another leader.
     package mutating func answered(_ number: UInt64, by node: NodeID) -> Bool {
         (requests[number]?.sentTo ?? node) == node && remove(number) != nil
     }
@@ -91,12 +91,12 @@ extension JobRequestTable {
         retryAt = retryAt ?? now + Self.retryTime
     }
 
-    /// Its caller waits no longer.
+    /// Drops a request whose caller has stopped waiting.
     package mutating func withdraw(_ number: UInt64) -> [JobRequestDirective] {
         remove(number)?.sentTo.map { [.recall(number, from: $0)] } ?? []
     }
 
-    /// It did not leave.
+    /// Schedules a retry for a request that could not be sent.
     package mutating func unsent(_ number: UInt64, at now: UInt64) {
         guard requests[number] != nil else { return }
         requests[number]?.sentTo = nil
@@ -161,7 +161,7 @@ extension JobRequestTable {
         requests[number]?.mayStand = true
     }
 
-    /// Ends what is late. To be called every few milliseconds while there are requests.
+    /// Ends overdue requests. To be called every few milliseconds while there are requests.
     package mutating func tick(at now: UInt64) -> [JobRequestDirective] {
         for number in requests.filter({ $0.value.deadline <= now }).keys.sorted() {
             guard let request = requests[number] else { continue }

@@ -13,7 +13,7 @@ final class AutomationTables {
     private let selectPlan: Statement
     private let deletePlan: Statement
 
-    /// Nil: the file is of version 2.
+    /// Returns nil if the file still has version 2.
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.isRaised(database) else { return nil }
         self.database = database
@@ -76,7 +76,7 @@ final class RuleTable {
     private(set) var byName: [String: QueueRules] = [:]
     /// Queues that have used up their rate, each with the time at which it has room again.
     private(set) var throttled: [QueueID: UInt64] = [:]
-    /// Queues that may have got room since their workers were last told.
+    /// Queues that may have gained room since their workers were last woken.
     var freed: Set<QueueID> = []
 
     private let insert: Statement
@@ -87,6 +87,7 @@ final class RuleTable {
         insert = try database.prepare("INSERT OR REPLACE INTO rules (id, recent, setup) VALUES (?, ?, ?)")
         update = try database.prepare("UPDATE rules SET recent = ? WHERE id = ?")
         delete = try database.prepare("DELETE FROM rules WHERE id = ?")
+
         let all = try database.prepare("SELECT id, name, recent, setup FROM rules JOIN queues USING (id)").all {
             (QueueID(rawValue: $0.int(0)), $0.text(1), $0.blob(2), $0.blob(3))
         }
@@ -111,6 +112,7 @@ final class RuleTable {
             freed.insert(queue.id)
             return try delete.bind(queue.id.rawValue).run()
         }
+
         let before = rows[queue.id]
         let setup = QueueSetup(rules: rules, createdAt: before?.setup.createdAt ?? time, updatedAt: time)
         var row = Row(name: queue.name, setup: setup)

@@ -1,8 +1,8 @@
 import Reactor
 
-/// Unique keys, which jobs hold, and idempotency keys, which requests had (Job rule 24). Both belong to a queue.
+/// The unique keys of jobs and the idempotency keys of requests (Job rule 24). Both are scoped to a queue.
 ///
-/// A key whose time is over counts as gone at once; its row goes later, in steps.
+/// An expired key is ignored at once. Its row is deleted later, in batches.
 final class JobKeys {
     private enum Kind: Int { case unique, idempotency }
 
@@ -11,7 +11,7 @@ final class JobKeys {
     private let release: Statement
     private let selectExpired: Statement
     private let delete: Statement
-    /// Keys that end by their time.
+    /// The number of expiring keys added since the last `forget`.
     private var noted = 0
 
     init(_ database: Database) throws(DatabaseFault) {
@@ -78,7 +78,7 @@ final class JobKeys {
 
     // MARK: Both
 
-    /// Deletes rows whose time is over: up to `max`, or twice as many as were noted since the last call.
+    /// Deletes expired rows: up to `max` or twice the number added since the last call, whichever is more.
     func forget(_ max: Int = 0, at time: UInt64) throws(DatabaseFault) {
         let max = Swift.max(max, 2 * noted)
         noted = 0

@@ -23,12 +23,12 @@ final class JobLists {
         fallingOfType = try database.prepare("\(byType) \(downwards)")
     }
 
-    /// All jobs with ids below `id` that are not before `lowest`, the latest first.
+    /// Returns up to `max` jobs with ids in `lowest..<id`, newest first.
     func latest(_ max: Int, before id: JobID, from lowest: JobID) throws(DatabaseFault) -> [JobPosition] {
         try byID.bind(id.rawValue).bind(lowest.rawValue).bind(max).all { JobPosition($0) }
     }
 
-    /// A queue's jobs of a state in that state's order. `type`: for ready and dead jobs.
+    /// Returns a queue's jobs in one state, in that state's order. `type` works only for ready and dead jobs.
     func next(
         _ max: Int, _ state: JobState, in queue: QueueID, type: String?, after position: JobPosition?
     ) throws(DatabaseFault) -> [JobPosition] {

@@ -5,8 +5,9 @@ extension JobMachine {
     /// Jobs that one checksum covers.
     private static let checksumRows = 500
 
-    /// Hashes the counters of the partition and of all its queues, which differ for good once two copies have applied
-    /// other entries, and some jobs from `first` on. Returns where the next checksum should begin.
+    /// Hashes the counters of the partition and its queues, and a range of jobs starting at `first`. The counters
+    /// differ permanently once two copies have applied different entries. `next` is where the next checksum should
+    /// begin.
     func checksum(from first: JobID) throws(DatabaseFault) -> (value: UInt64, next: JobID) {
         var writer = WireWriter(capacity: 64 + 120 * queues.rows.count)
         writer.append(last.number)
@@ -19,6 +20,7 @@ extension JobMachine {
             }
             automation?.rules[row.id]?.write(to: &writer)
         }
+
         if automation != nil {
             let sums = try database.prepare(
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
@@ -29,6 +31,7 @@ extension JobMachine {
             let rows = try database.prepare("SELECT * FROM groups ORDER BY id")
             _ = try rows.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }
         }
+
         let select = try database.prepare(
             """
             SELECT id, queue, state, rank, attempt, lost, token, size, checksum, type, head

@@ -3,7 +3,7 @@ import Reactor
 // Time-driven changes: due jobs become ready, leases expire, and old jobs are removed.
 
 extension JobMachine {
-    /// Makes up to 1,000 jobs ready whose time has come, and ends leases. Returns whether there may be more.
+    /// Makes due jobs ready and expires leases, up to 1,000 jobs in all. Returns whether there may be more.
     ///
     /// - Parameter leasesMayEnd: false in a leader's first seconds, or all running jobs would go to a second worker
     ///   after an outage (Job rule 22).
@@ -24,13 +24,14 @@ extension JobMachine {
             }
             left -= ids.count
         }
+
         let hasMoreKeys = try reopenRates()
         try admitHeld()
         return left == 0 || hasMoreKeys
     }
 
-    /// A lease that ends unanswered is no attempt, or a node that dies after the grant would bury jobs that no worker
-    /// saw. The third in a row makes the job dead (Job rule 23).
+    /// An expired lease does not count as an attempt: the leader may have died before any worker received the job. The
+    /// job dies at the third expiry in a row (Job rule 23).
     private func lose(_ job: inout JobRow) throws(DatabaseFault) {
         try endAttempt(&job, .lost, nil)
         job.attempt -= 1
@@ -48,10 +49,11 @@ extension JobMachine {
 extension JobMachine {
     /// Queues that one step looks at.
     private static let queuesPerStep = 100
-    /// Jobs, keys and requests that one step deletes, of each.
+    /// One step deletes at most this many jobs, and as many keys and requests.
     private static let dropsPerStep = 1_000
 
-    /// The place of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past them.
+    /// Returns the index of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past
+    /// them.
     func findOld(from cursor: inout Int, at time: UInt64) throws(DatabaseFault) -> Int? {
         for _ in 0..<min(queues.rows.count, Self.queuesPerStep) {
             cursor = (cursor + 1) % queues.rows.count
@@ -86,7 +88,7 @@ extension JobMachine {
         return oldest.rank + JobLimits.deadKeptFor < time ? oldest.id : nil
     }
 
-    /// For each job that settles: drops two while the queue has too many, so that it gets back to its limit.
+    /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.
     func makeRoom(_ place: Int) throws(DatabaseFault) {
         for _ in 0..<2 where isOverfull(place) {
             if let oldest = try oldestSettled(place) { try drop(oldest.id) }

@@ -11,6 +11,7 @@ extension JobMachine {
             }
             return answer
         }
+
         beginChange()
         if request.$rules { try adopt(request.rules, for: place) }
         var enqueued: [Enqueued] = []
@@ -25,6 +26,7 @@ extension JobMachine {
         if let unique = new.unique, let holder = try keys.holder(of: unique.key, in: queue, at: time) {
             return Enqueued(id: holder, isDuplicate: true)
         }
+
         let due = dueTime(of: new.start)
         let isReady = due <= time
         var job = JobRow(
@@ -35,6 +37,7 @@ extension JobMachine {
             job.extras.insert(.key)
         }
         if let plan = new.plan { try attach(plan, to: &job) }
+
         try tables.insert(job, payload: new.payload)
         try notes.add(new.tags, of: job.id)
         queues[place].add(job)
@@ -64,7 +67,7 @@ extension JobMachine {
         try automation.keys.add(job, limit)
     }
 
-    /// The place of a queue, which is made by its first use. Nil: there are too many.
+    /// Returns the queue's index, creating the queue on first use. Returns nil if there are too many queues.
     func findOrAddQueue(_ name: String) throws(DatabaseFault) -> Int? {
         if let place = queues.place(of: name) { return place }
         guard queues.rows.count < JobLimits.queuesMax else { return nil }

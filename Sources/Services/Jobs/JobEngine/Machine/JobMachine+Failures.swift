@@ -1,9 +1,9 @@
 import Reactor
 
-// Feeds `QueueFailures`. Nothing here changes the tables, so copies may differ in it.
+// Feeds `QueueFailures`. Nothing here changes the tables, so it is safe for copies to track different failures.
 
 extension JobMachine {
-    /// The sample for `rebuildFailures`: queues, and the retrying and completed jobs of each.
+    /// `rebuildFailures` samples at most this many queues, and this many retrying and completed jobs in each.
     private static let sampledQueuesMax = 100
     private static let sampledRetriesMax = 128
     private static let sampledCompletionsMax = 1_000
@@ -13,7 +13,8 @@ extension JobMachine {
         failures.noteFailure(of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: isFirstAttempt)
     }
 
-    /// The job has done its present piece of work. Call it before that adds a finished step.
+    /// Notes that the job has completed or reached a new step. Call it before storing the step, which can change the
+    /// job's `QueueFailures.Kind`.
     func noteSuccess(of job: JobRow) throws(DatabaseFault) {
         guard !failures.isEmpty else { return }
         let queue = queues.name(of: job.queue)
@@ -24,7 +25,7 @@ extension JobMachine {
         if !failures.isEmpty { failures.forget(job.id, in: queues.name(of: job.queue)) }
     }
 
-    /// Finds the streaks of a file that was just opened, so that a restart is no all-clear.
+    /// Rebuilds the streaks from a newly opened file, so that a restart does not make a failing queue look healthy.
     func rebuildFailures() throws(DatabaseFault) {
         let retrying = queues.rows.filter { $0[.retrying] > 1 }.sorted { $0[.retrying] > $1[.retrying] }
         for queue in retrying.prefix(Self.sampledQueuesMax) {
@@ -38,13 +39,14 @@ extension JobMachine {
                 guard firstFailedAt > completedAt[job.type, default: 0] else { continue }
                 failed.append((job, attempts.last?.error ?? JobError()))
             }
+
             for (job, error) in failed.sorted(by: { $0.job.startedAt < $1.job.startedAt }) {
                 try noteFailure(of: job, error, isFirstAttempt: true)
             }
         }
     }
 
-    /// By job type.
+    /// Returns the time of the latest sampled completion of each job type.
     private func latestCompletions(in queue: QueueID) throws(DatabaseFault) -> [String: UInt64] {
         let select = try database.prepare(
             """

@@ -10,7 +10,7 @@ extension JobMachine {
             let queue = queues.rows[place].id
             let room = room(in: place)
             let before = grant.jobs.count
-            // Damaged jobs make no answer short: the next ones are looked at.
+            // Loop, so that further jobs make up for any damaged ones.
             while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
                 let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))
                 guard !found.isEmpty else { break }
@@ -21,7 +21,7 @@ extension JobMachine {
         return .leased(grant.jobs)
     }
 
-    /// False: `lease` would hand out nothing, and this request has had no jobs before.
+    /// Returns false if `lease` would hand out nothing, and the request has no stored outcome to repeat.
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
         for place in request.queues.compactMap(queues.place) where room(in: place) > 0 {
@@ -31,11 +31,11 @@ extension JobMachine {
         return false
     }
 
-    /// The jobs of one lease, and what else fits it.
+    /// The jobs granted to one lease request so far, and the room left.
     private struct Grant {
         let request: LeaseRequest
         private let countMax: Int
-        /// Nil: nothing has changed yet.
+        /// Nil until the lease changes a job.
         var token: JobToken?
         private(set) var jobs: [LeasedJob] = []
         private var bytes = 0
@@ -67,8 +67,9 @@ extension JobMachine {
 
     private func lease(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {
         var job = try namedJob(id)
-        // A type that was named twice.
+        // A job is a candidate twice if the request lists its type twice.
         guard job.state == .ready else { return }
+
         let token = grant.token ?? JobToken(rawValue: beginChange())
         grant.token = token
         guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job, part: "The payload") }
@@ -77,6 +78,7 @@ extension JobMachine {
             try move(&job, to: .held, rank: job.stateAt)
             return try tables.update(job)
         }
+
         job.token = token
         job.ending = .running
         job.attempt += 1
@@ -116,7 +118,7 @@ extension JobMachine {
         try tables.update(job)
     }
 
-    /// The job is dead: it has used up its attempts, or was given up. The row is written by the caller.
+    /// Makes a job dead that has used up its attempts or was given up. The caller writes the row.
     func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
         try releaseKey(of: &job)
         try move(&job, to: .dead, rank: time)

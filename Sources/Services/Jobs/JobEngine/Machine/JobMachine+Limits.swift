@@ -29,7 +29,7 @@ extension JobMachine {
 
     func isOrdered(_ queue: QueueID) -> Bool { automation?.rules[queue]?.isOrdered == true }
 
-    /// Counts a lease against the job's key. False: the key's limit was lowered after the job became ready.
+    /// Counts a lease against the job's key. Returns false if the key's limit was lowered after the job became ready.
     func takeSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
         guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
         let key = try keys.key(of: job)
@@ -40,7 +40,7 @@ extension JobMachine {
         return true
     }
 
-    /// Lets rates go on whose time has come. Returns whether there may be more.
+    /// Reopens the queues and keys whose rate limits have room again. Returns whether there may be more.
     func reopenRates() throws(DatabaseFault) -> Bool {
         guard let automation else { return false }
         let open = automation.rules.throttled.filter { $0.value <= time }.keys
@@ -51,7 +51,7 @@ extension JobMachine {
         return keys.count == JobLimits.jobsPerEntryMax
     }
 
-    /// After a rewind, recent leases would count for as long as the time was ahead.
+    /// Clears all rate windows after a rewind. Otherwise recent leases would count until the time had caught up.
     func resetRates() throws(DatabaseFault) {
         guard let automation else { return }
         for queue in automation.rules.rows.keys { try automation.rules.changeWindow(of: queue) { $0 = RateWindow() } }
@@ -64,7 +64,7 @@ extension JobMachine {
         let touched = automation.keys.takeTouched()
         var budget = JobLimits.jobsPerEntryMax
         for key in touched { try admitHeld(of: key, &budget, automation) }
-        // Those were touched again, by jobs that became ready.
+        // Making jobs ready has touched the same keys again.
         _ = automation.keys.takeTouched()
     }
 
@@ -74,6 +74,7 @@ extension JobMachine {
         var found = try keys.row(of: key)
         if found == nil { found = try formerRow(of: key, tables) }
         guard var row = found else { return }
+
         row.window.prune(at: time)
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
         let wanted = room - (try keys.count(.ready, of: key, max: room))
@@ -85,6 +86,7 @@ extension JobMachine {
             try self.tables.update(job)
         }
         budget -= admitted.count
+
         if held.count > admitted.count {
             let isRateFull = row.limit.rate.map { $0.count - row.window.used(at: time) <= room } ?? false
             row.wake = admitted.count < wanted ? time : isRateFull ? row.window.firstEnd : nil
@@ -98,13 +100,13 @@ extension JobMachine {
         try keys.set(row, of: key)
     }
 
-    /// The row of a key that was idle when one of its settled jobs was started again.
+    /// Rebuilds the row of a key that was deleted as idle before one of its settled jobs was restarted.
     private func formerRow(of key: KeyTable.Key, _ tables: AutomationTables) throws(DatabaseFault) -> KeyTable.Row? {
         guard let id = try tables.keys.firstHeld(1, of: key).first else { return nil }
         return KeyTable.Row(limit: try tables.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
     }
 
-    /// Tells workers of the ready jobs of queues that have got room.
+    /// Announces the ready jobs of queues that have gained room.
     func noteFreedQueues() throws(DatabaseFault) {
         guard let rules = automation?.rules, !rules.freed.isEmpty else { return }
         let places = rules.freed.map(queues.place).sorted()

@@ -11,6 +11,7 @@ extension JobMachine {
         case .leased: job.ending = .cancelled
         case .scheduled, .ready, .held, .retrying: break
         }
+
         beginChange()
         try releaseKey(of: &job)
         try move(&job, to: .cancelled, rank: time)
@@ -38,7 +39,7 @@ extension JobMachine {
         return try details(of: id)
     }
 
-    /// A settled job starts anew with all its attempts. It takes its unique key again unless another job has that now.
+    /// Restarts a settled job with all its attempts. It takes its unique key again, unless another job now holds it.
     private func restart(_ job: inout JobRow) throws(DatabaseFault) {
         if let attempt = latestAttempt(of: job) {
             try notes.add(attempt, job.token, of: job.id)
@@ -50,6 +51,7 @@ extension JobMachine {
             try keys.hold(key, for: job.id, in: job.queue, at: time)
             job.extras.insert(.key)
         }
+
         try makeReady(&job, at: time)
         if job.extras.contains(.notes) {
             job.size -= try notes.notes(of: job.id).result?.count ?? 0
@@ -73,7 +75,7 @@ extension JobMachine {
         return .queues([try figures(place)])
     }
 
-    /// For the workers that wait for a queue which was paused or full: of each type, as many jobs as it has room for.
+    /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
     func noteReadyJobs(of place: Int) throws(DatabaseFault) {
         let row = queues.rows[place]
         let room = min(room(in: place), JobLimits.jobsPerEntryMax)
@@ -89,7 +91,7 @@ extension JobMachine {
 
     func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {
         guard let place = queues.place(of: name) else { return .refused(.notFound) }
-        // A worker has the leased ones.
+        // Leased jobs stay, because workers are running them.
         let states = states.filter { $0 != .leased }
         var count = 0
         for state in states where queues.rows[place][state] > 0 {

@@ -1,7 +1,7 @@
 import Reactor
 
 extension JobMachine {
-    /// Between transactions.
+    /// Answers a query from the current tables, including changes that are staged but not yet committed.
     func answer(_ query: JobQuery) throws(DatabaseFault) -> JobAnswer {
         switch query {
         case .job(let id): return try details(of: id)
@@ -58,7 +58,7 @@ extension JobMachine {
         return .job(details)
     }
 
-    /// The attempt that only the job's own row tells of: one that runs, or ended without a fault.
+    /// Returns the attempt that is recorded only in the job's own row: a running, completed or cancelled one.
     func latestAttempt(of job: JobRow) -> JobAttempt? {
         guard job.token.rawValue != 0 else { return nil }
         switch job.ending {
@@ -74,7 +74,7 @@ extension JobMachine {
 // MARK: - Lists
 
 extension JobMachine {
-    /// A page looks at up to 1,000 rows, so with further filters it may be short although more follows.
+    /// A page scans at most 1,000 rows, so a filtered page may be short even though more jobs follow.
     private func list(
         _ filter: JobFilter, after position: JobPosition?, limit: Int
     ) throws(DatabaseFault) -> JobAnswer {
@@ -117,7 +117,7 @@ extension JobMachine {
         var found: [JobPosition] = []
         for row in queues.rows where row[state] > 0 {
             let more = try lists.next(max, state, in: row.id, type: nil, after: position)
-            // Most queues have nothing that comes before what was found.
+            // Most queues have no job that sorts before those already found.
             if let first = more.first, found.count == max, !filter.isInOrder(first, found[max - 1]) { continue }
             found = Array((found + more).sorted(by: filter.isInOrder).prefix(max))
         }
@@ -126,7 +126,7 @@ extension JobMachine {
 }
 
 extension JobFilter {
-    /// The jobs that it admits lie side by side in an index, but for its times.
+    /// Whether the matching jobs form one contiguous range of an index.
     var isOneRange: Bool {
         let isTypeIndexed = type == nil || (queue != nil && (state == .ready || state == .dead))
         return tag == nil && isTypeIndexed && (state == nil ? queue == nil : from == nil && to == nil)

@@ -58,7 +58,7 @@ extension JobMachine {
         return .timings(timings)
     }
 
-    /// The tags are the schedule's history.
+    /// Tags the job with its schedule and tick. Those tags serve as the schedule's history.
     private func enqueueJob(of details: ScheduleDetails, tick: UInt64?) throws(DatabaseFault) -> Enqueued? {
         guard let place = try findOrAddQueue(details.name.queue) else { return nil }
         var job = details.schedule.job

@@ -17,6 +17,7 @@ extension JobMachine {
         case .lost: return try settleLate(&job, settlement.outcome)
         case .completed, .failed, .released, .cancelled: return Self.answerAgain(job, settlement.outcome)
         }
+
         beginChange()
         switch settlement.outcome {
         case .complete(let result): return try complete(&job, result)
@@ -26,7 +27,7 @@ extension JobMachine {
         }
     }
 
-    /// The one that settled gets the same answer again; a contradiction comes too late.
+    /// A repeated settlement gets the same answer. One that contradicts the first gets `leaseLost`.
     private static func answerAgain(_ job: JobRow, _ outcome: Settlement.Outcome) -> Settled {
         switch (outcome, job.ending) {
         case (.complete, .completed): .done(.completed, expiresAt: nil)
@@ -36,7 +37,7 @@ extension JobMachine {
         }
     }
 
-    /// The lease has ended, but no other one was given out since (Job rule 23).
+    /// Settles a job whose lease has expired, but which has not been leased again (Job rule 23).
     private func settleLate(_ job: inout JobRow, _ outcome: Settlement.Outcome) throws(DatabaseFault) -> Settled {
         beginChange()
         switch outcome {
@@ -62,7 +63,7 @@ extension JobMachine {
         }
     }
 
-    /// The worker that was lost is there again: its lease was an attempt.
+    /// Undoes a lease's expiry when its worker reports after all, so the lease counts as an attempt again.
     private func takeBackLoss(_ job: inout JobRow) throws(DatabaseFault) {
         try notes.deleteAttempt(of: job.id, job.token)
         job.attempt += 1
@@ -80,6 +81,7 @@ extension JobMachine {
         job.ending = .completed
         try move(&job, to: .completed, rank: time)
         try tables.update(job)
+
         let place = queues.place(of: job.queue)
         queues[place].completed += 1
         try noteSuccess(of: job)
@@ -94,7 +96,7 @@ extension JobMachine {
         try endAttempt(&job, .failed, error)
         job.lostCount = 0
         queues[queues.place(of: job.queue)].failed += 1
-        // A worker that gives a job up is working.
+        // A final failure is the worker's deliberate choice, and no sign of a broken handler.
         if !isFinal { try noteFailure(of: job, error, isFirstAttempt: job.attempt == 1) }
         if isFinal || job.attempt >= job.head.attemptsMax {
             try bury(&job, error)
@@ -132,7 +134,7 @@ extension JobMachine {
         return .done(job.state, expiresAt: nil)
     }
 
-    /// Keeps how the attempt that runs has ended. The row is written by the caller.
+    /// Records how the current attempt ended. The caller writes the job's row.
     func endAttempt(_ job: inout JobRow, _ ending: JobAttempt.Ending, _ error: JobError?) throws(DatabaseFault) {
         job.ending = ending
         job.extras.insert(.attempts)

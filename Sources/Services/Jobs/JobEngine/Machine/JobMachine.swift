@@ -19,7 +19,7 @@ final class JobMachine {
     var waitCounts: [String: UInt64] = [:]
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
-    /// Nil until a group is claimed.
+    /// Nil until a durable database is claimed.
     private(set) var groups: DurableTables?
     /// Nil until the first step.
     private(set) var steps: StepTable?
@@ -36,7 +36,7 @@ final class JobMachine {
     var defaultRetention = JobRetention()
 
     struct LastEntry {
-        /// Rises by one with each entry; a lease's token.
+        /// Rises by one with each change. Leases use it as their token.
         var number: UInt64
         /// Milliseconds since 1970 by the leader's clock; only a `JobRewind` sets it back (Job rule 19).
         var time: UInt64
@@ -87,7 +87,7 @@ extension JobMachine {
         ready = ReadyList()
     }
 
-    /// Returns when all is on the disk.
+    /// Returns once the transaction is on disk.
     func commit() throws(DatabaseFault) {
         if isChanged {
             try keys.forget(at: last.time)
@@ -108,9 +108,9 @@ extension JobMachine {
         return ready.all
     }
 
-    /// Forgets what was applied since `begin`.
+    /// Rolls back everything applied since `begin`.
     func undo() throws(DatabaseFault) {
-        // SQLite has undone it by itself after some faults.
+        // After some faults, SQLite has already rolled back.
         if database.isInTransaction { try database.execute("ROLLBACK") }
         tables.forgetDeadlines()
         queues = try QueueTable(database)
@@ -120,7 +120,7 @@ extension JobMachine {
         last = try Self.readLast(database)
     }
 
-    /// Takes no entry number: a partition that is only raised still counts as unused.
+    /// Upgrades the tables to version 3. It takes no entry number, so an unused partition still counts as unused.
     func raise() throws(DatabaseFault) {
         guard automation == nil else { return }
         try JobSchema.raise(database)
@@ -150,7 +150,7 @@ extension JobMachine {
 
     /// Applies one command at `time`, which must not be before that of the last one.
     ///
-    /// - Parameter id: of the request. One that comes again gets the same answer (Job rule 5).
+    /// - Parameter id: the request's id. A repeated request gets the same answer (Job rule 5).
     func apply(_ command: JobCommand, id: WriteID?, at time: UInt64) throws(DatabaseFault) -> JobAnswer {
         enter(time)
         if let id, let outcome = try requests.outcome(of: id, at: time) { return try answerAgain(outcome) }
@@ -167,8 +167,8 @@ extension JobMachine {
         last.time = time
     }
 
-    /// Sets the time back, and with it the ends of leases and the waits that are known to have begun in the wrong time.
-    /// Other scheduled jobs may wait for a date, so they stay as they are.
+    /// Sets the time back, and with it the ends of leases and the waits that are known to have begun while the clock
+    /// was wrong. Other scheduled jobs may wait for a date, so they stay as they are.
     func rewind(_ rewind: JobRewind) throws(DatabaseFault) {
         guard rewind.time < last.time else { return }
         let update = try database.prepare(
@@ -185,6 +185,7 @@ extension JobMachine {
             try move(&job, to: job.state, rank: position.rank)
             try tables.update(job)
         }
+
         tables.forgetDeadlines()
         try resetRates()
         beginChange()
@@ -214,7 +215,8 @@ extension JobMachine {
         }
     }
 
-    /// Only records take an entry number: a partition whose groups never had a key still counts as unused.
+    /// Only appends with data take an entry number, so a partition whose durable databases never had a key still counts
+    /// as unused.
     func perform(_ call: DurableLogCall) throws(DatabaseFault) -> JobAnswer {
         if groups == nil, call.request == .claim {
             try JobSchema.addGroups(database)
@@ -253,7 +255,7 @@ extension JobMachine {
 // MARK: - Changes
 
 extension JobMachine {
-    /// Begins an entry that changes something: its number.
+    /// Notes that a change begins, and returns its entry number.
     @discardableResult
     func beginChange() -> UInt64 {
         isChanged = true
@@ -261,14 +263,14 @@ extension JobMachine {
         return last.number
     }
 
-    /// Nil: there is none.
+    /// Returns nil if the job does not exist.
     func findJob(_ id: JobID) throws(DatabaseFault) -> JobRow? {
         guard let job = try tables.job(id) else { return nil }
         guard queues.holds(job.queue) else { throw JobTables.damaged(id) }
         return job
     }
 
-    /// A job that an index has named.
+    /// Returns a job that must exist, such as one found in an index. A missing row means that the file is damaged.
     func namedJob(_ id: JobID) throws(DatabaseFault) -> JobRow {
         guard let job = try findJob(id) else { throw JobTables.damaged(id) }
         return job
@@ -316,7 +318,7 @@ extension JobMachine {
 
     func noteReady(_ count: Int, queue: String, type: String) { ready.add(count, queue: queue, type: type) }
 
-    /// A job of the key's kind ends or, if that is what it waits for, starts.
+    /// Releases the job's unique key. Called when the job ends, or when it starts if the key lasts only until then.
     func releaseKey(of job: inout JobRow) throws(DatabaseFault) {
         guard job.extras.contains(.key), let key = job.head.unique else { return }
         try keys.release(key, of: job.id, in: job.queue)

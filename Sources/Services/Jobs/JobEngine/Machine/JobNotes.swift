@@ -75,7 +75,7 @@ extension JobNotes {
 // MARK: - Attempts
 
 extension JobNotes {
-    /// Keeps an attempt, and the latest `JobLimits.attemptsKeptMax` of its job.
+    /// Stores an attempt, and trims the job's history to the latest `JobLimits.attemptsKeptMax`.
     func add(_ attempt: JobAttempt, _ token: JobToken, of id: JobID) throws(DatabaseFault) {
         insertAttempt.bind(id.rawValue).bind(token.rawValue).bind(Int(attempt.number)).bind(attempt.worker)
         insertAttempt.bind(attempt.startedAt).bind(attempt.endedAt ?? attempt.startedAt)
@@ -134,7 +134,7 @@ extension JobNotes {
         for tag in tags { try deleteTag.bind(Self.hash(of: tag)).bind(id.rawValue).run() }
     }
 
-    /// Jobs with a tag, or with another one of the same hash, the latest first.
+    /// Returns the jobs with this tag, newest first. A hash collision can add jobs with another tag.
     func tagged(_ tag: String, before id: JobID, max: Int) throws(DatabaseFault) -> [JobID] {
         try selectTagged.bind(Self.hash(of: tag)).bind(id.rawValue).bind(max).all { JobID(rawValue: $0.uint(0)) }
     }

@@ -4,8 +4,8 @@ import Reactor
 /// The outcomes of requests of the last two minutes, so that one that is sent again is answered and not repeated
 /// (Job rule 5).
 ///
-/// The ids of one sender rise, so its rows are added at the end of a range and deleted at its start. Of a lease only
-/// the jobs' ids are kept: the answer is made anew, of those that are still out under the same token.
+/// Each sender's ids rise, so its rows are added at the end of a range and deleted from its start. For a lease, only
+/// the job ids and the token are kept. The answer is rebuilt from the jobs that are still leased under that token.
 final class JobOutcomeTable {
     enum Outcome {
         case answered(JobAnswer)
@@ -21,14 +21,14 @@ final class JobOutcomeTable {
     private let selectSender: Statement
     private let selectOldest: Statement
     private let delete: Statement
-    /// Whose outcomes were looked at last by `forget`.
+    /// The sender whose outcomes `forget` examined last.
     private var sender: UInt64?
     private var noted = 0
-    /// By sender: no row has a higher id, as SQLite orders them. Nearly every request is above it, and needs no lookup.
+    /// An upper bound on each sender's stored ids, in SQLite's order. Most requests are above it and need no lookup.
     private var highest: [UInt64: Int] = [:]
     private static let sendersMax = 1 << 10
-    /// Milliseconds by which outcomes have not aged. A new leader's clock may be hours ahead, and that is just when
-    /// requests are sent again.
+    /// Milliseconds that do not count towards the age of outcomes. A new leader's clock may be hours ahead, and a
+    /// change of leader is exactly when requests are resent.
     var skipped: UInt64 = 0
 
     /// The most that outcomes age from one entry to the next.
@@ -59,8 +59,8 @@ final class JobOutcomeTable {
         try insert.bind(id.high).bind(id.low).bind(ownTime(time)).run(blob: Self.bytes(of: outcome))
     }
 
-    /// Deletes outcomes of one sender that are too old, of another one each time: up to `max`, or twice as many as were
-    /// noted since the last call, so that the table does not grow for ever.
+    /// Deletes the expired outcomes of one sender, taking senders in turn. The limit is `max` or twice the number added
+    /// since the last call, whichever is more, so that the table does not grow for ever.
     func forget(_ max: Int = 0, at time: UInt64) throws(DatabaseFault) {
         let max = Swift.max(max, 2 * noted)
         noted = 0
@@ -82,7 +82,7 @@ final class JobOutcomeTable {
 
     private func ownTime(_ time: UInt64) -> UInt64 { time - min(time, skipped) }
 
-    /// Numbers from 2^63 on are negative for SQLite, so that is the lowest.
+    /// Wraps around at the end. SQLite treats numbers from 2^63 up as negative, so 2^63 is the lowest.
     private func nextSender() throws(DatabaseFault) -> UInt64? {
         if let sender, let next = try selectSender.bind(sender).first({ $0.uint(0) }) { return next }
         return try selectSender.bind(1 << 63 as UInt64).first { $0.uint(0) }

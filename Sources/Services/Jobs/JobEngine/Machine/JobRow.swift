@@ -7,18 +7,18 @@ struct JobRow: Sendable {
     let queue: QueueID
     let type: String
     var state: JobState
-    /// Where it stands among the jobs of its state. Of ready jobs: `JobRank`. Of others the time at which they are due,
-    /// lose their lease, or ended.
+    /// The sort key among jobs in the same state. For ready jobs, see `JobRank`. For others, it is the time at which
+    /// they are due, lose their lease, or ended.
     var rank: UInt64
-    /// The attempt that runs or ran last, from 1 on; 0: none has.
+    /// The number of the current or last attempt, starting at 1. It is 0 before the first.
     var attempt: UInt32 = 0
-    /// Leases that ended without an answer since a worker last gave one.
+    /// The number of leases in a row that have expired without an answer.
     var lostCount: UInt8 = 0
     /// The token of the last lease. It stays valid until another is issued (Job rule 21).
     var token = JobToken(rawValue: 0)
     /// How the last lease ended. With a token of 0 it means nothing.
     var ending = JobAttempt.Ending.running
-    /// How long the lease was at first.
+    /// The original length of the lease.
     var leaseTime: UInt64 = 0
     var startedAt: UInt64 = 0
     var worker = ""
@@ -33,7 +33,7 @@ struct JobRow: Sendable {
 
         static let notes = Extras(rawValue: 1)
         static let attempts = Extras(rawValue: 2)
-        /// It holds its unique key for as long as it runs or waits.
+        /// The job holds its unique key for as long as it runs or waits.
         static let key = Extras(rawValue: 4)
         static let plan = Extras(rawValue: 8)
         /// Its plan has a limit, so it is in the table `keyed`.
@@ -110,8 +110,8 @@ struct JobHead: Sendable {
         try reader.finish()
     }
 
-    /// The wait before the next attempt, after `attempt` have failed. The jitter is a hash, so that all copies of the
-    /// log come to the same (Job rule 18).
+    /// The wait before the next attempt, after `attempt` have failed. The jitter is a hash, so that all copies compute
+    /// the same wait (Job rule 18).
     func wait(after attempt: UInt32, of id: JobID) -> UInt64 {
         let wait =
             switch backoff.kind {

@@ -3,8 +3,8 @@ import Reactor
 
 /// The tables of a partition (Job rule 10). They are the machine's state; memory holds no job.
 ///
-/// A job's life touches few pages: rows and payloads are added at the ends of their tables, and what is looked up by
-/// state is found at the ends of index ranges, whose pages stay in memory however many jobs wait.
+/// A job's life touches few pages: rows and payloads are added at the ends of their tables, and lookups by state read
+/// the ends of index ranges, whose pages stay in memory however many jobs wait.
 enum JobSchema {
     /// `Trib`: marks the file as one of ours.
     private static let applicationID = 0x5472_6962
@@ -97,7 +97,7 @@ enum JobSchema {
     /// `hasCheckpoint`: the file has a `RedoCheckpoint`.
     typealias Version = (tables: Int, hasCheckpoint: Bool)
 
-    /// A mark adds this to `user_version`. Only the next two functions touch that number.
+    /// A redo checkpoint adds this to `user_version`. Only the next two functions touch that number.
     private static let checkpointOffset = 100
 
     static func version(of database: Database) throws(DatabaseFault) -> Version {
@@ -123,7 +123,7 @@ enum JobSchema {
         try version(of: database).tables > openingVersion
     }
 
-    /// Within the caller's transaction.
+    /// Upgrades to version 3, within the caller's transaction.
     static func raise(_ database: Database) throws(DatabaseFault) {
         try upgrade(database, to: openingVersion + 1)
     }
@@ -134,7 +134,7 @@ enum JobSchema {
         try version(of: database).tables >= groupsVersion
     }
 
-    /// Within the caller's transaction, in a raised file.
+    /// Upgrades from version 3 to 4, within the caller's transaction.
     static func addGroups(_ database: Database) throws(DatabaseFault) {
         try upgrade(database, to: groupsVersion)
     }
@@ -145,7 +145,7 @@ enum JobSchema {
         try version(of: database).tables >= stepsVersion
     }
 
-    /// Within the caller's transaction, in a raised file.
+    /// Upgrades from version 3 or 4 to 5, within the caller's transaction.
     static func addSteps(_ database: Database) throws(DatabaseFault) {
         if try !hasGroups(database) { try addGroups(database) }
         try upgrade(database, to: stepsVersion)
@@ -155,7 +155,7 @@ enum JobSchema {
         try version(of: database).tables > stepsVersion
     }
 
-    /// Within the caller's transaction, in a file with steps.
+    /// Upgrades from version 5 to 6, within the caller's transaction.
     static func raiseSteps(_ database: Database) throws(DatabaseFault) {
         try upgrade(database, to: stepsVersion + 1)
     }
@@ -168,7 +168,7 @@ enum JobSchema {
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
             guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
             for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
-            // From now on the file itself says what it is, whatever becomes of its write-ahead log.
+            // After a WAL checkpoint the file can be identified even if its write-ahead log is lost.
             if version < openingVersion { try database.checkpoint() }
             let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
             guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }

@@ -21,13 +21,13 @@ final class JobTables {
     private let selectNextType: Statement
     private let countSince: Statement
 
-    /// Then a damaged payload is a fault of the file: giving its job up here alone would make the copies differ.
+    /// If true, a damaged payload counts as a damaged file: giving up the job only here would make the copies differ.
     var hasOtherCopies = false
 
-    /// `deadlines`, until a job that could change them is written.
+    /// Caches `deadlines` until a job that could change them is written.
     private var knownDeadlines: (ready: UInt64?, leaseEnd: UInt64?)?
 
-    /// In place of the checksum of a payload that is known to be lost.
+    /// Replaces the checksum of a payload that is known to be lost.
     private static let lostChecksum: UInt64 = 0
     /// The condition for such a row of `bodies`.
     static let isLost = "checksum = \(lostChecksum) AND length(payload) = 0"
@@ -127,7 +127,7 @@ extension JobTables {
         try deleteBody.bind(id.rawValue).run()
     }
 
-    /// Nil: it is damaged (Job rule 14).
+    /// Returns nil if the payload is damaged (Job rule 14). New damage throws instead if there are other copies.
     func payload(of id: JobID) throws(DatabaseFault) -> [UInt8]? {
         let body = try selectBody.bind(id.rawValue).first { (checksum: $0.uint(0), payload: $0.blob(1)) }
         if let body, body.checksum == Self.checksum(of: body.payload) { return body.payload }
@@ -161,12 +161,12 @@ extension JobTables {
 // MARK: - Ranges
 
 extension JobTables {
-    /// The jobs of a state that come first.
+    /// Returns the first jobs in a state, by rank.
     func first(_ max: Int, _ state: JobState, in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
         try selectFirst.bind(queue.rawValue).bind(Int(state.rawValue)).bind(max).all { JobPosition($0) }
     }
 
-    /// Those of a type. `state`: ready or dead; the others have no such index.
+    /// Returns the first jobs of one type. `state` must be ready or dead, since only those are indexed by type.
     func first(
         _ max: Int, _ state: JobState, in queue: QueueID, type: String
     ) throws(DatabaseFault) -> [JobPosition] {
@@ -176,12 +176,12 @@ extension JobTables {
         }
     }
 
-    /// The jobs of a state whose time has come: scheduled, leased or retrying.
+    /// Returns the jobs that are due. `state` must be scheduled, leased or retrying.
     func due(_ max: Int, _ state: JobState, at time: UInt64) throws(DatabaseFault) -> [JobID] {
         try selectDue.bind(Int(state.rawValue)).bind(time).bind(max).all { JobID(rawValue: $0.uint(0)) }
     }
 
-    /// When the job that has been ready for longest became so. Costs a look-up for each priority that has jobs.
+    /// Returns when the oldest ready job became ready. Costs a lookup for each priority that has jobs.
     func oldestReady(in queue: QueueID) throws(DatabaseFault) -> UInt64? {
         // The front rank holds no time, so the start of the job's last run stands in.
         var oldest = try selectOldestBetweenRuns.bind(queue.rawValue).first { $0.uint(0) }
@@ -211,7 +211,7 @@ extension JobTables {
         return found
     }
 
-    /// For a rollback, and for statements other than these that change jobs.
+    /// Call it after a rollback, and after changing jobs with statements from outside this class.
     func forgetDeadlines() { knownDeadlines = nil }
 
     /// When the next job of a state is due.

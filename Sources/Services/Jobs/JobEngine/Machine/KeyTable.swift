@@ -8,7 +8,7 @@ final class KeyTable {
         let queue: QueueID
         let name: String
 
-        /// By bytes, as SQLite compares them. Swift takes the two spellings of é for the same.
+        /// Compares bytes, as SQLite does. Swift would treat the two encodings of é as equal.
         static func == (left: Key, right: Key) -> Bool {
             left.queue == right.queue && left.name.utf8.elementsEqual(right.name.utf8)
         }
@@ -17,7 +17,7 @@ final class KeyTable {
     struct Row {
         var limit: JobLimit
         var window = RateWindow()
-        /// When the key has to be looked at, though none of its jobs changes.
+        /// When to check the key again, even if none of its jobs changes.
         var wake: UInt64?
     }
 
@@ -103,7 +103,7 @@ extension KeyTable {
         }
     }
 
-    /// Forgets all recent leases, and has every key looked at.
+    /// Forgets all recent leases, and makes every key due for a check.
     func reset(in database: Database) throws(DatabaseFault) {
         knownWake = .none
         try database.execute("UPDATE limits SET recent = x'', wake = 0")

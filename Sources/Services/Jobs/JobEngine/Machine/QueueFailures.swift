@@ -1,6 +1,6 @@
 import Reactor
 
-/// Tells broken work from a job that fails by itself, long before any job dies. A pure core.
+/// Distinguishes a broken handler from a single failing job, long before any job dies. A pure core.
 ///
 /// Failures are judged for each kind of work, so that sound job types and sound steps cannot hide a broken one. Every
 /// copy of a partition keeps this in memory as it applies settlements, so a new leader knows it too.
@@ -19,12 +19,12 @@ package struct QueueFailures: Sendable {
         var error: String?
     }
 
-    /// By queue, with the latest failure last.
+    /// The streaks of each queue, with the most recently failed one last.
     private var streaks: [String: [Streak]] = [:]
 
     private static let streaksMax = 64
     private static let jobsMax = 8
-    /// Unicode scalars of an error that are kept, and those that are first searched for passwords.
+    /// In Unicode scalars: how much of an error is kept, and how much is searched for passwords beforehand.
     private static let errorMax = 200
     private static let errorSearchedMax = 2_500
 
@@ -59,7 +59,7 @@ package struct QueueFailures: Sendable {
 
     mutating func noteSuccess(_ kind: Kind, in queue: String) { removeStreaks(of: queue) { $0.kind == kind } }
 
-    /// The job will not run soon. A streak without jobs to run ends, because nothing could prove its work sound again.
+    /// Removes a job that will not run soon. A streak ends with its last job, since no retry is left to end it.
     mutating func forget(_ job: JobID, in queue: String) {
         while let index = streaks[queue]?.firstIndex(where: { $0.jobs.contains(job) }) {
             streaks[queue]?[index].jobs.removeAll { $0 == job }
@@ -72,7 +72,7 @@ package struct QueueFailures: Sendable {
         if streaks[queue]?.isEmpty == true { streaks[queue] = nil }
     }
 
-    /// Cuts last, because a password is recognised by the `@` after it.
+    /// Removes passwords before the final truncation, because a password is recognised by the `@` after it.
     private static func text(of error: JobError) -> String {
         let whole = [error.kind, error.message].filter { !$0.isEmpty }.joined(separator: ": ")
         let line = ForeignText.line(String(whole.unicodeScalars.prefix(errorSearchedMax)))

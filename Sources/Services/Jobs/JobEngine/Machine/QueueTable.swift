@@ -10,7 +10,7 @@ struct QueueRow {
     let id: QueueID
     let name: String
     var isPaused = false
-    /// Nil: as the node's settings say.
+    /// If nil, the default from the settings applies.
     var retention: JobRetention?
     /// By `JobState.rawValue`.
     var counts = [Int](repeating: 0, count: JobState.allCases.count)
@@ -29,7 +29,7 @@ struct QueueRow {
     var settledCount: Int { self[.completed] + self[.cancelled] }
 }
 
-/// All queues of a partition: read once, changed in memory, and written where they changed before each commit. So a
+/// All queues of a partition: read once, changed in memory, and written back before each commit if they changed. So a
 /// transaction writes a queue's row once, however many of its jobs it changes.
 struct QueueTable {
     private(set) var rows: [QueueRow] = []
@@ -58,7 +58,7 @@ struct QueueTable {
         for row in try all.all({ QueueRow($0) }) { append(row) }
     }
 
-    /// The place of a queue; nil: there is none.
+    /// Returns the queue's index in `rows`, or nil if it does not exist.
     func place(of name: String) -> Int? { places[name] }
 
     func holds(_ id: QueueID) -> Bool { placesByID[id] != nil }
@@ -78,7 +78,7 @@ struct QueueTable {
         return rows.count - 1
     }
 
-    /// The queue at a place, to be changed.
+    /// Changing a row through this subscript schedules it for the next `save`.
     subscript(place: Int) -> QueueRow {
         get { rows[place] }
         _modify {

@@ -1,4 +1,4 @@
-/// Jobs of a queue and a type that became ready, for the workers that wait for such.
+/// The number of jobs of one queue and type that became ready. Used to wake waiting workers.
 package struct ReadyJobs: Hashable, Sendable {
     package let queue: String
     package let type: String
@@ -11,7 +11,7 @@ package struct ReadyJobs: Hashable, Sendable {
     }
 }
 
-/// Counts ready jobs by queue and type, in the order in which these came first.
+/// Counts ready jobs by queue and type, in order of first appearance.
 struct ReadyList {
     private struct Key: Hashable {
         let queue: String

@@ -20,7 +20,7 @@ package struct RedoCheckpoint: Hashable, Sendable {
         return RedoCheckpoint(generation: generation, write: write)
     }
 
-    /// Within the caller's transaction. Nil removes the mark.
+    /// Stores the redo checkpoint within the caller's transaction. Nil removes it.
     static func store(_ checkpoint: RedoCheckpoint?, in database: Database) throws(DatabaseFault) {
         try JobSchema.changeVersion(of: database) { $0.hasCheckpoint = checkpoint != nil }
         guard let checkpoint else { return try database.execute("DELETE FROM vote WHERE id = 2") }

@@ -7,7 +7,7 @@ package struct RedoBatch: Sendable {
     package let offset: Int
     package let bytes: [UInt8]
 
-    /// Makes a file the ring of this generation. No mark may be stored while it is written.
+    /// The header that makes a file this generation's ring. Write it only while no redo checkpoint is stored.
     package static func header(of generation: UInt64) -> RedoBatch {
         RedoBatch(offset: 0, bytes: RedoCodec.batch(RedoCodec.signature, generation: generation))
     }
@@ -16,7 +16,7 @@ package struct RedoBatch: Sendable {
 /// The format of a ring. Each batch has blocks of its own, so a torn one cannot damage another.
 ///
 ///     batch  generation 8 | checksum 8 | length 4 | writes, or in the first block the signature
-///     write  number 8 | committed 8 | is alone 1 | has promise 1 | promise | count 4 | entries
+///     write  number 8 | committed 8 | is alone 1 | has hard state 1 | hard state | count 4 | entries
 ///     entry  position 16 | kind 1 | length 4 | content
 enum RedoCodec {
     static let blockBytes = SyncedFile.blockBytes
@@ -46,8 +46,8 @@ enum RedoCodec {
         }
     }
 
-    /// The writes that follow the mark without a gap. `damage` says why acknowledged ones may be missing. Batches are
-    /// written one at a time, so only the last can be torn, and that one was never acknowledged.
+    /// The writes that follow the redo checkpoint without a gap. `damage` says why acknowledged ones may be missing.
+    /// Batches are written one at a time, so only the last can be torn, and that one was never acknowledged.
     static func writes(in ring: [UInt8], of size: Int, after checkpoint: RedoCheckpoint) -> (
         writes: [RaftWrite], damage: String?
     ) {
@@ -56,6 +56,7 @@ enum RedoCodec {
             let batch = body(in: ring, at: offset, of: checkpoint.generation).flatMap { try? readWrites($0) }
             for write in batch ?? [] where write.number > checkpoint.write { found[write.number] = write }
         }
+
         var writes: [RaftWrite] = []
         while let next = found[checkpoint.write + UInt64(writes.count) + 1] { writes.append(next) }
         guard ring.count == size else { return (writes, ring.isEmpty ? "is missing" : "is cut short") }

@@ -6,19 +6,20 @@ import Raft
 /// tell it what happens, then call `nextBatch`, `takeOrders`, `takeDraftTask`, `takeSynced` and `nextResults`.
 ///
 /// A commit of SQLite rewrites several B-tree pages. So a busy copy syncs each write to a plain *ring* file instead,
-/// and the database takes the same writes in a transaction that stays open. Each commit stores a *mark* that names its
-/// last write, and opening the file replays the ring from there.
+/// and the database takes the same writes in a transaction that stays open. Each commit stores a *redo checkpoint* that
+/// names its last write, and opening the file replays the ring from there.
 ///
 /// A commit covers all earlier writes. That frees their room in the ring, and is the way out of every difficulty: a
 /// full ring, a large write, a failed batch, a snapshot. The replica's `tidy`, once a second, is the only clock.
 package struct RedoCore: Sendable {
     /// For the database's thread, which follows them in order.
     package enum Order: Sendable {
-        /// Under a mark, the transaction stays open unless `commits`. Without one, every write is committed.
+        /// With a redo checkpoint, the transaction stays open unless `commits`. Without one, every write is committed.
         case tasks([JobTask], commits: Bool)
-        /// Remove any old mark, rename the draft, sync its header, and commit with this mark. Then call `checkpointed`.
+        /// Remove any old redo checkpoint, rename the draft, sync its header, and commit with this checkpoint. Then
+        /// call `checkpointed`.
         case checkpoint(RedoCheckpoint)
-        /// Commit without a mark. Only then may the ring be deleted.
+        /// Commit without a redo checkpoint. Only then may the ring be deleted.
         case removeCheckpoint
     }
 
@@ -37,7 +38,7 @@ package struct RedoCore: Sendable {
         case armed(generation: UInt64)
     }
 
-    /// A snapshot or a backup is reading the file, which must have no mark.
+    /// A snapshot or a backup is reading the file, which must have no redo checkpoint.
     package var isFrozen = false { didSet { if isFrozen { dropRing() } } }
     /// Writes up to this one may be missing from the ring, so no batch follows until they are committed.
     package var barrier: UInt64 = 0
@@ -47,7 +48,7 @@ package struct RedoCore: Sendable {
     /// Random at each opening, and higher for each ring, so that no batch of an earlier ring is replayed.
     private var latestGeneration: UInt64
     private var draftTask: DraftTask?
-    /// A mark is ordered and not answered. Its draft may not be renamed yet, so no other may take that name.
+    /// An `Order.checkpoint` is unanswered. Its draft may not have been renamed yet, so no new draft may be made.
     private var awaitsCheckpoint = false
     private var allowsRing = false
     private var demand = RedoDemand()
@@ -60,18 +61,18 @@ package struct RedoCore: Sendable {
 
     /// The writes of the next batch, through `lastWrite`.
     private var gathered = WireWriter()
-    /// The batch that is being written: its last write, and for how many ticks.
+    /// The batch being written: its last write, and the ticks that it has taken so far.
     private var underWay: (write: UInt64, ticks: Int)?
     private var isHangUntold = false
     private var space: RingSpace
 
-    /// Tasks that nobody waits for. They go to the database with the next one that somebody does, or with a commit.
+    /// Tasks that no request is waiting for. They go to the database with the next urgent task or commit.
     private var backlog: [JobTask] = []
     /// Since a commit was last ordered: bytes of writes, and bytes of the ring.
     private var uncommitted = (writes: 0, ring: 0)
     private var orders: [Order] = []
 
-    /// Results that may leave once `after` is synced.
+    /// Results that are held back until the write `after` is synced.
     private var staged: Deque<(results: JobResults, after: UInt64)> = []
     /// The last write whose entries were applied before they were on any disk.
     private var awaited: UInt64 = 0
@@ -82,7 +83,7 @@ package struct RedoCore: Sendable {
         space = RingSpace(bytes: limits.ringBytes)
     }
 
-    /// New writes are staged under a mark, so the database cannot refuse them.
+    /// New writes are staged under a redo checkpoint, so the database cannot refuse them.
     package var isArmed: Bool { if case .armed = phase { true } else { false } }
 
     /// The file must not be opened again before this batch has ended.
@@ -92,7 +93,7 @@ package struct RedoCore: Sendable {
 // MARK: - Inputs
 
 extension RedoCore {
-    /// - Parameter isAwaited: somebody waits for the entries that these tasks apply.
+    /// - Parameter isAwaited: whether a request is waiting for the entries that these tasks apply.
     package mutating func take(_ tasks: [JobTask], isAwaited: Bool) {
         guard !tasks.isEmpty else { return }
         var isUrgent = isAwaited
@@ -108,6 +109,7 @@ extension RedoCore {
                 isTick = true
             }
         }
+
         if backlog.isEmpty { backlog = tasks } else { backlog += tasks }
         if uncommitted.writes >= limits.transactionBytesMax { commits = true }
         if isUrgent || commits || backlog.count >= limits.backlogMax { orderBacklog(commits: commits) }
@@ -121,7 +123,7 @@ extension RedoCore {
         staged.append((results, awaited))
     }
 
-    /// The database has committed. `allowsRing`: it is a file in use, on a disk with plenty of room.
+    /// Notes a commit. `allowsRing` is true if the database is a file that is in use, on a disk with plenty of room.
     package mutating func noteCommit(through write: UInt64?, allowsRing: Bool) {
         committed = max(committed, write ?? 0)
         synced = max(synced, committed)
@@ -148,13 +150,15 @@ extension RedoCore {
         space = RingSpace(bytes: limits.ringBytes)
     }
 
-    /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the mark covers it.
+    /// A batch counts even if its ring has been dropped meanwhile, since the commit that removes the redo checkpoint
+    /// covers it.
     package mutating func batchEnded(isSynced: Bool) {
         guard let batch = underWay.take() else { preconditionFailure("no batch is being written") }
         if isSynced { synced = max(synced, batch.write) } else { dropRing(resting: limits.failureTicks) }
     }
 
-    /// Stops writing batches, and orders a commit without a mark. From then on only a commit makes a write count.
+    /// Stops writing batches, and orders a commit without a redo checkpoint. From then on only a commit makes a write
+    /// count.
     package mutating func dropRing(resting ticks: Int = 1) {
         guard phase != .off else { return }
         demand = RedoDemand(restTicks: ticks)
@@ -185,6 +189,7 @@ extension RedoCore {
             orderBacklog(commits: true)
             return nil
         }
+
         underWay = (lastWrite, 0)
         uncommitted.ring += range.count
         if uncommitted.ring >= limits.ringBytes / 2 { orderBacklog(commits: true) }
@@ -210,7 +215,7 @@ extension RedoCore {
         return isHangUntold
     }
 
-    /// In order, so that a read cannot show what a sole voter has not synced.
+    /// Releases results in order, so that a read cannot show changes that a sole voter has not synced.
     package mutating func nextResults() -> JobResults? {
         guard let after = staged.first?.after, after <= synced else { return nil }
         return staged.removeFirst().results
@@ -226,6 +231,7 @@ extension RedoCore {
         lastWrite = write.number
         demand.note(write)
         guard isArmed else { return false }
+
         let size = write.entries.reduce(0) { $0 + $1.size }
         guard gathered.bytes.count + size <= limits.batchBytesMax else {
             barrier = write.number
@@ -261,6 +267,7 @@ extension RedoCore {
             draftTask = .make
             return
         }
+
         awaitsCheckpoint = true
         latestGeneration &+= 1
         phase = .arming(generation: latestGeneration)
@@ -269,7 +276,7 @@ extension RedoCore {
 }
 
 extension ArraySlice<RedoCore.Order> {
-    /// Removes the first order, together with the tasks that directly follow its own.
+    /// Removes the first order. Consecutive `tasks` orders are merged into one.
     package mutating func popMerged() -> RedoCore.Order? {
         let order = popFirst()
         guard case .tasks(var tasks, var commits) = order else { return order }

@@ -1,7 +1,7 @@
 import Raft
 
 /// Tells whether a copy is busy enough for a ring. Only clients' changes count: elections, ticks and the empty leases
-/// of idle workers would give one to every partition.
+/// of idle workers would otherwise give every partition a ring.
 struct RedoDemand: Sendable {
     /// The remaining backoff.
     private var restTicks: Int

@@ -2,7 +2,7 @@
 package struct RedoLimits: Sendable {
     /// The size of the file, which is part of its format.
     package var ringBytes = 8 << 20
-    /// More than this is committed instead: it would be written twice, and gain little.
+    /// A larger batch is committed directly, because writing it twice would gain little.
     package var batchBytesMax = 1 << 20
     /// The database commits after this many bytes of entries, because requests that need it wait for each commit.
     /// Much less would cost a quarter of the throughput, without a better p99.
@@ -12,7 +12,7 @@ package struct RedoLimits: Sendable {
     /// A copy gets a ring after this many writes of clients in one window.
     package var busyWrites = 64
     package var windowTicks = 10
-    /// It drops the ring after so long without one.
+    /// A copy drops its ring after this many ticks without a write from a client.
     package var idleTicks = 600
     /// A batch that lasts for this many ticks counts as failed.
     package var hangTicks = 3

@@ -4,8 +4,8 @@ import Reactor
 final class RingWriter {
     private let thread: WorkThread<RedoBatch>
 
-    /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the system
-    /// gives no thread.
+    /// `ended` is called on that thread, once for each batch, with its fault if it has one. Returns nil if the thread
+    /// cannot be started.
     init?(_ file: SyncedFile, ended: @escaping @Sendable (HostFile.Fault?) -> Void) {
         let thread = try? WorkThread<RedoBatch> { batches in
             for batch in batches {

@@ -1,16 +1,16 @@
 import DequeModule
 import Raft
 
-/// Notices a disk that no longer answers, and limits what waits for it (Job rule 42). A pure core.
+/// Detects a hung disk, and limits the writes that queue up for it (Job rule 42). A pure core.
 ///
-/// It counts the upkeep tasks that a copy is sent once a second, not time, so a paused process is no hung disk.
+/// It counts the copy's once-a-second upkeep tasks instead of time, so a paused process does not look like a hung disk.
 struct DiskWatch: Sendable {
     private var unanswered = 0
     private var writes: Deque<(number: UInt64, bytes: Int)> = []
     private var bytes = 0
 
-    /// Seconds without an answer, and the bytes of `jobs.payloadMax` that earn one more: a payload is written four
-    /// times, and holds up the other partitions on its disk too.
+    /// The disk may be silent for `patience` seconds, plus one for each `bytesPerSecond` of `jobs.payloadMax`. A
+    /// payload is written four times, and holds up the other partitions on its disk too.
     private static let patience = 3
     private static let bytesPerSecond = 8 << 20
     /// No more entries are proposed while more than this many bytes wait for the disk.

@@ -8,18 +8,20 @@ package import Reactor
 package final class JobDatabase {
     let machine: JobMachine
     let log: JobLog
-    /// The state in the file is out of date in a way that matters.
+    /// The next commit must save the log's state, even if no job has changed.
     private var needsSave = false
     /// The queue at which the search for old jobs goes on.
     private var oldPlace = 0
-    /// Waits for its entry to be applied.
+    /// A checksum request that is waiting for its entry to be applied.
     private var probe: StateProbe?
-    /// The mark that the next commit stores. Nil: there is no ring, and only a commit makes a write count.
+    /// The redo checkpoint that the next commit stores. If nil, there is no ring, and only commits make writes durable.
     package private(set) var checkpoint: RedoCheckpoint?
-    /// As of the last commit. One that a crash left, with no writes behind it, stays until something is saved.
+    /// The redo checkpoint as of the last commit. One that a crash left with no writes to replay stays until the next
+    /// save.
     package private(set) var storedCheckpoint: RedoCheckpoint?
 
-    /// Entries wait for absent members until they take this much, and half of the file: then a snapshot is cheaper.
+    /// Entries are kept for absent members until they exceed both this size and half of the file. Beyond that, a
+    /// snapshot is cheaper.
     private static let logBytesMax = 256 << 20
 
     /// The commands that a copy without other members accepts as its disk fills up (Job rule 15).
@@ -103,7 +105,8 @@ extension JobDatabase {
             case .tidy(let time): if admission != .nothing { try tidy(at: time, &results) }
             }
         }
-        // Alone, entries that change no job need no sync: nobody else knows their numbers.
+
+        // A sole member need not sync entries that change no job, because no other node knows their numbers.
         if !wasAlone, log.state != before || results.write != nil { needsSave = true }
         results.needsCommit = results.needsCommit || results.write != nil || wasAlone
         results.ready = try machine.takeReady()
@@ -125,7 +128,7 @@ extension JobDatabase {
         needsSave = false
     }
 
-    /// Commits, and writes what a copy that is alone keeps in memory only. Then the file can be opened in its place.
+    /// Commits, including the state that a sole member keeps only in memory, so that the file can be reopened.
     func saveAll() throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
         needsSave = true
@@ -139,7 +142,7 @@ extension JobDatabase {
             && tasks.allSatisfy { if case .write(let write) = $0 { write.isForMachineAlone } else { true } }
     }
 
-    /// Takes back the transaction of a copy that is alone.
+    /// Rolls back the transaction. Only for a copy without other members.
     func undo(to state: JobLogState) throws(DatabaseFault) {
         try machine.undo()
         log.state = state
@@ -196,7 +199,7 @@ extension JobDatabase {
 // MARK: - The ring
 
 extension JobDatabase {
-    /// Has the next commit store this mark, or remove the stored one.
+    /// Makes the next commit store this redo checkpoint. Nil removes the stored one.
     package func stage(checkpoint: RedoCheckpoint?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
         self.checkpoint = checkpoint
@@ -251,6 +254,7 @@ extension JobDatabase {
             throw DatabaseFault(.tooNew, "a later release of Tribe wrote an entry of the log")
         }
         guard admission != .nothing else { return .refused(.storageFull) }
+
         if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
             log.state.retention = tick.retention
             machine.defaultRetention = tick.retention
@@ -272,7 +276,8 @@ extension JobDatabase {
             try machine.raiseSteps()
             return .changed(count: 0, hasMore: false)
         }
-        // All copies refuse it alike. If they stopped instead, one bad command would end the partition.
+
+        // Every copy refuses an unreadable entry. If they stopped instead, one bad command would halt the partition.
         guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }
         if admission == .noNewJobs, entry.command.addsJobs { return .refused(.storageFull) }
         return try machine.apply(entry.command, id: entry.id, at: step(to: entry.time))

@@ -56,6 +56,7 @@ final class JobLog {
             outline.append(position)
         }
         guard outline.contains(state.applied) else { throw Self.damaged(state.applied.index) }
+
         var members = [state.members]
         for entry in unapplied {
             if case .members(let next) = entry.content { members.append(RaftMembersRecord(next, since: entry.index)) }
@@ -70,8 +71,8 @@ final class JobLog {
 
     // MARK: Entries
 
-    /// They replace all entries from the first one's index on. `isKept`: false if they are applied at once, and no
-    /// other member will ask for them (Job rule 40).
+    /// Appends entries, replacing any from the first one's index on. Pass false for `isKept` if they are applied at
+    /// once and no other member will ask for them (Job rule 40).
     func append(_ entries: [RaftEntry], isKept: Bool) throws(DatabaseFault) {
         guard let first = entries.first?.index else { return }
         if let last = unapplied.last, last.index >= first {
@@ -106,10 +107,11 @@ final class JobLog {
         return entry
     }
 
-    /// At least one entry, unless `first` is no longer kept.
+    /// Returns at least one entry even if it exceeds `bytesMax`, unless `first` is not in the log.
     func read(_ first: LogIndex, through last: LogIndex, bytesMax: Int) throws(DatabaseFault) -> [RaftEntry] {
         guard first > state.base.index else { return [] }
         try saveEntries()
+
         var next = first
         var size = 0
         var isDamaged = false
@@ -155,7 +157,7 @@ final class JobLog {
         try delete.bind(first.rawValue).bind(last.rawValue).run()
     }
 
-    /// Nil: the row is damaged (Job rule 14).
+    /// Returns nil if the row is damaged (Job rule 14).
     private static func entry(_ row: borrowing DatabaseRow) -> RaftEntry? {
         let term = Term(rawValue: row.uint(1))
         let bytes = row.blob(4)

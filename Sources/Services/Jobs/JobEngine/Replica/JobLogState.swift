@@ -2,9 +2,9 @@ import Cluster
 import Raft
 import Reactor
 
-/// Row 1 of the table `vote`: what a copy knows beside its entries and jobs.
+/// Row 1 of the table `vote`: a copy's persistent state, apart from its entries and jobs.
 struct JobLogState: Hashable, Sendable {
-    /// Nil: the file belongs to no group yet.
+    /// Nil until the file belongs to a Raft group.
     var log: UInt64?
     var hardState = RaftHardState()
     /// The last entry that was deleted.

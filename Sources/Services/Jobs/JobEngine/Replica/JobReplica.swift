@@ -5,28 +5,28 @@ package import Raft
 /// One member of a job partition's group: turns requests into entries and reads of its `RaftCore`, and the results of
 /// its `JobDatabase` into answers. A pure core: tell it what happens, then call `takeWork`.
 ///
-/// Every request gets exactly one answer. Nil means "ask the leader": this member isn't it, or has stopped being it.
-/// Such a command may still be committed, and its id keeps it from being done twice.
+/// Every request gets exactly one answer. Nil means "ask the leader": this member does not lead, or has stopped
+/// leading. Such a command may still be committed, and its id keeps it from being done twice.
 package struct JobReplica: Sendable {
-    /// The shell tells it of messages, links, targets, snapshots and finished writes.
+    /// The shell reports messages, links, targets, snapshots and finished writes to this core.
     package var raft: RaftCore
     package var settings: JobStoreSettings
-    /// False: the disk is below its reserve.
+    /// False while free disk space is below the reserve.
     package var hasRoom = true
     /// See `RedoCore.isArmed`.
     package var hasRing = false { didSet { if oldValue, !hasRing { resetShortcut() } } }
     package var shortcut = DurableFastPath()
     package var clock = ClusterClock.machine {
-        // Terms that a wrong clock had moved ahead could be repeated after a restore, until time caught up with them.
+        // Use the slowest clock: terms taken from a fast one could be reused after a restore, until time caught up.
         didSet { if let start = clock.slowestStart { raft.termMin = Term(rawValue: start) } }
     }
     package private(set) var status: JobDatabaseStatus
 
     private var disk = DiskWatch()
     private var comparison = StateComparison()
-    /// The last one that this copy has worked out.
+    /// The last checksum that this copy computed.
     private var checksum: StateChecksum?
-    /// Nil: it doesn't lead, or doesn't know the time yet.
+    /// Nil unless this copy leads and knows the time.
     private var timekeeper: JobTimekeeper?
     private var proposals: Deque<Proposal> = []
     /// Reads that wait until a majority has confirmed this leader, by `RaftCore`'s tickets.
@@ -85,11 +85,11 @@ package struct JobReplica: Sendable {
     private var hasOthers: Bool { !raft.followers.isEmpty }
 
     package var isDiskHung: Bool { disk.isHung(settings) }
-    /// It leads, and has applied all that earlier leaders may have shown to anybody.
+    /// Whether this copy leads, and has applied every entry that earlier leaders may have exposed.
     package var hasCaughtUp: Bool { raft.lastInherited.map { status.applied >= $0 } ?? false }
-    /// It leads, the copies differ, and no majority says which is right.
+    /// Whether this copy leads and has found that the copies differ, with no majority for any of them.
     package var isDisputed: Bool { comparison.isDisputed }
-    /// Milliseconds by which the partition's time is ahead of the cluster's, if this copy leads and that is much.
+    /// Milliseconds by which the partition's time is ahead of the cluster's, if this copy leads and the gap is large.
     package var timeAhead: UInt64? { timekeeper?.lead }
 }
 
@@ -99,7 +99,7 @@ extension JobReplica {
     /// - Parameter id: the same id gets the same answer for two minutes, from any leader (Job rule 5).
     package mutating func submit(_ ticket: UInt64, _ command: JobCommand, id: WriteID?, at moment: Moment) {
         noteRole(at: moment)
-        // Alone and without a ring, a lease that finds nothing costs no sync.
+        // A sole member without a ring skips the probe, because an empty lease costs it no sync.
         if case .lease(let request) = command, hasOthers || hasRing,
             !request.queues.contains(where: busyQueues.contains)
         {
@@ -110,7 +110,7 @@ extension JobReplica {
         } else if case .step = command, mayRaiseSteps, !raise(JobEntry.raiseSteps, at: moment) {
             answer(ticket, nil)
         } else if case .step(let step) = command, !step.events.isEmpty, !status.areStepsRaised, !settings.isGateOpen {
-            // A copy of 0.4.0 would stop at its entry.
+            // A copy running 0.4.0 would stop at this entry.
             answer(ticket, .refused(.upgradePending))
         } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
@@ -132,7 +132,7 @@ extension JobReplica {
         return [ReadyJobs(queue: request.queue, type: job.type, count: 1)]
     }
 
-    /// The answer has all that was acknowledged before (Job rule 37).
+    /// The answer reflects every change that was acknowledged before the query (Job rule 37).
     package mutating func ask(_ ticket: UInt64, _ query: JobQuery, at moment: Moment) {
         noteRole(at: moment)
         read(ticket, .query(query), at: moment)
@@ -162,7 +162,7 @@ extension JobReplica {
         proposals.append(Proposal(ticket: ticket, position: position, queues: queues))
     }
 
-    /// Alone and without a ring, a full disk can still refuse an entry that Raft calls committed.
+    /// A sole member without a ring has no fast path: a full disk can still refuse an entry that Raft has committed.
     private mutating func takesShortcut(_ ticket: UInt64, _ call: DurableLogCall, at position: LogPosition) -> Bool {
         guard hasRing || raft.members.all.count > 1, let state = shortcut.predict(call, status) else {
             shortcut.barrier = position.index
@@ -275,6 +275,7 @@ extension JobReplica {
         if let (checksum, next) = results.checksum { note(checksum, next: next) }
         raft.compacted(through: status.base, at: moment.monotonic)
         for (member, entries) in results.fetched { raft.fetched(entries, for: member, at: moment.monotonic) }
+
         answerProposals(results.answers[...], at: moment)
         for (ticket, found) in results.reads {
             if found == nil, let lease = probes.removeValue(forKey: ticket) {
@@ -283,6 +284,7 @@ extension JobReplica {
                 answer(ticket, found)
             }
         }
+
         guard raft.role == .leader else { return }
         for jobs in results.ready { busyQueues.insert(jobs.queue) }
         work.ready += results.ready
@@ -307,7 +309,7 @@ extension JobReplica {
         }
     }
 
-    /// With a single voter a commit means one disk, so answers give a learner that keeps up the time to make it two.
+    /// With a single voter, a committed entry is on only one disk. So answers wait briefly for a live learner's copy.
     private mutating func releaseAnswers(at moment: Moment) {
         while let append = shortcut.takeCommitted(through: raft.committed) {
             let proposal = Proposal(ticket: append.ticket, position: append.position, queues: [])
@@ -319,7 +321,7 @@ extension JobReplica {
             let copies = raft.role == .leader ? raft.copies(of: proposal.position.index) : raft.members.quorum
             guard copies > 1 || !mayGetCopy || until <= moment.monotonic else { return }
             held.removeFirst()
-            // Copies beyond a majority are chance, and a repeated request should get the same answer.
+            // Cap the count: copies beyond a majority depend on timing, and a retry should get the same answer.
             answer(proposal.ticket, found.with(copies: max(1, min(copies, max(2, raft.members.quorum)))))
         }
     }
@@ -328,7 +330,7 @@ extension JobReplica {
 // MARK: - Pending work
 
 extension JobReplica {
-    /// When to call `takeWork` at the latest, in monotonic milliseconds. `raft.deadline` comes on top.
+    /// When to call `takeWork` at the latest, in monotonic milliseconds. It excludes `raft.deadline`.
     package var deadline: UInt64 { min(tidyAt, batch.dueAt, held.first?.until ?? .max, timekeeper?.deadline ?? .max) }
 
     package mutating func takeWork(at moment: Moment) -> Work {
@@ -337,6 +339,7 @@ extension JobReplica {
         if !status.automation.isRaised { _ = raise(JobEntry.raise, at: moment) }
         if status.hasSteps, mayRaiseSteps { _ = raise(JobEntry.raiseSteps, at: moment) }
         releaseAnswers(at: moment)
+
         let next = raft.takeWork()
         let appliedBefore = applying
         let mayApply = isBatchDue(adding: next.write, at: moment.monotonic)
@@ -352,7 +355,8 @@ extension JobReplica {
             work.tasks.append(.apply(applying))
         }
         work.isAwaited = applying > appliedBefore && shortcut.lastOther > appliedBefore
-        // They follow the task that applies all they have to see.
+
+        // Reads go after the task that applies the entries they must see.
         while let confirmed = next.reads, let first = reads.first, first.round <= confirmed.through {
             reads.removeFirst()
             if let known = answerFromStatus(first.read, asOf: confirmed.index) {
@@ -361,18 +365,20 @@ extension JobReplica {
                 work.tasks.append(.read(ticket: first.ticket, first.read))
             }
         }
+
         for fetch in next.fetches { work.tasks.append(.fetch(fetch)) }
         for sent in next.messages { work.messages.append((sent.to, .raft(sent.message))) }
         if tidyAt <= moment.monotonic { tidy(at: moment) }
         work.snapshots = next.snapshots
         work.faults = next.faults
         for case .contradiction in next.faults { work.isDiverged = true }
+
         var taken = Work()
         swap(&taken, &work)
         return taken
     }
 
-    /// Every read of a durable group waits for a check, so one that passes does not go to the disk's thread.
+    /// Every read of a durable database waits for a check, so checks that pass skip the disk's thread.
     private func answerFromStatus(_ read: JobRead, asOf index: LogIndex) -> JobAnswer? {
         guard case .query(.group(let call)) = read else { return nil }
         let state = status.applied >= index ? status.groups[call.group]?.state : shortcut.state(of: call.group, status)
@@ -380,8 +386,8 @@ extension JobReplica {
         return .group(DurableLogAnswer(state))
     }
 
-    /// Nobody waits for a follower to apply entries, and a transaction that applies any rewrites the ends of all
-    /// indexes.
+    /// Followers apply entries in batches: no request waits for them, and each transaction that applies any entry
+    /// rewrites the ends of all indexes.
     private mutating func isBatchDue(adding write: RaftWrite?, at now: UInt64) -> Bool {
         for entry in write?.entries ?? [] { batch.bytes += entry.size }
         if raft.committed > applying { batch.dueAt = min(batch.dueAt, now + Self.batchMax.time) }

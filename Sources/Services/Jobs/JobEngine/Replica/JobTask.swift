@@ -10,7 +10,7 @@ package enum JobTask: Sendable {
     case release(LogIndex)
     case read(ticket: UInt64, JobRead)
     case fetch(RaftFetch)
-    /// Done once that entry is applied, and not at all if it is too late for that.
+    /// Runs when the probe's entry is applied. It is skipped if the copy is already past that entry.
     case checksum(StateProbe)
     /// Once a second. A leader gives its time, to learn whether there are jobs to drop.
     case tidy(time: UInt64?)
@@ -26,27 +26,27 @@ package enum JobRead: Sendable {
 package struct JobResults: Sendable {
     /// The answers to the applied commands.
     package var answers: [(position: LogPosition, answer: JobAnswer)] = []
-    /// No answer: the probe has found something.
+    /// A nil answer means that a probe found jobs to lease.
     package var reads: [(ticket: UInt64, answer: JobAnswer?)] = []
     package var fetched: [(member: RaftMember, entries: [RaftEntry])] = []
     package var ready: [ReadyJobs] = []
-    /// The place of a queue that has jobs to drop.
+    /// The index of a queue that has jobs to drop.
     package var oldPlace: Int?
-    /// `next`: the job after those that it covers.
+    /// `next` is where the next checksum should begin.
     package var checksum: (value: StateChecksum, next: JobID)?
     package var status = JobDatabaseStatus()
     /// The last write among the tasks. Tell the replica once the transaction is on the disk.
     package var write: UInt64?
-    /// False: the transaction may stay open. It has only applied entries that the log already has (Job rule 32).
+    /// If false, the transaction may stay open: it has only applied entries that the log already has (Job rule 32).
     package var needsCommit = false
-    /// Entries were applied in the transaction that keeps them, so nobody may hear of them before the commit.
+    /// Entries were stored and applied in the same transaction, so their results must wait for the commit.
     package var awaitsCommit = false
 
-    /// Whether they are worth a turn of the loop before the commit has ended.
+    /// Whether these results are worth waking the loop for before the commit finishes.
     var isAwaited: Bool { !answers.isEmpty || !reads.isEmpty || !fetched.isEmpty || !ready.isEmpty }
 }
 
-/// How far a copy is. Times are milliseconds since 1970.
+/// A copy's progress. Times are milliseconds since 1970.
 package struct JobDatabaseStatus: Sendable {
     package var applied = LogIndex.zero
     /// Entries up to this one are deleted.
@@ -56,13 +56,13 @@ package struct JobDatabaseStatus: Sendable {
     /// When the next waiting job becomes ready.
     package var nextReady: UInt64?
     package var nextLeaseEnd: UInt64?
-    /// It has, or once had, a job or a queue.
+    /// The partition has, or once had, a job or a queue.
     package var isUsed = false
     package var automation = AutomationStatus()
     package var failures = QueueFailures()
     /// See `JobMachine.waitCounts`.
     package var waitCounts: [String: UInt64] = [:]
-    /// The rows of the durable groups that have been queried.
+    /// The rows of the durable databases that have been queried.
     var groups: [UInt8: DurableTables.Row] = [:]
     /// The tables have version 5 or later.
     package var hasSteps = false

@@ -4,8 +4,8 @@ import Raft
 /// A leader's clock for one term, and when it has to put a `JobTick` or a `JobRewind` into the log. An idle partition
 /// writes nothing.
 ///
-/// The partition's time follows the `ClusterClock` slowly. If the two are far apart for ten seconds, it is set.
-/// If it is certainly ahead, it is set at once.
+/// The partition's time drifts slowly towards the `ClusterClock`. It jumps if the two stay far apart for ten seconds,
+/// or at once if it is known to be ahead.
 struct JobTimekeeper: Sendable {
     enum Entry {
         case tick(JobTick)
@@ -22,7 +22,7 @@ struct JobTimekeeper: Sendable {
     /// The partition's time is far from the cluster's.
     private struct Gap {
         let isAhead: Bool
-        /// Monotonic.
+        /// When the gap was noticed, in monotonic milliseconds.
         let since: UInt64
         /// The partition's time then.
         let time: UInt64
@@ -31,9 +31,9 @@ struct JobTimekeeper: Sendable {
     let term: Term
     /// When the next entry is due, in monotonic milliseconds.
     private(set) var deadline = UInt64.max
-    /// A rewind is in the log and not applied. An entry behind it would bring the wrong time back.
+    /// A rewind is in the log and not applied. A later entry would bring the wrong time back.
     private(set) var isRewinding = false
-    /// Milliseconds by which the partition's time is ahead of the cluster's. Nil: not by much, or nobody knows.
+    /// Milliseconds by which the partition's time is ahead of the cluster's. Nil if small or unknown.
     private(set) var lead: UInt64?
 
     private var clock: JobClock
@@ -43,14 +43,14 @@ struct JobTimekeeper: Sendable {
     private var hasRewound = false
     /// No lease ends before this monotonic time (Job rule 22).
     private var leasesFrom: UInt64
-    /// As the log has it from this leader.
+    /// The retention that this leader last put into the log.
     private var retention: JobRetention?
     private var oldPlace: Int?
     /// The entry that is not applied yet. There is one at a time.
     private var pending: LogIndex?
     private var pauseUntil: UInt64 = 0
 
-    /// Milliseconds until an entry is tried again that the log or the disk had no room for.
+    /// Milliseconds before retrying an entry that the log or the disk had no room for.
     private static let retryTime: UInt64 = 250
     /// Milliseconds: the least gap that counts, and how long it has to last.
     private static let gapMin: UInt64 = 5_000
@@ -128,6 +128,7 @@ extension JobTimekeeper {
             deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
             return deadline > now ? nil : .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.time))
         }
+
         if let ready = status.nextReady { deadline = now + (max(ready, time) - time) }
         if let end = status.nextLeaseEnd { deadline = min(deadline, max(now + (max(end, time) - time), leasesFrom)) }
         if oldPlace != nil || retention != settings.retention { deadline = now }
@@ -137,8 +138,8 @@ extension JobTimekeeper {
             JobTick(time: time, leasesMayEnd: now >= leasesFrom, retention: settings.retention, oldPlace: oldPlace))
     }
 
-    /// Notes a gap, and closes one that lies behind the cluster's time. A single clock that is set ahead may be wrong,
-    /// so it is followed at once only if that takes back a rewind.
+    /// Tracks the gap, and jumps forward if the partition stays behind the cluster's time. A lone clock that jumps
+    /// ahead may be wrong, so the partition jumps with it only if that undoes a rewind.
     private mutating func compare(
         with cluster: ClusterClock, at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings
     ) {
@@ -152,6 +153,7 @@ extension JobTimekeeper {
         } else if gap?.isAhead != isAhead {
             gap = Gap(isAhead: isAhead, since: moment.monotonic, time: time)
         }
+
         let isOverdue = gap.map { !$0.isAhead && $0.since + Self.gapTime <= moment.monotonic } ?? false
         guard isOverdue || (isUnchecked && cluster.trust != .unchecked) else { return }
         clock = JobClock(wall, last: time, at: moment)

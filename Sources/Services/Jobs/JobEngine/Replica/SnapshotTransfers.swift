@@ -26,7 +26,7 @@ struct SnapshotTransfers: Sendable {
     /// - Parameter seed: random, so that no receipt for an earlier process counts.
     init(seed: UInt64) { latest = seed }
 
-    /// The number of the transfer. Nil: not now.
+    /// Returns the new transfer's number, or nil if the member already has a transfer or is paused after a failure.
     mutating func begin(for member: RaftMember, at now: UInt64) -> UInt64? {
         guard (pauses[member.id] ?? 0) <= now, !all.values.contains(where: { $0.member == member }) else { return nil }
         pauses[member.id] = nil
@@ -35,7 +35,7 @@ struct SnapshotTransfers: Sendable {
         return latest
     }
 
-    /// The part was read. Returns its receiver; nil: the transfer has ended.
+    /// Notes that a part is about to be sent. Returns its receiver, or nil if the transfer has ended.
     mutating func sending(_ part: SnapshotPart, at now: UInt64) -> RaftMember? {
         all[part.transfer]?.offset = part.isLast ? nil : part.offset + UInt64(part.bytes.count)
         all[part.transfer]?.last = part.last.index

@@ -33,6 +33,7 @@ package struct Cron: Hashable, Sendable {
             form = .calendar(try CronFields(words, end: text.count + 1))
             return
         }
+
         if first.text.lowercased() == "@every" {
             let duration = words.dropFirst().map(\.text).joined()
             guard let interval = try? DurationText.parse(duration.utf8.span).milliseconds, interval >= 1_000 else {
@@ -41,6 +42,7 @@ package struct Cron: Hashable, Sendable {
             form = .interval(UInt64(interval))
             return
         }
+
         guard let fields = Self.names[first.text.lowercased()] else {
             throw first.fault("expected @hourly, @daily, @weekly, @monthly, @yearly or @every")
         }

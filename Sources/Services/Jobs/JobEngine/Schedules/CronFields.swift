@@ -28,7 +28,7 @@ struct CronFields: Hashable, Sendable {
     /// 29 February falls on a given weekday at least every 40 years.
     private static let searchDays = 41 * 366
 
-    /// `end`: the position behind the expression.
+    /// `end` is the position just past the expression.
     init(_ words: [CronWord], end: Int) throws(Cron.Fault) {
         guard words.count == 5 else {
             let hint = words.count > 5 ? ". Leave out the seconds, the year or the command" : ""
@@ -36,12 +36,14 @@ struct CronFields: Hashable, Sendable {
                 position: words.count > 5 ? words[5].position : end,
                 message: "expected 5 fields (minute, hour, day, month, weekday), got \(words.count)\(hint)")
         }
+
         var sets: [UInt64] = []
         for (word, field) in zip(words, Self.fields) {
             var set: UInt64 = 0
             for item in word.split(where: { $0 == "," }) { set |= try Self.values(of: item, field) }
             sets.append(set)
         }
+
         minutes = sets[0]
         hours = sets[1]
         days = sets[2]
@@ -57,6 +59,7 @@ struct CronFields: Hashable, Sendable {
         let parts = item.split { $0 == "/" }
         let ends = parts[0].split { $0 == "-" }
         guard parts.count <= 2, ends.count <= 2 else { throw item.fault("expected a form like 5, 1-5, */15 or 1-30/2") }
+
         var low = field.range.lowerBound
         var high = field.range.upperBound
         var step = 1
@@ -124,7 +127,7 @@ struct CronFields: Hashable, Sendable {
 /// A piece of a cron expression that knows its position.
 struct CronWord {
     let text: Substring
-    /// From 1.
+    /// Starts at 1.
     let position: Int
 
     init(_ text: String) { self.init(text[...], at: 1) }

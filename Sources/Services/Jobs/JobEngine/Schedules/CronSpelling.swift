@@ -1,7 +1,7 @@
 import Reactor
 
 /// An expression as people copy it from other schedulers, rewritten into the form that every release reads. A leader
-/// of 0.1.0 would never fire any other.
+/// running 0.1.0 would never fire a schedule in any other form.
 package struct CronSpelling: Sendable {
     package struct Fault: Error, CustomStringConvertible { package let description: String }
 
@@ -9,7 +9,7 @@ package struct CronSpelling: Sendable {
     package let zone: String
     package let cron: Cron
 
-    /// `zone`: as given beside the expression.
+    /// `zone` is the time zone that was given separately from the expression.
     package init(_ typed: String, zone: String?) throws(Fault) {
         let original = typed.split(whereSeparator: \.isWhitespace).map(String.init)
         var words = Self.unquoted(original)
@@ -22,6 +22,7 @@ package struct CronSpelling: Sendable {
             throw Fault(description: "at its start: it names another time zone than the schedule. Give only one")
         }
         self.zone = zones.first ?? ZoneRules.utcName
+
         words = Self.rewritten(words)
         // A changed text would make a stored schedule start anew.
         text = words == original || typed.utf8.count > Cron.lengthMax ? typed : words.joined(separator: " ")

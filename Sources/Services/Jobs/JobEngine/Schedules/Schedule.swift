@@ -2,7 +2,7 @@
 package struct Schedule: Hashable, Sendable {
     package var cron: String
     package var zone: String
-    /// Ticks that were missed by over a minute get no job. Otherwise they get one together.
+    /// If true, ticks missed by over a minute get no job. Otherwise they share a single job.
     package var skipsMissed = false
     package var job: NewJob
 
@@ -32,7 +32,7 @@ package struct ScheduleName: Hashable, Comparable, Sendable {
 
 package struct ScheduleRequest: Hashable, Sendable {
     package enum Change: Hashable, Sendable {
-        /// `isPaused`: nil leaves it as it is. `rules`: for a queue that has none.
+        /// A nil `isPaused` keeps the current value. `rules` are ignored if the queue already takes messages.
         case put(Schedule, isPaused: Bool?, rules: QueueRules?)
         case setPaused(Bool)
         /// Enqueues its job once, now.
@@ -80,7 +80,7 @@ package struct ScheduleTiming: Hashable, Sendable {
     package var number: UInt64
     /// The entry that last changed it, other than by firing.
     package var revision: UInt64
-    /// It has fired up to this time.
+    /// The schedule has fired up to this time.
     package var last: UInt64
     package var cron: String
     package var zone: String
@@ -97,6 +97,6 @@ package struct Firing: Hashable, Sendable {
     package var revision: UInt64
     package var last: UInt64
     package var through: UInt64
-    /// Nil: no job is enqueued.
+    /// If nil, no job is enqueued.
     package var tick: UInt64?
 }

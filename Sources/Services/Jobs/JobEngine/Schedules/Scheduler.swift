@@ -6,7 +6,7 @@
 package struct Scheduler: Sendable {
     private struct Item: Sendable {
         let timing: ScheduleTiming
-        /// Nil: its zone is unknown here, or no time matches any more.
+        /// The next tick. Nil if this node does not know the zone, or no future time matches.
         let next: UInt64?
     }
 
@@ -31,7 +31,7 @@ package struct Scheduler: Sendable {
 
     package var isEmpty: Bool { items.isEmpty }
 
-    /// Deleted schedules have piled up, so it is time to begin anew.
+    /// Deleted schedules have piled up, so the scheduler should be rebuilt.
     package var isCluttered: Bool { items.count > 2 * JobLimits.schedulesMax }
 
     /// The zones whose rules `adopt` needs.
@@ -64,7 +64,7 @@ package struct Scheduler: Sendable {
         }
     }
 
-    /// As many as one entry may carry, the longest overdue first.
+    /// Returns as many due firings as fit into one entry, the most overdue first.
     package func due(at now: UInt64) -> [Firing] {
         guard deadline <= now || latest > now + Self.leadMax else { return [] }
         let due = items.values.compactMap { item in firing(item, at: now).map { ($0, item.next, item.timing.size) } }

@@ -62,17 +62,18 @@ extension ZoneRules {
         return zones
     }
 
-    /// It has no dots, so it stays within the folder. `localtime` would differ from node to node.
+    /// A name may have no dots, so it cannot leave the folder. `localtime` is refused because it differs between nodes.
     private static func isName(_ name: String) -> Bool {
         (1...64).contains(name.utf8.count) && name != "localtime" && !name.hasPrefix("/")
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/_+-".contains($0)) }
     }
 
-    /// Nil: it is no TZif file of version 2 or later, or it counts leap seconds, which Unix time does not.
+    /// Returns nil if this is not a TZif file of version 2 or later, or if it counts leap seconds, unlike Unix time.
     init?(tzif bytes: [UInt8]) {
         func number(at start: Int, _ length: Int) -> Int {
             bytes[start + 1..<start + length].reduce(Int(Int8(bitPattern: bytes[start]))) { $0 << 8 | Int($1) }
         }
+
         /// A header and its data block, in which times have `width` bytes.
         func block(at start: Int, width: Int) -> (data: Int, times: Int, types: Int, end: Int)? {
             guard start + 44 <= bytes.count, bytes[start...].starts(with: "TZif".utf8) else { return nil }
@@ -81,12 +82,14 @@ extension ZoneRules {
             let end = start + 44 + counts[0] + counts[1] + counts[3] * (width + 1) + counts[4] * 6 + counts[5]
             return end <= bytes.count ? (start + 44, counts[3], counts[4], end) : nil
         }
+
         guard let first = block(at: 0, width: 4), let (data, times, types, end) = block(at: first.end, width: 8),
             types > 0, bytes.count >= end + 2, bytes[end] == 0x0A, bytes.last == 0x0A
         else { return nil }
         let offsets = (0..<types).map { number(at: data + 9 * times + 6 * $0, 4) }
         let kinds = bytes[data + 8 * times..<data + 9 * times].map(Int.init)
         guard offsets.allSatisfy(Self.offsets.contains), kinds.allSatisfy({ $0 < types }) else { return nil }
+
         firstOffset = offsets[0]
         transitions = kinds.enumerated().map { Transition(time: number(at: data + 8 * $0, 8), offset: offsets[$1]) }
         let footer = bytes[end + 1..<bytes.count - 1]

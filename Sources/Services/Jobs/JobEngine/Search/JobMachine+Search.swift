@@ -8,6 +8,7 @@ extension JobMachine {
         let limit = min(max(search.limit, 1), JobLimits.rowsPerPageMax)
         let rowsMax = filter.isOneRange && text == nil ? limit : JobLimits.rowsPerPageMax
         let positions = try positions(filter, after: search.position, max: rowsMax)
+
         var found = [FoundJob]()
         var bytesRead = 0
         for position in positions {

@@ -1,7 +1,7 @@
 /// A page of a list that also reads the payloads and errors of its jobs (Job rule 26).
 package struct JobSearch: Hashable, Sendable {
     package var filter: JobFilter
-    /// Only jobs with this text in their payload or in an error. Nil: all that the filter admits.
+    /// Only jobs with this text in their payload or in an error. If nil, only the filter applies.
     package var text: String?
     package var position: JobPosition?
     package var limit: Int

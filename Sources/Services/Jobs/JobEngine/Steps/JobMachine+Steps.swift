@@ -1,7 +1,6 @@
 import Reactor
 
-// Job rules 54, 55 and 63 to 66. A request is answered with the step that stands, or with the refusal of its lease as
-// `settled`.
+// Job rules 54, 55 and 63 to 66. A request is answered with the stored step, or with `settled` if its lease is refused.
 
 extension JobMachine {
     func perform(_ request: StepRequest) throws(DatabaseFault) -> JobAnswer {
@@ -27,8 +26,8 @@ extension JobMachine {
         return true
     }
 
-    /// Whether a job that is released without delay only changes runs. It must have made progress, or a job that is
-    /// always given back would block its queue.
+    /// Whether a job that is released without delay stays at the front of its queue. It must have saved a step in this
+    /// run, or a job that is always released would block the queue.
     func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
         guard job.extras.contains(.steps), let steps, steps.isRaised else { return false }
         return try steps.hasResult(of: job.id, since: job.token)
@@ -43,7 +42,7 @@ extension JobMachine {
             return .steps([saved.step])
         }
         var job = try namedJob(id)
-        // Only after the renewal, which takes a lost lease out of both counts.
+        // Reset these after the renewal, which adjusts both counts if the lease had expired.
         job.attempt = 1
         job.lostCount = 0
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
@@ -113,7 +112,7 @@ extension JobMachine {
         return answer
     }
 
-    /// Nil if one of them is damaged.
+    /// Returns the job's waits, or nil if one of them is damaged.
     private func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
         let rows = try steps?.waits(of: id) ?? []
         if !rows.allSatisfy(\.isSound), try hasDamagedSteps(id) { return nil }
@@ -126,7 +125,7 @@ extension JobMachine {
         return if case .done = outcome { nil } else { .settled([outcome]) }
     }
 
-    /// Writes both rows or neither, and wakes a job whose wait this ends.
+    /// Writes the step's row and the job's, or neither, and wakes a job whose wait this ends.
     ///
     /// - Parameter isProgress: the job's handler has reached this step for the first time.
     private func store(
@@ -154,6 +153,6 @@ extension JobMachine {
 }
 
 extension JobRow {
-    /// It was released until a later time, as by a wait. In an ordered queue such a job is `retrying`.
+    /// The job was released until a later time, as by a wait. In an ordered queue such a job is `retrying`.
     var isParked: Bool { ending == .released && (state == .scheduled || state == .retrying) }
 }

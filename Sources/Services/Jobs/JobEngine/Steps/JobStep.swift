@@ -1,4 +1,4 @@
-/// A saved result or a wait of a job (Job rule 54). Results and waits have separate names.
+/// A saved result or a wait of a job (Job rule 54). Results and waits have separate namespaces.
 package struct JobStep: Hashable, Sendable {
     /// Only `waiting` ever changes.
     package enum State: UInt8, CaseIterable, Sendable {
@@ -16,9 +16,9 @@ package struct JobStep: Hashable, Sendable {
     package var until: UInt64?
     /// JSON. In answers, a wait that an event has ended shows the result of that event's row.
     package var result: [UInt8]?
-    /// The notifications that end this wait. If empty, only that of its own name does.
+    /// The notifications that end this wait. If empty, only a notification with the wait's own name does.
     package var events: [String]
-    /// The one of `events` that has ended it.
+    /// The event that ended the wait.
     package var event: String?
 
     package init(
@@ -37,10 +37,10 @@ package struct JobStep: Hashable, Sendable {
     /// Its share of `JobRow.size` and of `JobLimits.stepBytesMax`.
     var size: Int { name.utf8.count + (result?.count ?? 0) + (eventsText?.utf8.count ?? 0) }
 
-    /// As the table has them. Names have no line breaks.
+    /// `events` as stored in the table. Names contain no line breaks.
     var eventsText: String? { events.isEmpty ? nil : events.joined(separator: "\n") }
 
-    /// By bytes, as SQLite compares them. Swift takes the two spellings of é for the same.
+    /// Compares bytes, as SQLite does. Swift would treat the two encodings of é as equal.
     func isNamed(_ other: String) -> Bool { name.utf8.elementsEqual(other.utf8) }
 
     /// Whether `other` is a notification that this wait lists.
@@ -48,7 +48,7 @@ package struct JobStep: Hashable, Sendable {
         other.state == .notified && other.events.isEmpty && events.contains(where: other.isNamed)
     }
 
-    /// Ends a wait with one of its events, or with nil as elapsed.
+    /// Ends a wait with one of its events. If `event` is nil, the wait has elapsed.
     mutating func end(by event: String?, at time: UInt64) {
         state = event == nil ? .elapsed : .notified
         at = time

@@ -20,7 +20,7 @@ final class StepTable {
     /// Rows that `sumAllRows` holds in memory.
     private static let rowsPerPage = 1_000
 
-    /// Nil: the file is of an earlier version.
+    /// Returns nil if the file has an earlier version.
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.hasSteps(database) else { return nil }
         self.database = database
@@ -75,7 +75,7 @@ final class StepTable {
         try measure.bind(id.rawValue).first { ($0.int(0), $0.int(1)) } ?? (0, 0)
     }
 
-    /// A step that exists must come with its number and its events. A damaged row stays damaged.
+    /// To update a step, pass its original number and events. A damaged row stays damaged.
     func save(_ row: StepRow) throws(DatabaseFault) {
         let step = row.step
         upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
@@ -93,8 +93,8 @@ final class StepTable {
 
     func delete(of id: JobID) throws(DatabaseFault) { try deleteAll.bind(id.rawValue).run() }
 
-    /// Moves back the open waits that began in the wrong time. Returns the jobs that are parked on them, with their new
-    /// deadlines, so call it before those jobs' ranks change.
+    /// Moves back the open waits that began while the clock was wrong. Returns the jobs that are parked on them, with
+    /// their new deadlines, so call it before those jobs' ranks change.
     func rewind(_ rewind: JobRewind, by lead: UInt64) throws(DatabaseFault) -> [JobPosition] {
         let deadline = "max(until - ?1, ?2)"
         let isMoved = "\(Self.isWaiting) AND at >= ?3"

@@ -3,7 +3,7 @@ import Reactor
 
 /// Verifies the job files of a backup, and counts the keys of their durable databases. The backup's own checksums show
 /// only that it has the bytes that were on the node's disk. So each file is put together in a temporary folder, one at
-/// a time, and opened. All of it blocks.
+/// a time, and opened. All methods block.
 package final class BackupInspection {
     /// By database number. Databases that were never used are missing.
     package private(set) var keys: [UInt8: Int] = [:]
@@ -12,7 +12,7 @@ package final class BackupInspection {
 
     private var damage: [JobPartitionID: String] = [:]
     private var folder: String?
-    /// Nil between two files, and for the rest of one that has met an obstacle.
+    /// Nil between files, and for the rest of a file after an error.
     private var draft: DraftFile?
 
     package init() {}

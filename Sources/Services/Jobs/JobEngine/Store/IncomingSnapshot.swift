@@ -2,9 +2,9 @@ package import Cluster
 package import Raft
 import Reactor
 
-/// A leader's file on its way to this disk. It has a name of its own until it is whole and checked. All of it blocks.
+/// Receives a leader's file, under a temporary name until it is complete and verified. All methods block.
 package final class IncomingSnapshot: @unchecked Sendable {
-    // Has one user at a time, who hands it on with the work.
+    // Used by one thread at a time, and handed over with the work.
 
     private let file: JobFile
     private let partition: JobPartitionID
@@ -24,6 +24,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
             }
             try draft?.append(part.bytes.span)
             guard part.isLast else { return }
+
             try draft?.commit()
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
             guard copy.log.state.log == part.log, copy.log.state.applied == part.last else {
@@ -34,7 +35,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
         }
     }
 
-    /// Gives it this node's own vote and puts it in the place of the file, which must be closed (Job rule 38).
+    /// Stores this node's hard state in the snapshot, then replaces the job file, which must be closed (Job rule 38).
     package func install(hardState: RaftHardState) throws(JobStoreFault) {
         try JobStoreFault.catching {
             let copy = try JobDatabase(try Database(file.incoming.path), partition)

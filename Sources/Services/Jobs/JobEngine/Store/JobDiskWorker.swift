@@ -4,15 +4,15 @@ import Reactor
 /// The part of a `JobStore` that runs on its disk thread. It runs all waiting tasks in one transaction and syncs once
 /// for the batch (Job rule 6). While the copy has a ring, it commits only when `RedoCore` says so.
 ///
-/// A snapshot is the database file itself. While one is sent, changes stay in the write-ahead log, so the file stands
-/// still. That takes no second connection, no copy on this disk, and no pause.
+/// A snapshot is the database file itself. While one is sent, changes stay in the write-ahead log, so the file is
+/// frozen. That takes no second connection, no copy on this disk, and no pause.
 final class JobDiskWorker: @unchecked Sendable {
-    // Made on one thread and handed to another, which alone uses it then.
+    // Created on one thread, then handed to the disk thread and used only there.
 
     enum Item: Sendable {
         case order(RedoCore.Order)
         case adopt(JobStoreSettings)
-        /// The first one freezes the file.
+        /// Reads a part of a snapshot. The first read freezes the file.
         case readPart(transfer: UInt64, offset: UInt64)
         /// The same for a backup, whose first piece needs the file as it is now.
         case readForBackup(ticket: UInt64, offset: UInt64)
@@ -23,38 +23,39 @@ final class JobDiskWorker: @unchecked Sendable {
     enum Report: Sendable {
         /// Results ahead of their commit.
         case staged(JobResults)
-        /// After a failure, no mark was stored.
+        /// On failure, no redo checkpoint was stored.
         case checkpointed(generation: UInt64, Result<SyncedFile, HostFile.Fault>)
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
-        /// An open file has lost its name, so the next opening would not find its writes. The store must be closed.
+        /// An open file was deleted or renamed, so the next opening would not find its writes. The store must be
+        /// closed.
         case vanished(path: String)
         /// The file is closed. Nothing follows.
         case ended(JobStoreFault?)
     }
 
-    /// The file while it stands still.
+    /// The state of the file while it is frozen.
     private struct Frozen {
         let state: JobLogState
-        /// Without bytes.
+        /// The file's size and counts. Its `bytes` are empty.
         let figures: JobFilePart
 
         var bytes: Int { Int(figures.size) }
     }
 
-    /// As the file was opened.
+    /// The state when the file was opened.
     let stored: RaftStored
     let status: JobDatabaseStatus
 
-    /// Nil: in memory.
+    /// Nil for an in-memory store.
     private let file: JobFile?
-    /// Nil: closed.
+    /// Nil once closed.
     private var copy: JobDatabase?
     private var settings: JobStoreSettings
     private var frozen: Frozen?
     private var statistics = JobStoreStatistics()
-    /// Until then a shortage ends only well above the reserve. Monotonic nanoseconds.
+    /// Until this time, a shortage ends only if free space is well above the reserve. Monotonic nanoseconds.
     private var shortUntil: UInt64 = 0
     /// The longest that the write-ahead log has been since it was emptied.
     private var logFileBytes: Int
@@ -62,16 +63,16 @@ final class JobDiskWorker: @unchecked Sendable {
     private var idle = 0
     /// Compacting is tried once, because a failure would cost the same again.
     private var mayCompact = true
-    /// There may be a ring to delete once no mark is stored.
+    /// There may be a ring to delete once no redo checkpoint is stored.
     private var mayHaveRing = true
-    /// The database must show the mark and the members even if its write-ahead log is lost (Job rule 61). Otherwise
-    /// it would hide its ring, or a founder would elect itself. A file that was just opened may lack either.
+    /// The database must show the redo checkpoint and the members even if its write-ahead log is lost (Job rule 61).
+    /// Otherwise it would hide its ring, or a founder would elect itself. A file that was just opened may lack either.
     private var isWALCheckpointDue = true
-    /// The last entry that changed the members, as of the last checkpoint.
+    /// The last entry that changed the members, as of the last WAL checkpoint.
     private var checkpointedMembers = LogIndex.zero
 
     private static let shortageTime: UInt64 = 30_000_000_000
-    /// Nanoseconds for which one step removes free pages, and pages between two looks at the clock.
+    /// The time limit of one shrink step in nanoseconds, and the pages removed between checks of the clock.
     private static let shrinkTime: UInt64 = 50_000_000
     private static let shrinkPages = 64
 
@@ -96,7 +97,7 @@ final class JobDiskWorker: @unchecked Sendable {
         do throws(JobStoreFault) {
             try JobStoreFault.catching { try run(items, send) }
             guard case .close(let isDiverged) = items.last else { return }
-            // After an orderly end the next opening finds no write-ahead log to speak of.
+            // A clean shutdown leaves the write-ahead log practically empty for the next opening.
             try JobStoreFault.catching { if let copy { try commitWithoutCheckpoint(copy) } }
             if let file, let copy { try file.finishWriting(copy.database) }
             copy = nil
@@ -105,14 +106,15 @@ final class JobDiskWorker: @unchecked Sendable {
             // Compacting closes the file and removes its log on purpose.
             fault = copy != nil && !error.isDamage && file?.hasLostLog == true ? JobFile.lostLog : error
         }
-        // After a fault SQLite writes nothing more to the file, and no checkpoint (Job rule 16).
+
+        // After a fault SQLite writes nothing more to the file, not even a WAL checkpoint (Job rule 16).
         copy = nil
         file?.removeRingDraft()
         send(.ended(fault.map { file?.setAsideIfDamaged($0) ?? $0 }))
     }
 
     private func run(_ items: [Item], _ send: (Report) -> Void) throws {
-        // `serve` follows all orders before it reads the file, and a read must not meet a mark that was ordered later.
+        // Split at a thaw: `serve` runs all orders before any read, and a read must not see a later redo checkpoint.
         if let thaw = items.dropLast().firstIndex(where: { if case .thaw = $0 { true } else { false } }) {
             try run(Array(items[...thaw]), send)
             return try run(Array(items[(thaw + 1)...]), send)
@@ -128,9 +130,11 @@ final class JobDiskWorker: @unchecked Sendable {
             self.settings = settings
             try copy.database.adopt(settings.database(isInMemory: file == nil))
         }
+
         let isTidied = try follow(items, copy, send)
         let vanished = isTidied ? file?.vanishedPath(hasRing: copy.storedCheckpoint != nil) : nil
         if let vanished { send(.vanished(path: vanished)) }
+
         for item in items {
             switch item {
             case .readPart(let transfer, let offset): send(.part(try part(transfer, at: offset, copy)))
@@ -202,6 +206,7 @@ extension JobDiskWorker {
         let hasRoom = statistics.shortage == nil && !space.isTight && settings.bytesMax == nil
         statistics.allowsRing = file != nil && hasRoom && copy.machine.last.number > 0
         send(.done(results, written: written, statistics))
+
         deleteUnusedRing(copy)
         logFileBytes = max(logFileBytes, copy.database.logBytes)
         if copy.log.state.members.since != checkpointedMembers { isWALCheckpointDue = true }
@@ -212,7 +217,7 @@ extension JobDiskWorker {
         }
     }
 
-    /// On a full disk settling goes on, as it makes room; failing that, reading does (Job rule 15).
+    /// On a full disk, retries without new jobs, since settling frees room, and then with reads only (Job rule 15).
     private func transactAlone(_ tasks: [JobTask], _ copy: JobDatabase) throws(DatabaseFault) -> JobResults {
         let before = copy.log.state
         statistics.shortage = try shortage(copy)
@@ -262,7 +267,7 @@ extension JobDiskWorker {
         try noteCommit(of: tasks, nil, written: copy.checkpoint?.write, copy, send)
     }
 
-    /// Makes the ring from its draft, and stores the mark if that succeeds.
+    /// Makes the ring from its draft, and stores the redo checkpoint if that succeeds.
     private func store(_ checkpoint: RedoCheckpoint, _ copy: JobDatabase) throws(DatabaseFault) -> Result<
         SyncedFile, HostFile.Fault
     > {
@@ -271,6 +276,7 @@ extension JobDiskWorker {
         mayHaveRing = true
         let ring = Result { () throws(HostFile.Fault) in try file.makeRing(of: checkpoint.generation) }
         guard case .success = ring else { return ring }
+
         try copy.stage(checkpoint: checkpoint)
         try copy.commit()
         isWALCheckpointDue = true
@@ -306,7 +312,7 @@ extension JobDiskWorker {
         }
     }
 
-    /// Without room the file and its log stay as they are; what is in them is safe.
+    /// Ignores a full disk. The file and its log then stay as they are, and their contents are safe.
     private func unlessFull(_ copy: JobDatabase, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
         do throws(DatabaseFault) {
             try body()
@@ -352,11 +358,12 @@ extension JobDiskWorker {
             try copy?.database.checkpoint(emptiesLog: true)
             try file.compacted.prepare()
             try copy?.database.writeCompactCopy(to: file.compacted.path)
-            // Opening it changes its kind of journal, which syncs it.
+            // Opening the copy changes its journal mode, which syncs it.
             try Database(file.compacted.path).checkpoint(emptiesLog: true)
         } catch let fault as DatabaseFault where fault.kind == .full && copy?.database.isInTransaction == false {
             return
         }
+
         copy = nil
         try file.replace(with: file.compacted)
         copy = try JobDatabase(try Database(file.path, settings.database(isInMemory: false)), partition)

@@ -2,7 +2,7 @@ import Reactor
 
 // The checks and repairs of the write-ahead log that come before SQLite may read it.
 extension JobFile {
-    /// Makes the file if there is none, for its owner alone. Damaged files are left unchanged.
+    /// Creates a missing file, accessible only to its owner, or checks an existing one. Damaged files stay unchanged.
     func prepare() throws {
         guard exists else {
             if hasLogOrRing { _ = setAside(as: .givenUp) }
@@ -37,8 +37,9 @@ extension JobFile {
         return scanner
     }
 
-    /// Copies, syncs and renames the log. After a failed sync, Linux takes pages for written that are not on the disk,
-    /// and all later commits would be lost with them (Job rule 16). Without room for a copy, it is written over itself.
+    /// Copies, syncs and renames the log. After a failed sync, Linux treats pages as written although they are not on
+    /// disk, and all later commits would be lost with them (Job rule 16). Without room for a copy, the log is
+    /// overwritten in place.
     ///
     /// A torn end is cut off, so that its frames cannot mix with those of the next crash.
     private func rewriteLog(keeping count: Int) throws(HostFile.Fault) {

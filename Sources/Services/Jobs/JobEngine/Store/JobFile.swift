@@ -1,12 +1,11 @@
 package import Cluster
 import Reactor
 
-/// The file of a partition while it is closed: what happens to it before it is opened, and when it is damaged or
-/// replaced. All of it blocks.
+/// Operations on a partition's closed file: preparing it, setting it aside and replacing it. All methods block.
 package struct JobFile: Sendable {
     package let path: String
 
-    /// Why a file has another name. Such files are never deleted (Job rule 17).
+    /// The reason a file was set aside under another name. Such files are never deleted (Job rule 17).
     enum Aside: String {
         case damaged
         case givenUp = "given-up"
@@ -22,20 +21,20 @@ package struct JobFile: Sendable {
         path = "\(folder)/jobs-\(number).sqlite"
     }
 
-    /// Where SQLite keeps what it has not written into the database yet.
+    /// The path of SQLite's write-ahead log.
     var log: String { path + "-wal" }
 
-    /// See `RedoCore`. It counts only while the database has a mark.
+    /// The path of the ring (see `RedoCore`). It matters only while the database has a redo checkpoint.
     var ring: String { path + "-redo" }
 
     package var exists: Bool { HostFile.status(of: path) != nil }
 
     package var hasLogOrRing: Bool { HostFile.status(of: log) != nil || HostFile.status(of: ring)?.isFile == true }
 
-    /// Where a file is put together that is to take this one's place.
+    /// Where a replacement for this file is assembled.
     var incoming: JobFile { JobFile(path: path + ".incoming") }
 
-    /// Where the file of a backup waits until the record of founders names its log.
+    /// Where the file of a backup waits until the manifest names its log.
     package var restored: JobFile { JobFile(path: path + ".restored") }
 
     /// Where a copy without free pages is written.
@@ -63,7 +62,7 @@ package struct JobFile: Sendable {
 
     func removeRingDraft() { DraftFile.removeLeftover(of: ring) }
 
-    /// Turns the draft into the ring. The database must have no mark.
+    /// Turns the draft into the ring. The database must have no redo checkpoint.
     func makeRing(of generation: UInt64) throws(HostFile.Fault) -> SyncedFile {
         defer { removeRingDraft() }
         let file = try SyncedFile(prepared: ring)
@@ -76,8 +75,8 @@ package struct JobFile: Sendable {
         get throws(HostFile.Fault) { HostFile.status(of: log) == nil ? false : try StoredFile(log).count > 0 }
     }
 
-    // The database always goes before its log and its ring. After a crash in between the node finds no file, and knows
-    // that it has lost one. A database without its log would look sound, and lack what it had acknowledged.
+    // The database is always removed before its log and its ring. After a crash in between the node finds no file, and
+    // knows that it has lost one. A database without its log would look sound, and lack what it had acknowledged.
 
     package func remove() {
         HostFile.remove(path)

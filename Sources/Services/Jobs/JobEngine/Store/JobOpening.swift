@@ -2,8 +2,8 @@ package import Cluster
 package import Raft
 import Reactor
 
-/// Which copy is to be opened, and what may be made of the file that is found. A missing file is never permission to
-/// begin: an empty queue would stand in for a full one (Job rule 3).
+/// Says which copy to open, and how an existing file may be used. A missing file alone never permits starting a new
+/// log: an empty queue would replace a full one (Job rule 3).
 package struct JobOpening: Sendable {
     package enum Purpose: Sendable {
         /// The file has to be a copy of this log.
@@ -44,7 +44,7 @@ package struct JobOpening: Sendable {
         return copy
     }
 
-    /// Returns its new name, if it is worth keeping.
+    /// Sets a used file aside and returns its new name. An unused file is deleted.
     private func retire(_ file: JobFile, wasUsed: Bool) -> String? {
         guard !wasUsed else { return file.setAside(as: .givenUp) }
         file.remove()
@@ -70,6 +70,7 @@ package struct JobOpening: Sendable {
             try? copy.machine.rebuildFailures()
             if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }
             guard copy.log.state.log != log else { return copy }
+
             wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.
             let isOrphan = copy.log.state.log == nil && copy.machine.last.number > 0

@@ -9,7 +9,7 @@ package struct JobSalvage: Sendable {
     package private(set) var jobs = 0
     /// Jobs that the queues had counted and that are gone, or have lost their payloads.
     package private(set) var lost = 0
-    /// The numbers of durable groups that are empty now.
+    /// The numbers of durable databases that are empty now.
     package private(set) var lostGroups: [UInt8] = []
     /// The latest changes, which were only in the log or the ring, could not all be applied. `lost` omits them.
     package private(set) var lacksLatest = false
@@ -30,6 +30,7 @@ package struct JobSalvage: Sendable {
             let old = try Database(damaged.path)
             let new = try Database(file.incoming.path)
             try rebuild(try JobDatabase(new, partition), from: old)
+
             let ring = (try? damaged.readRing()) ?? []
             do {
                 try replay(ring, from: old, to: new, partition)
@@ -51,6 +52,7 @@ package struct JobSalvage: Sendable {
         for (table, key) in [("attempts", "job"), ("tags", "hash"), ("keys", "queue")] {
             try Rows(table, key: key, from: old, to: new).copy()
         }
+
         let isRaised = try JobSchema.isRaised(old)
         if isRaised {
             try copy.machine.raise()
@@ -65,6 +67,7 @@ package struct JobSalvage: Sendable {
             try groups?.empty(lostGroups)
         }
         if try JobSchema.hasSteps(old) { try Self.copySteps(from: old, to: copy.machine) }
+
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = try new.prepare("SELECT total(\(states)) FROM queues").first { $0.int(0) } ?? 0
         let tables = copy.machine.tables
@@ -78,15 +81,17 @@ package struct JobSalvage: Sendable {
             }
         }
         lost = max(0, counted - jobs)
+
         if isRaised { try Self.repairPlans(in: new, tables) }
         try new.execute(Self.repairs)
-        // No group has this log, so the file can only found a new one.
+        // No Raft group has this log id, so the file can only found a new log.
         copy.log.state.log = 0
         try copy.log.save()
         try new.execute("COMMIT")
     }
 
-    /// Applies the entries and the ring's writes that the damaged file had not, as far as they follow without a gap.
+    /// Applies the entries and the ring's writes that the damaged file had not applied, as far as they follow without a
+    /// gap.
     private mutating func replay(_ ring: [UInt8], from old: Database, to new: Database, _ partition: JobPartitionID)
         throws
     {
@@ -96,12 +101,14 @@ package struct JobSalvage: Sendable {
         try Rows("vote", key: "id", from: old, to: new).copy(1, 1)
         try Rows("entries", key: "number", from: old, to: new).copy(Int(clamping: state.applied.index.next.rawValue))
         let copy = try JobDatabase(new, partition)
+
         let count = { copy.machine.queues.rows.flatMap(\.counts).reduce(0, +) }
         let before = count()
         let found = checkpoint.map { RedoCodec.writes(in: ring, of: RedoLimits().ringBytes, after: $0) }
         let fits = try copy.stage(replaying: found?.writes ?? []) { task throws(DatabaseFault) in try run(task, copy) }
         if !fits || found?.damage != nil { lacksLatest = true }
         if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }
+
         try copy.log.clear()
         copy.log.state.log = 0
         try copy.saveAll()
@@ -126,7 +133,7 @@ package struct JobSalvage: Sendable {
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
     private static func copySteps(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
-        // Before the rows are there, so that they keep their checksums.
+        // Upgrade before copying the rows, so that they keep their checksums.
         if try JobSchema.areStepsRaised(old) { try machine.raiseSteps() }
         let new = machine.database
         let steps = try machine.stepsForWriting()
@@ -210,7 +217,7 @@ package struct JobSalvage: Sendable {
             try copy(middle + 1, right, splits: splits - 1)
         }
 
-        /// False: it ran into damage.
+        /// Returns false if the scan ran into damage.
         private func scan(_ select: Statement, reached key: inout Int) throws(DatabaseFault) -> Bool {
             var failure: DatabaseFault?
             let rows: [Void]? = try? select.prefix { row in

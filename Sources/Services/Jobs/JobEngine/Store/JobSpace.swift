@@ -10,12 +10,12 @@ struct JobSpace {
     private let free: Int
     private let settings: JobStoreSettings
 
-    /// The size of the write-ahead log that triggers a checkpoint. With a longer log, hot pages are written less often,
-    /// but each checkpoint takes longer.
+    /// The size of the write-ahead log that triggers a WAL checkpoint. With a longer log, hot pages are written less
+    /// often, but each checkpoint takes longer.
     static let logBytesMax = 16 << 20
     private static let logBytesMin = 256 << 10
-    /// A log is emptied after so many seconds without a change, unless it is this short: a file that has to grow takes
-    /// longer to sync.
+    /// A log is emptied after this many seconds without a change, unless it is this short: a file that has to grow
+    /// takes longer to sync.
     private static let idleTime = 5
     private static let idleLogBytes = 1 << 20
     /// Free pages that a file keeps for new jobs while the disk has room: this much, or a quarter of the file.
@@ -26,7 +26,7 @@ struct JobSpace {
     /// Compacting holds the partition up, so a file with more jobs than this waits until the disk is nearly full.
     private static let compactBytesMax = 256 << 20
 
-    /// - Parameter free: on the disk; nil if the system does not say.
+    /// - Parameter free: the free disk space, or nil if the system does not report it.
     init(free: Int?, _ settings: JobStoreSettings) {
         self.free = free ?? .max
         self.settings = settings

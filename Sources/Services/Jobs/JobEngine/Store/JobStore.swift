@@ -7,7 +7,7 @@ package import Reactor
 /// The store defers all work to the end of the loop's turn, so the commands of a turn share one write and one message,
 /// and no callback runs during a call.
 package final class JobStore {
-    /// Nil: ask the leader.
+    /// A nil answer means that the caller should ask the leader.
     package typealias Completion = (JobAnswer?) -> Void
 
     package enum Event {
@@ -17,7 +17,7 @@ package final class JobStore {
         /// The role, the members, or something that an operator should know has changed.
         case changed
         case fault(RaftFault)
-        /// The partition's time was ahead by so many milliseconds, and has been set back.
+        /// The partition's time was ahead by this many milliseconds, and has been set back.
         case rewound(by: UInt64)
         /// A member found this copy's snapshot damaged.
         case snapshotRejected
@@ -39,13 +39,13 @@ package final class JobStore {
     private let file: JobFile?
     /// The last failure since a ring worked, with its monotonic time.
     private var ringFailure: (reason: String, time: UInt64)?
-    /// The end of the database's thread, while it waits for the ring's last batch.
+    /// The disk thread's `ended` report, held back until the ring's last batch has finished.
     private var heldEnd: JobDiskWorker.Report?
     private var transfers: SnapshotTransfers
     /// The backups that are reading the file, each with the monotonic time at which it is given up.
     private var backups: [UInt64: UInt64] = [:]
     private let loop: EventLoop
-    /// Nil: closing or closed.
+    /// Nil once the store starts closing.
     private var thread: WorkThread<JobDiskWorker.Item>?
     private var timer: LoopTimer?
     private var tell: (Event) -> Void = { _ in }
@@ -84,7 +84,7 @@ package final class JobStore {
 
     /// Heartbeats leave at multiples of this many milliseconds, so those of all partitions travel together.
     private static let beatGrid: UInt64 = 100
-    /// Milliseconds between two pieces of a backup.
+    /// The longest pause allowed between two pieces of a backup, in milliseconds.
     private static let backupPauseMax: UInt64 = 30_000
     /// Milliseconds after a failure within which a busy copy tries its ring again.
     private static let ringTroubleTime = UInt64(RedoLimits().failureTicks + 2 * RedoLimits().windowTicks) * 1_000
@@ -93,7 +93,7 @@ package final class JobStore {
 
     private static func raftSettings(_ store: JobStoreSettings) -> RaftSettings {
         var settings = RaftSettings()
-        // Short of the grid, so that a late timer skips no beat.
+        // Shorter than `beatGrid`, so that a late timer skips no heartbeat.
         settings.heartbeat = 60
         settings.transferInterval = 3_000
         settings.absenceMax = 3_600_000
@@ -105,7 +105,7 @@ package final class JobStore {
         return settings
     }
 
-    /// Opens the file on another thread, and calls `completion` on the loop. The store rests until `start`.
+    /// Opens the file on another thread, and calls `completion` on the loop. The store is idle until `start`.
     package static func open(
         _ opening: JobOpening, _ settings: JobStoreSettings, drafts: RingDrafts, loop: EventLoop,
         completion: @escaping (Result<JobStore, JobStoreFault>) -> Void
@@ -133,6 +133,7 @@ package final class JobStore {
         self.loop = loop
         self.drafts = drafts
         file = opening.file
+
         do throws(UVError) {
             thread = try WorkThread { [store = LoopBound(self, on: loop)] items in
                 storage.work(items) { report in loop.execute { store.value.take(report) } }
@@ -148,7 +149,7 @@ package final class JobStore {
         flushSoon()
     }
 
-    /// `ended` follows.
+    /// Starts closing the store. The event `ended` follows.
     package func close() { close(isDiverged: false) }
 
     private func close(isDiverged: Bool) {
@@ -210,7 +211,7 @@ extension JobStore {
         return latestTicket
     }
 
-    /// Another voter is about to lead, if there is one.
+    /// With other voters, one of them is about to take over, so the caller should ask the leader.
     private var answerWithoutDisk: JobAnswer? { replica.raft.members.voters.count > 1 ? nil : .refused(.storageFailed) }
 
     private func answerAll(_ answer: JobAnswer?) {
@@ -226,7 +227,7 @@ extension JobStore {
 
     package func adopt(_ settings: JobStoreSettings) {
         guard settings != replica.settings, !replica.isDiskHung else { return }
-        // Under a mark, the new limits would be noticed only at the next commit.
+        // While a ring is in use, the new limits would be noticed only at the next commit.
         if (settings.diskReserve, settings.bytesMax) != (replica.settings.diskReserve, replica.settings.bytesMax) {
             redo.dropRing()
             driveDisks()
@@ -423,9 +424,9 @@ extension JobStore {
         return replica.raft.role == .leader ? (deadline + Self.beatGrid - 1) / Self.beatGrid * Self.beatGrid : deadline
     }
 
-    /// Never puts the timer off: on a busy loop it would not come due at all.
+    /// Only moves the timer earlier. On a busy loop, a timer that kept being postponed would never fire.
     private func setTimer(to due: UInt64) {
-        // A follower's election is nearly always put off, so it first looks at a time when the loop wakes anyway.
+        // Election deadlines are nearly always postponed, so check first on the grid, when the loop wakes anyway.
         let deadline = due > now + Self.beatGrid ? due - due % Self.beatGrid : due
         guard deadline < wakeAt else { return }
         wakeAt = deadline
@@ -451,11 +452,13 @@ extension JobStore {
         guard thread != nil else { return }
         let work = replica.takeWork(at: moment)
         guard !work.isDiverged else { return close(isDiverged: true) }
+
         redo.take(work.tasks, isAwaited: work.isAwaited)
         driveDisks()
         for member in work.snapshots { beginTransfer(for: member) }
         if !transfers.all.isEmpty, replica.raft.role != .leader { endTransfers { _ in true } }
         setTimer(to: min(raftDeadline, read { $0.deadline }))
+
         for (member, message) in work.messages { tell(.send(message, to: member)) }
         if let lead = work.rewoundBy { tell(.rewound(by: lead)) }
         for fault in work.faults { tell(.fault(fault)) }
@@ -463,6 +466,7 @@ extension JobStore {
         for (ticket, answer) in work.answers { waiting.removeValue(forKey: ticket)?(answer) }
         if read({ $0.isDiskHung }) { answerAll(answerWithoutDisk) }
         if !work.ready.isEmpty { tell(.ready(work.ready)) }
+
         let shortage = statistics.shortage
         guard read({ told?.describes($0, shortage: shortage) }) != true else { return }
         told = read { Outline($0, shortage: shortage) }

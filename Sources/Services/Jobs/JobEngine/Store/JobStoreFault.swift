@@ -10,14 +10,14 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
     case foreign
     /// Damage that SQLite would not notice, in words for the operator.
     case damaged(String)
-    /// The file was damaged and lies under another name now (Job rule 17).
+    /// The file was damaged and has been renamed (Job rule 17).
     case setAside(String, cause: String? = nil)
-    /// The file belonged to no log, or to one that an operator has given up, and lies under another name now.
+    /// The file belonged to no log, or to one that an operator has given up, and has been renamed.
     case givenUp(String)
-    /// The copy differed from the others, and lies under another name now (Job rule 41).
+    /// The copy differed from the others, and has been renamed (Job rule 41).
     case diverged(String)
     case missing
-    /// The system gives no thread.
+    /// A thread could not be started.
     case thread(String)
 
     package var description: String {
@@ -60,7 +60,7 @@ package enum JobStoreFault: Error, Hashable, CustomStringConvertible {
         }
     }
 
-    /// Runs calls of databases and files that throw faults of their own.
+    /// Runs `body`, and converts database and file faults to `JobStoreFault`.
     static func catching<Value>(_ body: () throws -> Value) throws(JobStoreFault) -> Value {
         do {
             return try body()

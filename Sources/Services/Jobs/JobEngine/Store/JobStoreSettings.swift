@@ -24,15 +24,15 @@ package struct JobStoreSettings: Hashable, Sendable {
     package init() {}
 }
 
-/// Counts since the store was opened, and sizes as they are.
+/// Counters since the store was opened, and current sizes.
 package struct JobStoreStatistics: Hashable, Sendable {
     /// Transactions that changed something, each with one sync.
     package var commits = 0
-    /// With the write-ahead log.
+    /// Includes the write-ahead log.
     package var fileBytes = 0
-    /// Why there is no room for new jobs; nil: there is.
+    /// Why there is no room for new jobs, or nil if there is room.
     package var shortage: String?
-    /// Free bytes of the disk. Nil: the system does not say, or the store is in memory.
+    /// Free disk space. Nil if the system does not report it, or the store is in memory.
     package var freeBytes: Int?
     /// Free pages of the file, as of the last second.
     package var spareBytes = 0
@@ -41,7 +41,7 @@ package struct JobStoreStatistics: Hashable, Sendable {
 
     package init() {}
 
-    /// Whether durable groups of so many bytes may grow. Emptying them takes room too: pops are logged, and a
+    /// Whether durable databases of this total size may grow. Emptying them takes room too: pops are logged, and a
     /// compaction writes a second copy before the first goes.
     package func hasRoom(forGroupsOf bytes: Int, reserve: Int) -> Bool {
         shortage == nil && freeBytes.map { $0 + spareBytes >= reserve + 2 * bytes } ?? true

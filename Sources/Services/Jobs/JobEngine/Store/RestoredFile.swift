@@ -2,15 +2,15 @@ package import Cluster
 package import Raft
 import Reactor
 
-/// A partition's file out of a backup, on its way to this disk. It is not used before the record of founders names its
-/// log (see `JobOpening`), so a restore that is cut short changes nothing. All of it blocks.
+/// Receives a partition's file from a backup. The file is not used until the manifest names its log (see `JobOpening`),
+/// so an interrupted restore changes nothing. All methods block.
 package final class RestoredFile: @unchecked Sendable {
-    // Has one user at a time, who hands it on with the work.
+    // Used by one thread at a time, and handed over with the work.
 
     private let file: JobFile
     private let partition: JobPartitionID
     private var draft: DraftFile?
-    /// Keys of durable groups, after `finish`. Nil: the file has no such group.
+    /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var groupKeys: Int?
     /// Whether the file has version 6 of the tables, after `finish`.
     package private(set) var needsGate = false
@@ -36,14 +36,15 @@ package final class RestoredFile: @unchecked Sendable {
     /// Checks every page, and makes the file the beginning of a new log, without the votes, terms and members of the
     /// old one.
     ///
-    /// - Parameter now: milliseconds since 1970. Lease tokens go on from the microsecond, which is above all that the
-    ///   old cluster has given out, also after the backup.
+    /// - Parameter now: milliseconds since 1970. Lease tokens continue from this time in microseconds, which is higher
+    ///   than any token that the old cluster issued, even after the backup.
     package func finish(log: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
         try JobStoreFault.catching {
             try draft?.commit()
             let database = try Database(file.path)
             try JobSchema.migrate(database, partition)
             losses = try JobDamage(in: database)
+
             try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
             try losses.remove(from: database)
@@ -52,6 +53,7 @@ package final class RestoredFile: @unchecked Sendable {
             groupKeys = try DurableTables(database)?.restore(at: now)
             needsGate = try JobSchema.areStepsRaised(database)
             try database.execute("COMMIT;")
+
             try JobDatabase(database, partition).found(log, as: own)
             try database.checkpoint(emptiesLog: true)
         }

@@ -15,7 +15,7 @@ struct WALScanner {
     private static let frameHeaderBytes = 24
     /// The lowest bit of the stored number says that checksums read big-endian words.
     private static let magic: UInt32 = 0x377F_0682
-    /// The size that `Database` uses. It stands in for that of a bad header.
+    /// The page size that `Database` uses. It is assumed if the header is bad.
     static let usualPageBytes = 4_096
 
     let frameBytes: Int
@@ -23,7 +23,7 @@ struct WALScanner {
     private(set) var validBytes = 0
     private(set) var isDamaged = false
 
-    /// Nil if the header is bad. Frames with other salts are left over from before a checkpoint.
+    /// Nil if the header is bad. Frames with other salts are left over from before a WAL checkpoint.
     private let headerSalts: UInt64?
     private let isBigEndian: Bool
     private var offset = headerBytes

@@ -36,7 +36,7 @@ extension JobAnswer {
         return writer.bytes
     }
 
-    /// About how many bytes it takes.
+    /// The approximate encoded size.
     package var byteCount: Int {
         switch self {
         case .leased(let jobs): jobs.reduce(256) { $0 + 256 + $1.payload.count }

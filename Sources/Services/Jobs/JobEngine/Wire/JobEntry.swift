@@ -9,14 +9,14 @@ package import Cluster
 package struct JobEntry: Hashable, Sendable {
     /// Milliseconds since 1970 by the leader's clock (Job rule 19); 0 until it has arrived there.
     package var time: UInt64
-    /// Nil: a request that does no harm when it comes twice.
+    /// Nil if the request is safe to repeat.
     package var id: WriteID?
     package var command: JobCommand
 
     static let format: UInt8 = 1
     /// The entry that gives a file the tables of version 3 (Job rule 46).
     static let raise: [UInt8] = [format, 11]
-    /// The entry that gives it those of version 6 (Job rule 63).
+    /// The entry that gives a file the tables of version 6 (Job rule 63).
     static let raiseSteps: [UInt8] = [format, 21]
     static let kindMax = Kind.waitForAny.rawValue
     private static let noID = WriteID(high: 0, low: 0)

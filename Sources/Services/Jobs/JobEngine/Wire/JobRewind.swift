@@ -10,7 +10,7 @@ package struct JobRewind: Hashable, Sendable {
     /// Jobs that were enqueued after this time of the partition wait for a duration, not for a date.
     var relativeSince: UInt64
 
-    /// Follows that of `JobTick`.
+    /// The next kind after `JobTick.kind`.
     static let kind: UInt8 = 10
 
     var bytes: [UInt8] {

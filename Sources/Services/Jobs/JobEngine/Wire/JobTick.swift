@@ -1,7 +1,7 @@
 package import Cluster
 
-/// The entry by which a leader lets time pass: due jobs become ready, leases end, old jobs go. It carries all that
-/// comes from the leader's clock and settings, so that every copy does the same (Job rule 18).
+/// The entry with which a leader advances time: due jobs become ready, leases expire, and old jobs are dropped. It
+/// carries every input from the leader's clock and settings, so that all copies do the same (Job rule 18).
 ///
 ///     tick  format 1 | kind 1 | time 8 | leases may end 1 | retention | first queue to clear
 package struct JobTick: Hashable, Sendable {
@@ -10,7 +10,7 @@ package struct JobTick: Hashable, Sendable {
     package var leasesMayEnd: Bool
     /// The default for queues that have no retention of their own, from this entry on.
     package var retention: JobRetention
-    /// Old jobs are dropped from this queue on. Nil: none are.
+    /// The index of the first queue from which to drop old jobs. If nil, none are dropped.
     package var oldPlace: Int?
 
     /// Follows the kinds of `JobEntry`.

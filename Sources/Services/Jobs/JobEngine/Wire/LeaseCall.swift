@@ -10,10 +10,10 @@ package struct LeaseCall: Hashable, Sendable {
     package var waits: Bool
     /// Milliseconds that the worker has waited.
     package var waited: UInt32
-    /// It is sent to so many nodes, and this is the `place`th of them, from 0.
+    /// The number of nodes that the call is sent to. `place` is the receiver's index among them.
     package var nodes: UInt16
     package var place: UInt16
-    /// In the order in which they are looked at.
+    /// The partitions to try, in order.
     package var parts: [Part]
 
     package struct Part: Hashable, Sendable {
