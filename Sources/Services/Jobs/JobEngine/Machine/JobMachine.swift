@@ -132,8 +132,9 @@ extension JobMachine {
     func stepsForWriting() throws(DatabaseFault) -> StepTable {
         if let steps { return steps }
         try JobSchema.addSteps(database)
-        groups = groups == nil ? try DurableTables(database) : groups
+        let durable = groups == nil ? try DurableTables(database) : groups
         steps = try StepTable(database)
+        groups = durable
         guard let steps else { preconditionFailure("the table of steps was not created") }
         return steps
     }

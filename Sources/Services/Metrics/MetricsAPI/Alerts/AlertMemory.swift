@@ -29,8 +29,8 @@ struct AlertMemory {
             starts[id] = (boot, starts[id].map { Array($0.times.suffix(Self.restartsMax - 1)) + [now] } ?? [])
         }
         guard isEvaluator != self.isEvaluator else { return }
-        // Trouble that this node saw in its last turn may have ended since, so each rule's wait starts again.
         self.isEvaluator = isEvaluator
+        // Trouble that this node saw in its last turn may have ended since, so each rule's wait starts again.
         book = AlertBook()
         figures = AlertFigures()
     }
