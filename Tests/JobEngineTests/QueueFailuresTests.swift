@@ -73,9 +73,21 @@ struct QueueFailuresTests {
         try step("nap", .wait(early.token, until: .after(9_000)), of: early)
         let job = try begin(steps: 1)
         #expect(summary == "type mail after 1 step, latest error: E")
+        try restart()
+        #expect(summary == "type mail after 1 step, latest error: E")
 
         try step("next", waits ? .wait(job.token, until: .after(9_000)) : .save(job.token, result: nil), of: job)
         #expect(summary == nil && jobs.machine.waitCounts == ["q": waits ? 2 : 1])
+        try restart()
+        #expect(summary == nil)
+    }
+
+    @Test func aRestartKeepsAStreakWhoseRetriesAreReadyOrRunning() throws {
+        try fail(2)
+        try jobs.pass(60_000)
+        _ = try jobs.lease(1)
+        try restart()
+        #expect(summary != nil && jobs.count(.retrying) == 0)
     }
 
     @Test func aStreakEndsWithTheLastOfItsEightLatestJobs() throws {

@@ -3,14 +3,15 @@ import Reactor
 // Feeds `QueueFailures`. Nothing here changes the tables, so it is safe for copies to track different failures.
 
 extension JobMachine {
-    /// `rebuildFailures` samples at most this many queues, and this many retrying and completed jobs in each.
+    /// The sample of `rebuildFailures`: queues, their jobs of each unfinished state, their completed jobs, and steps.
     private static let sampledQueuesMax = 100
-    private static let sampledRetriesMax = 128
+    private static let sampledJobsMax = 128
     private static let sampledCompletionsMax = 1_000
+    private static let sampledStepsMax = 256
 
-    func noteFailure(of job: JobRow, _ error: JobError, isFirstAttempt: Bool) throws(DatabaseFault) {
+    func noteFailure(of job: JobRow, _ error: JobError) throws(DatabaseFault) {
         let queue = queues.name(of: job.queue)
-        failures.noteFailure(of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: isFirstAttempt)
+        failures.noteFailure(of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: job.attempt == 1)
     }
 
     /// Notes that the job has completed or reached a new step. Call it before storing the step, which can change the
@@ -27,23 +28,37 @@ extension JobMachine {
 
     /// Rebuilds the streaks from a newly opened file, so that a restart does not make a failing queue look healthy.
     func rebuildFailures() throws(DatabaseFault) {
-        let retrying = queues.rows.filter { $0[.retrying] > 1 }.sorted { $0[.retrying] > $1[.retrying] }
-        for queue in retrying.prefix(Self.sampledQueuesMax) {
+        let suspects = queues.rows.filter { $0.failed > 1 }.sorted { $0[.retrying] > $1[.retrying] }
+        guard !suspects.isEmpty else { return }
+        let progress = try steps?.latestProgress(max: Self.sampledStepsMax) ?? []
+        for queue in suspects.prefix(Self.sampledQueuesMax) {
+            let failed = try sampleFailedJobs(in: queue.id)
+            guard failed.count > 1 else { continue }
             let completedAt = try latestCompletions(in: queue.id)
-            var failed: [(job: JobRow, error: JobError)] = []
-            for position in try tables.first(Self.sampledRetriesMax, .retrying, in: queue.id) {
-                guard let job = try findJob(position.id), job.ending == .failed else { continue }
-                let attempts = try notes.attempts(of: job.id)
-                // The first attempt may no longer be kept.
-                let firstFailedAt = attempts.last { $0.number == 1 }?.endedAt ?? job.enqueuedAt
-                guard firstFailedAt > completedAt[job.type, default: 0] else { continue }
-                failed.append((job, attempts.last?.error ?? JobError()))
-            }
-
-            for (job, error) in failed.sorted(by: { $0.job.startedAt < $1.job.startedAt }) {
-                try noteFailure(of: job, error, isFirstAttempt: true)
+            for (job, since, error) in failed where since > completedAt[job.type, default: 0] {
+                let kind = try kind(of: job)
+                if progress.contains(where: { $0.queue == queue.id && $0.kind == kind && $0.at >= since }) { continue }
+                failures.noteFailure(of: job.id, kind, in: queue.name, error, isFirstAttempt: true)
             }
         }
+    }
+
+    /// Returns unfinished jobs whose last attempt failed, the latest last. `since` is the end of the first attempt.
+    private func sampleFailedJobs(
+        in queue: QueueID
+    ) throws(DatabaseFault) -> [(job: JobRow, since: UInt64, error: JobError)] {
+        var failed: [(job: JobRow, since: UInt64, error: JobError)] = []
+        for state in [JobState.retrying, .ready, .held, .leased] {
+            for position in try tables.first(Self.sampledJobsMax, state, in: queue) {
+                guard let job = try? findJob(position.id), job.attempt > (state == .leased ? 1 : 0) else { continue }
+                let attempts = try notes.attempts(of: job.id)
+                guard let last = attempts.last, last.ending == .failed else { continue }
+                // The first attempt may no longer be kept.
+                let since = attempts.last { $0.number == 1 }?.endedAt ?? job.enqueuedAt
+                failed.append((job, since, last.error ?? JobError()))
+            }
+        }
+        return failed.sorted { $0.job.startedAt < $1.job.startedAt }
     }
 
     /// Returns the time of the latest sampled completion of each job type.

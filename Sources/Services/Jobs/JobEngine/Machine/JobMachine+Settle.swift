@@ -97,7 +97,7 @@ extension JobMachine {
         job.lostCount = 0
         queues[queues.place(of: job.queue)].failed += 1
         // A final failure is the worker's deliberate choice, and no sign of a broken handler.
-        if !isFinal { try noteFailure(of: job, error, isFirstAttempt: job.attempt == 1) }
+        if !isFinal { try noteFailure(of: job, error) }
         if isFinal || job.attempt >= job.head.attemptsMax {
             try bury(&job, error)
         } else {

@@ -17,6 +17,7 @@ final class StepTable {
     private let deleteAll: Statement
 
     private static let isWaiting = "steps.state = \(JobStep.State.waiting.rawValue)"
+    private static let isFinished = "NOT \(isWaiting) AND (steps.is_wait = 0 OR steps.until IS NOT NULL)"
     /// Rows that `sumAllRows` holds in memory.
     private static let rowsPerPage = 1_000
 
@@ -41,8 +42,7 @@ final class StepTable {
             SELECT size - length(payload) - ifnull(length(result), 0)
             FROM jobs JOIN bodies USING (id) LEFT JOIN notes USING (id) WHERE id = ? AND NOT (\(JobTables.isLost))
             """)
-        countFinished = try database.prepare(
-            "SELECT count(*) FROM steps WHERE job = ? AND NOT \(Self.isWaiting) AND (is_wait = 0 OR until IS NOT NULL)")
+        countFinished = try database.prepare("SELECT count(*) FROM steps WHERE job = ? AND \(Self.isFinished)")
         measure = try database.prepare(
             """
             SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result))
@@ -68,6 +68,21 @@ final class StepTable {
     /// Counts results and ended waits. A notification that came before its wait says nothing of the job's progress.
     func finishedCount(of id: JobID) throws(DatabaseFault) -> Int {
         try countFinished.bind(id.rawValue).first { $0.int(0) } ?? 0
+    }
+
+    /// Returns the work that ended with each result and open wait among the latest `max` rows.
+    func latestProgress(max: Int) throws(DatabaseFault) -> [(queue: QueueID, kind: QueueFailures.Kind, at: UInt64)] {
+        let select = try database.prepare(
+            """
+            SELECT queue, type, latest.at,
+                (SELECT count(*) FROM steps WHERE job = latest.job AND number < latest.number AND \(Self.isFinished))
+            FROM (SELECT job, number, at, is_wait = 0 OR \(Self.isWaiting) AS counts
+                FROM steps ORDER BY rowid DESC LIMIT ?) AS latest
+            CROSS JOIN jobs ON id = latest.job WHERE counts
+            """)
+        return try select.bind(max).all {
+            (QueueID(rawValue: $0.int(0)), QueueFailures.Kind(type: $0.text(1), finishedSteps: $0.int(3)), $0.uint(2))
+        }
     }
 
     /// `bytes`: the sum of `JobStep.size`.
