@@ -5,7 +5,7 @@ import Web
 
 /// `POST /v1/jobs` and `POST /v1/jobs/batch`.
 enum EnqueueHandlers {
-    /// Payloads of a batch together, unless a single one may be longer.
+    /// The limit on a batch's total payload bytes, unless `jobs.payloadMax` is higher.
     static let batchMax = 4 << 20
     /// The bytes allowed in a request body in addition to the payload.
     private static let envelopeMax = (64 << 10) + JobLimits.planBytesMax
@@ -30,7 +30,7 @@ enum EnqueueHandlers {
         }
     }
 
-    /// The jobs of one queue are enqueued together or not at all; of several queues each stands for itself.
+    /// The jobs for one queue are enqueued atomically. Different queues succeed or fail independently.
     static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
@@ -41,6 +41,7 @@ enum EnqueueHandlers {
             return jobs
         }
         guard let jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+
         let shares = Share.deal(jobs)
         let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0) }
         for share in shares {
@@ -57,10 +58,10 @@ enum EnqueueHandlers {
     private struct Share: Sendable {
         let queue: String
         var jobs: [NewJob] = []
-        /// Where they stand in the batch.
+        /// The jobs' indexes in the batch.
         var places: [Int] = []
 
-        /// In the order in which the queues first appear.
+        /// Groups the jobs by queue, in the order in which the queues first appear.
         static func deal(_ bodies: [JobBody]) -> [Share] {
             var shares: [Share] = []
             var known: [String: Int] = [:]
@@ -82,11 +83,12 @@ enum EnqueueHandlers {
         let reply: JobReply
     }
 
-    /// One result a job, in the order of the batch. When no queue took its jobs, the answer is the problem itself.
+    /// Responds with one result per job, in batch order. If every queue failed, responds with the first problem.
     private static func answer(_ call: JobExchange, _ outcomes: [Outcome]) {
         guard call.exchange.isAnswerable else { return }
         let problems = outcomes.compactMap { Problem($0.reply) }
         if problems.count == outcomes.count, let problem = problems.first { return call.exchange.respond(problem) }
+
         var results = [[UInt8]](repeating: [], count: outcomes.reduce(0) { $0 + $1.places.count })
         let requestID = call.exchange.requestID.text
         for outcome in outcomes {
@@ -102,6 +104,7 @@ enum EnqueueHandlers {
                 results[place] = json.bytes
             }
         }
+
         call.answer(HTTPStatus(202)) { json in
             json.array("results") { json in for result in results { json.raw(result.span) } }
         }
@@ -109,12 +112,12 @@ enum EnqueueHandlers {
 }
 
 extension Enqueued {
-    /// 202, or 200 for a job that was there already.
+    /// 202 for a new job, or 200 for a duplicate.
     var status: HTTPStatus { HTTPStatus(isDuplicate ? 200 : 202) }
 }
 
 extension Problem {
-    /// As one result among several.
+    /// Writes the problem as one item of a batch's results.
     func writeResult(to json: inout JSONWriter, _ requestID: String) {
         json.member("status", Int(entry.status))
         json.key("problem")
@@ -123,7 +126,7 @@ extension Problem {
 }
 
 extension JobExchange {
-    /// False after having answered that a payload is too long.
+    /// Checks the payloads' sizes. If one is too large, responds with an error and returns false.
     fileprivate func fits(_ bodies: [JobBody]) -> Bool {
         let max = node.live.jobPayloadMax
         guard let place = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
@@ -134,13 +137,13 @@ extension JobExchange {
         return false
     }
 
-    /// How the node knows the request again when it is repeated.
+    /// Identifies a request, so that a retry can be recognised.
     fileprivate struct Repetition {
-        /// Nil: it does not.
+        /// Nil if the client sent no key.
         var key: IdempotencyKey?
     }
 
-    /// From `Idempotency-Key` and `?keyFor=`. Nil after having answered what is wrong with them.
+    /// Reads `Idempotency-Key` and `?keyFor=`. If either is invalid, responds with an error and returns nil.
     fileprivate func repetition(of body: Span<UInt8>) -> Repetition? {
         let head = exchange.head
         var query = QueryFields(head.query)
@@ -148,6 +151,7 @@ extension JobExchange {
         let key: String? = if let text = head[.idempotencyKey] { String(copying: text) } else { nil }
         if key == nil, keptFor != nil { query.fault("keyFor", "This needs an Idempotency-Key header.") }
         guard query.finish(exchange) else { return nil }
+
         guard let key else { return Repetition() }
         guard JobName.isValid(key) else {
             let fault = Problem.Fault(header: "Idempotency-Key", "Text of 1 to \(JobLimits.nameBytesMax) bytes.")

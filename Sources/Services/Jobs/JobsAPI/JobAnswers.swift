@@ -2,7 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-// How jobs, leases and queues look in answers. Payloads, results and progress go out as the bytes that came.
+// The JSON form of jobs, leases and queues. Payloads, results and progress are returned byte for byte.
 
 extension Enqueued {
     func write(to json: inout JSONWriter, hasDisk: Bool) {
@@ -109,7 +109,7 @@ extension JobAttempt {
 }
 
 extension QueueFigures {
-    /// `now`: since 1970.
+    /// `now` is in milliseconds since 1970.
     func write(to json: inout JSONWriter, now: UInt64) {
         json.member("name", name)
         json.member("paused", isPaused)

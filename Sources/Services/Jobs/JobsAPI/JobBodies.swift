@@ -15,7 +15,7 @@ struct JobBody: Sendable {
 
     static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
 
-    /// Where a job stands in a request.
+    /// The role of a job in a request, which decides the fields it may have.
     enum Place { case enqueued, followUp, scheduled }
 
     static func read(_ fields: inout JSONFields) -> JobBody? {
@@ -37,6 +37,7 @@ struct JobBody: Sendable {
         let tagsMax = JobLimits.tagsMax - (place == .enqueued ? 0 : place == .followUp ? 1 : 2)
         job.tags = fields.optional("tags", .array(of: .jobName, countMax: tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
+
         if place != .enqueued, fields.optional("queue", .source) != nil {
             fields.fault("queue", "this job joins the queue of its parent or its schedule: leave it out")
         }
@@ -44,7 +45,7 @@ struct JobBody: Sendable {
         return type == nil ? nil : job
     }
 
-    /// Nil: there is neither a valid `delay` nor a valid `runAt`.
+    /// Returns nil if there is neither a valid `delay` nor a valid `runAt`.
     static func readStart(_ fields: inout JSONFields) -> NewJob.Start? {
         let delay = fields.optional("delay", .duration(in: JobRanges.delay))
         let time = fields.optional("runAt", .time)
@@ -107,7 +108,7 @@ struct LeaseBody: Sendable {
     /// How long to wait for a job, in milliseconds.
     var wait: UInt64
 
-    /// `queue`: from the path; nil: the body has `queues`.
+    /// `queue` is the queue named in the path. If it is nil, the body must list `queues`.
     static func read(_ fields: inout JSONFields, queue: String?) -> LeaseBody? {
         var queues = queue.map { [$0] }
         if queue == nil {
@@ -138,12 +139,12 @@ enum JobRanges {
 }
 
 extension JSONShape where Output == String {
-    /// A type, key, tag or worker.
+    /// A job type, a key, a tag or a worker's name.
     static let jobName = text("text of 1 to \(JobLimits.nameBytesMax) bytes without control characters") { text in
         JobName.isValid(text) ? text : nil
     }
 
-    /// A queue: what may stand in a path too.
+    /// A queue's name, which must also be usable as a path segment.
     static let queueName = text("a queue's name: \(JobName.phrase)") { text in JobName.isQueue(text) ? text : nil }
 }
 

@@ -5,19 +5,19 @@ import Reactor
 import Settings
 import Web
 
-/// A request about jobs while it is being answered: who asks, for how long, and how the job plane's replies look to a
-/// client. Used on the loop of its connection.
+/// An HTTP request to the job service, with its caller and timeout. Turns the service's replies into HTTP responses.
+/// Used on the connection's loop.
 struct JobExchange: Sendable {
     let exchange: HTTPExchange
     let node: NodeContext
     let jobs: JobService
-    /// Milliseconds.
+    /// The request's timeout, in milliseconds.
     let time: UInt64
-    /// The caller's token, if it may not have every queue.
+    /// The caller's token, if it is restricted to some queues.
     private let bound: Token?
 
-    /// Milliseconds by which the connection's deadline follows `time`. The job plane's answer says why a request is
-    /// late, so it must come first.
+    /// The connection's deadline is this many milliseconds after `time`. The job service must time out first, because
+    /// its reply explains why the request is late.
     private static let graceTime: UInt64 = 500
 
     init(_ service: APIService, _ exchange: HTTPExchange) {
@@ -37,7 +37,7 @@ struct JobExchange: Sendable {
         return token
     }
 
-    /// False: `tribe dev`.
+    /// False under `tribe dev`, which keeps jobs in memory.
     var hasDisk: Bool { jobs.begin.dataDirectory != nil }
 
     // MARK: Access
@@ -46,15 +46,14 @@ struct JobExchange: Sendable {
 
     func permits(_ queue: String) -> Bool { bound?.permits(queue: queue.utf8.span) ?? true }
 
-    /// False after having answered that the caller may not have one of them.
+    /// Checks that the caller may use all these queues. Otherwise responds with 403 and returns false.
     func admits(_ queues: [String]) -> Bool {
         guard let bound, let refused = queues.first(where: { !permits($0) }) else { return true }
         exchange.respond(.forbidden, "The token '\(bound.name)' is not bound to the queue '\(refused)'.")
         return false
     }
 
-    /// Calls `body` if the caller may have the queue that the job is in. Only callers that are bound to queues make
-    /// that a question.
+    /// Calls `body` if the caller may use the job's queue. The job is looked up only if the token is bound to queues.
     func admit(_ id: JobID, _ body: @escaping @Sendable () -> Void) {
         guard isBound else { return body() }
         ask(.job(id), in: home(of: id)) { answer in
@@ -70,12 +69,12 @@ struct JobExchange: Sendable {
         JobPartitionID(rawValue: UInt16(id.partition) % UInt16(node.settings.jobPartitions))
     }
 
-    /// Calls `body` with the answer, unless that is a refusal, which the client gets.
+    /// Runs a command and calls `body` with the answer. Refusals and failures go straight to the client instead.
     func run(_ command: JobCommand, in partition: JobPartitionID, _ body: @escaping @Sendable (JobAnswer) -> Void) {
         jobs.run(command, in: partition, on: exchange.loop, time: time) { take($0, body) }
     }
 
-    /// The same for a question.
+    /// Like `run`, but for a query.
     func ask(_ query: JobQuery, in partition: JobPartitionID, _ body: @escaping @Sendable (JobAnswer) -> Void) {
         jobs.ask(query, in: partition, on: exchange.loop, time: time) { take($0, body) }
     }
@@ -86,7 +85,7 @@ struct JobExchange: Sendable {
         if case .answer(let answer) = reply { body(answer) }
     }
 
-    /// An answer to another question than the one that was asked: a peer of another version.
+    /// Reports an answer that does not match the request, which a peer running another version may send.
     func unexpected(_ answer: JobAnswer) { exchange.respond(.unexpectedAnswer) }
 
     // MARK: Answers
@@ -97,7 +96,7 @@ struct JobExchange: Sendable {
 // MARK: - Path parameters
 
 extension JobExchange {
-    /// The queue in the path; nil after having answered that it is none, or not the caller's.
+    /// Returns the queue named in the path. If it is invalid or forbidden, responds with an error and returns nil.
     func queueInPath() -> String? {
         guard let bytes = exchange.withKey({ [UInt8](copying: $0) }) else { return nil }
         guard let name = String(validating: bytes, as: UTF8.self), JobName.isQueue(name) else {
@@ -107,7 +106,7 @@ extension JobExchange {
         return admits([name]) ? name : nil
     }
 
-    /// The job in the path; nil after having answered that there is none.
+    /// Returns the job id in the path. If it is malformed, responds with 404 and returns nil.
     func jobInPath() -> JobID? {
         guard let match = exchange.match else { preconditionFailure("a job's route without a match") }
         let head = exchange.head

@@ -48,11 +48,11 @@ enum JobHandlers {
 }
 
 extension JobExchange {
-    /// Milliseconds.
+    /// The shortest and longest pause between polls, in milliseconds.
     private static let watchPauses: ClosedRange<UInt64> = 20...500
 
-    /// Answers with a job once it has settled, or as it is after `wait` milliseconds. It polls with growing pauses: few
-    /// jobs are waited for, and most take longer than a pause.
+    /// Responds with the job once it has finished, or with its current state after `wait` milliseconds. Polling with
+    /// backoff is enough: clients wait for few jobs, and most jobs take longer than a pause.
     fileprivate func watch(_ id: JobID, for wait: UInt64) async throws {
         let end = exchange.loop.monotonicNow + wait
         var pause = Self.watchPauses.lowerBound

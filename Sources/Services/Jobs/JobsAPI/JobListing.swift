@@ -6,9 +6,9 @@ import Web
 
 /// `GET /v1/jobs`: a page of jobs, merged from all partitions unless one queue is asked for.
 ///
-/// Every job has one place in the order of its list, whichever partition it is in. So one position is cursor enough:
-/// each partition goes on behind it. A partition may look at a thousand rows, find few jobs that fit, and say how far
-/// it came: what the others found beyond that place waits for the next page.
+/// A list has one total order across all partitions, so the cursor is a single position after which every partition
+/// resumes. A partition may stop after scanning a thousand rows with few matches, and report how far it got. Jobs that
+/// other partitions found beyond that position are left for the next page.
 struct JobListing: Sendable {
     private let call: JobExchange
     private let search: JobSearch
@@ -17,9 +17,9 @@ struct JobListing: Sendable {
     private let showsPayloads: Bool
 
     private static let limitDefault = 100
-    /// Unicode scalars of `payloadStart`.
+    /// The length of `payloadStart`, in Unicode scalars.
     private static let previewLength = 200
-    /// Previews read whole jobs, so many at once, and end after so many bytes.
+    /// Previews read whole jobs, so they are fetched in small batches and stop at a byte limit.
     private static let previewBatch = 10
     private static let previewBytesMax = 4 << 20
 
@@ -34,16 +34,19 @@ struct JobListing: Sendable {
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
         let cursor = query.bytes("cursor")
         guard query.finish(exchange) else { return }
+
         if let queue = filter.queue, !call.admits([queue]) { return }
-        // Where a page ends would tell what the payloads of other queues contain.
+        // Page boundaries would leak information about the payloads in other queues.
         guard text == nil || filter.queue != nil || !call.isBound else {
             return exchange.respond(.forbidden, "This token is limited to some queues: name the queue to search.")
         }
+
         var search = JobSearch(filter, text: text, after: nil, limit: limit)
         search.position = cursor.flatMap { JobPosition(cursor: $0, of: search, service.node.sharedCursorSecret) }
         guard cursor == nil || search.position != nil else {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
+
         let listing = JobListing(
             call: call, search: search, showsErrors: showsErrors, showsPayloads: showsPayloads == true)
         call.perform { await listing.answer() }
@@ -55,6 +58,7 @@ struct JobListing: Sendable {
             showsErrors ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
         let pages = zip(partitions, await call.askEach(query, of: partitions)).map { (partition: $0, reply: $1) }
         guard call.exchange.isAnswerable else { return }
+
         var merging = JobMerging(search.filter)
         var missing = MissingPartitions()
         var searched: [JobID: FoundJob] = [:]
@@ -69,9 +73,11 @@ struct JobListing: Sendable {
             }
         }
         if missing.count == pages.count { return missing.refuse(call) }
+
         let (jobs, next) = merging.page(limit: search.limit)
         let permitted = jobs.filter { call.permits($0.queue) }
         let previews = showsPayloads ? await previews(of: permitted.map(\.id)) : [:]
+
         call.answer { json in
             json.array("items") { json in
                 for job in permitted {
@@ -87,7 +93,7 @@ struct JobListing: Sendable {
         }
     }
 
-    /// Asks job by job, which leaders of every release can answer.
+    /// Uses one query per job, because leaders of every release understand that query.
     private func previews(of ids: [JobID]) async -> [JobID: String] {
         var previews: [JobID: String] = [:]
         var rest = ids[...]
@@ -105,16 +111,16 @@ struct JobListing: Sendable {
     }
 }
 
-/// Pages of one list from several partitions, made into one.
+/// Merges the pages that several partitions returned for one list.
 struct JobMerging {
     private let filter: JobFilter
     private var jobs: [JobSummary] = []
-    /// The partition that came least far came to here; nil: all are at their end.
+    /// The earliest position at which a partition stopped. Nil if all partitions reached their end.
     private var frontier: JobPosition?
 
     init(_ filter: JobFilter) { self.filter = filter }
 
-    /// `next`: nil: the partition has no more.
+    /// `next` is nil if the partition has no more jobs.
     mutating func add(_ more: [JobSummary], next: JobPosition?) {
         jobs += more
         guard let next else { return }
@@ -132,7 +138,7 @@ struct JobMerging {
     }
 }
 
-/// Partitions that did not answer a question to all: the answer names them.
+/// The partitions that did not answer a query. They are listed in the response.
 struct MissingPartitions {
     private var replies: [(partition: JobPartitionID, reply: JobReply)] = []
 
@@ -140,12 +146,12 @@ struct MissingPartitions {
 
     mutating func add(_ partition: JobPartitionID, _ reply: JobReply) { replies.append((partition, reply)) }
 
-    /// None has answered: the client gets the first reason.
+    /// Responds with the first partition's problem. Used when no partition answered.
     func refuse(_ call: JobExchange) { call.exchange.respond(problem) }
 
     var problem: Problem { replies.first.flatMap { Problem($0.reply) } ?? .unexpectedAnswer }
 
-    /// Nothing when all have answered.
+    /// Writes nothing if all partitions answered.
     func write(to json: inout JSONWriter) {
         guard !replies.isEmpty else { return }
         json.array("missing") { json in
@@ -174,7 +180,7 @@ extension JobFilter {
 }
 
 extension JobSearch {
-    /// So that a cursor fits only the list that it was made for.
+    /// The search parameters as text. The cursor's checksum covers them, so it is valid only for this search.
     fileprivate var words: String {
         let names = [filter.queue, filter.state?.word, filter.type, filter.tag].map { $0 ?? "" }
         let times = [filter.from, filter.to].map { $0.map(String.init) ?? "" }
@@ -183,7 +189,7 @@ extension JobSearch {
 }
 
 extension JobPosition {
-    /// Opaque text: 16 hexadecimal digits of the rank, 16 of the id, and 16 of a keyed check.
+    /// The opaque cursor: the rank, the id and a keyed checksum, as 16 hexadecimal digits each.
     fileprivate func text(of search: JobSearch, _ secret: HashSecret) -> String {
         let place = JobID(rawValue: rank).description + id.description
         return place + Self.check(place, search, secret)

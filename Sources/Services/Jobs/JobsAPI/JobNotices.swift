@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The words for trouble that is not that of one copy: what has happened, then what to do.
+/// Messages for operators about problems that go beyond a single copy. They give the cause, then the remedy.
 enum JobNotices {
     static func outranked(by nodes: [NodeID]) -> String {
         "its jobs began apart from those of \(nodes.phrase), for example while it ran alone. If it never had a job, it "

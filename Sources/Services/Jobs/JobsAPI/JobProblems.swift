@@ -4,7 +4,7 @@ import Reactor
 import Web
 
 extension Problem {
-    /// Nil: the reply is an answer.
+    /// Returns nil if the request succeeded.
     init?(_ reply: JobReply) {
         switch reply {
         case .answer(.refused(let refusal)): self.init(refusal)
@@ -66,7 +66,7 @@ extension Problem {
         }
     }
 
-    /// Nil: the settlement counts.
+    /// Returns nil if the settlement was accepted.
     init?(_ settled: Settled) {
         switch settled {
         case .done: return nil

@@ -5,26 +5,26 @@ import JobEngine
 enum JobReply: Sendable {
     /// The partition's own answer, which may be a refusal.
     case answer(JobAnswer)
-    /// The partition has no majority. `mayStand`: the change may have been made before.
+    /// The partition has no majority. If `mayStand` is true, the change may have been applied anyway.
     case unavailable(JobOutage, mayStand: Bool)
-    /// The time that the request had is over.
+    /// The request timed out.
     case late(mayStand: Bool)
-    /// So many requests wait for nodes that don't answer that no more are taken.
+    /// The request was refused because too many others are waiting for unresponsive nodes.
     case full
-    /// Jobs begin once all nodes of the cluster have been up together. These have not been seen yet.
+    /// The job service starts once all nodes have been up at the same time. `missing` lists those not seen yet.
     case notBegun(missing: [NodeID])
-    /// This node's jobs began apart from those of these nodes, which are the cluster's (Job rule 44).
+    /// This node's jobs were started separately from the cluster's, which the listed nodes hold (Job rule 44).
     case outranked(by: [NodeID])
     /// This node is about to stop.
     case draining
 }
 
-/// A lease that is under way. Withdraw it when its client has gone: nobody else gets the jobs meanwhile.
+/// A pending lease request. Withdraw it when its client disconnects, or it keeps jobs from other workers.
 struct LeaseTicket: Sendable {
     private let withdrawal: @Sendable () -> Void
 
     init(withdrawal: @escaping @Sendable () -> Void) { self.withdrawal = withdrawal }
 
-    /// On any loop; does no harm once the lease is answered.
+    /// May be called on any loop, and is harmless after the request has been answered.
     func withdraw() { withdrawal() }
 }

@@ -4,10 +4,10 @@ import JobEngine
 import Reactor
 import Web
 
-// The job plane for handlers that take several steps. They run as tasks on the loop of their connection.
+// Async wrappers for handlers that take several steps. Such handlers run as tasks on their connection's loop.
 
 extension JobService {
-    /// Sends all at once. The replies are in the order of the commands.
+    /// Sends all commands at once, and returns the replies in the same order.
     nonisolated func run(_ commands: [(JobCommand, JobPartitionID)], time: UInt64) async -> [JobReply] {
         await replies(to: commands) { run($0, in: $1, on: loop, time: time, completion: $2) }
     }
@@ -27,7 +27,7 @@ extension JobService {
         }
     }
 
-    /// The rules of those zones that this machine knows.
+    /// Loads the rules of the named time zones, leaving out any that this machine lacks.
     func zones(_ names: Set<String>) async -> [String: ZoneRules] {
         await awaitCallback { done in loop.offload({ ZoneRules.read(names) }, completion: done) }
     }
@@ -44,14 +44,14 @@ extension JobExchange {
         try await jobs.ask([(query, partition)], time: time)[0].answer
     }
 
-    /// The replies of `partitions`, or of all.
+    /// Sends the query to each of `partitions`, or to all partitions by default.
     func askEach(_ query: JobQuery, of partitions: [JobPartitionID]? = nil) async -> [JobReply] {
         await jobs.ask((partitions ?? jobs.partitions).map { (query, $0) }, time: time)
     }
 }
 
 extension JobReply {
-    /// Throws the problem that any other reply is.
+    /// The successful answer. Any other reply is thrown as a `Problem`.
     var answer: JobAnswer {
         get throws {
             if let problem = Problem(self) { throw problem }
@@ -62,11 +62,11 @@ extension JobReply {
 }
 
 extension Problem {
-    /// From a peer of another version.
+    /// An answer did not match its request, which can happen if the peer runs another version.
     static let unexpectedAnswer = Problem(
         .internalError, "The node that keeps these jobs gave an unexpected answer.")
 
-    /// A member of the body is wrong in a way that took a lookup to find.
+    /// Reports an invalid member of the body that was detected by a lookup, after parsing.
     init(member pointer: String, _ detail: String) {
         self.init(
             .invalidBody, "The body is valid JSON, but not what this route expects.",

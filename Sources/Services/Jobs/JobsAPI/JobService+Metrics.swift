@@ -8,10 +8,10 @@ import Synchronization
 package import Web
 
 extension JobService {
-    /// Queues that have figures of their own; the others are counted together, under the name `(others)`.
+    /// At most this many queues get their own metrics. The rest are combined under the name `(others)`.
     private static let queuesMax = 100
 
-    /// Figures of one value of the label `queue`.
+    /// The queues that are reported under one value of the label `queue`.
     private struct Row {
         let name: String
         let queues: [QueueFigures]
@@ -27,16 +27,17 @@ extension JobService {
         }
     }
 
-    /// Asks the partitions that this node leads for their queues. A leader that is still catching up says nothing,
-    /// because its figures would go back in time.
+    /// Collects queue figures from the partitions that this node leads. Skips any that is still catching up, because
+    /// its figures would go back in time.
     private func collectFigures(completion: @escaping ([QueueFigures], _ from: [JobPartitionID]) -> Void) {
         let led = parts?.held.all.map(\.status).filter(\.isLeader) ?? []
         let current = led.filter { $0.copy?.hasCaughtUp == true }
         var queues: [QueueFigures] = []
         var missing: Int = current.count
-        // Those without a file have had no job yet.
+        // Partitions without a file have never had a job.
         var answered = led.filter { $0.copy == nil }.map(\.id)
         guard missing > 0 else { return completion([], answered) }
+
         for partition in current {
             parts?.held[partition.id]?.peek(.queues) { answer in
                 if case .queues(let more) = answer {
@@ -57,8 +58,8 @@ extension JobService {
         return family
     }
 
-    /// During a handover two nodes may report one queue, so its figures must not add up. Those of `(others)` must, and
-    /// come in a second family of the same name.
+    /// During a handover two nodes may report the same queue, so its figures must not be summed across nodes. The
+    /// figures of `(others)` must be summed, so they go into a second family of the same name.
     private func families(of queues: [QueueFigures]) -> [MetricFamily] {
         let ranked = queues.sorted { ($1.weight, $0.name) < ($0.weight, $1.name) }
         let named = ranked.prefix(Self.queuesMax)
@@ -81,6 +82,7 @@ extension JobService {
         var dead = MetricFamily(
             "tribe_jobs_dead_recently", .gauge, "Jobs that died in the last 5 minutes, up to 1,000.", merging: merging)
         var paused = MetricFamily("tribe_jobs_paused", .gauge, "1 while a queue is paused, else 0.", merging: .highest)
+
         for row in rows {
             paused.add(row.queues.allSatisfy(\.isPaused) ? 1 : 0, ("queue", row.name))
             for state in JobState.allCases {
@@ -132,6 +134,7 @@ extension JobService {
             }
             return family
         }
+
         let worked = gauge(
             "tribe_jobs_failing", "1 while the jobs of a queue with workers keep failing, else 0.", isPushed: false)
         let pushed = gauge("tribe_push_failing", "1 while the pushes of a queue keep failing, else 0.", isPushed: true)
@@ -192,15 +195,18 @@ extension JobService {
         guard let parts else { return [] }
         var calls = MetricFamily("tribe_push_calls_total", .counter, "Pushes that this node has made, by outcome.")
         for (outcome, count) in parts.pusher.ended.sorted(by: <) { calls.add(count, ("outcome", outcome)) }
+
         var stalled = MetricFamily(
             "tribe_jobs_automation_stalled", .gauge,
             "1 while pushes or schedules stand still: after a restore, or without a key or a time zone.",
             merging: .highest)
         stalled.add(parts.notices.isEmpty ? 0 : 1)
+
         var pages = MetricFamily(
             "tribe_push_web_page", .gauge, "1 for an hour after a web page has completed a pushed job of a queue.",
             merging: .highest)
         for queue in parts.pusher.failures.queuesWithWebPages(now: loop.monotonicNow) { pages.add(1, ("queue", queue)) }
+
         return [
             calls, stalled, pages,
             MetricFamily("tribe_push_calls", .gauge, "Pushes that wait for their answers.", parts.pusher.count),
@@ -227,14 +233,14 @@ extension JobService {
         return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" } + reports.flatMap(Self.issues)
     }
 
-    /// The trouble of one node. Its copies mostly have the same, so the first stands for all.
+    /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.
     private static func issues(of node: NodeID, _ report: JobReport) -> [String] {
         let troubles = report.copies.sorted { $0.key < $1.key }.compactMap(\.value.trouble)
         let more = troubles.count > 1 ? " (\(troubles.count) job partitions; see tribe partitions)" : ""
         return (troubles.prefix(1).map { $0 + more } + (report.notes?.notices ?? [])).map { "\(node): \($0)" }
     }
 
-    /// For `/v1/cluster/partitions`, which asks on the first loop.
+    /// Supplies the job partitions to `/v1/cluster/partitions`, which calls this on the first loop.
     package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         guard name == "jobPartitions", loop === self.loop else { return nil }
         return assumeIsolated { $0.groupsJSON }

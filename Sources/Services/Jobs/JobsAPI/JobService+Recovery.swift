@@ -6,23 +6,23 @@ import Raft
 import Reactor
 import Web
 
-/// Partitions that have got a new log.
+/// The result of a recovery, which gives some partitions a new log.
 struct JobRecovery: Sendable {
     let partitions: Int
-    /// Those of them that no node had a copy of.
+    /// The number of those partitions for which no node had a copy.
     let empty: Int
     var salvaged: [JobSalvage] = []
-    /// Durable databases that start empty, and those that go on from a copy which may be behind.
+    /// Durable databases that restart empty, and those that resume from a copy that may be out of date.
     var lostDatabases: [UInt8] = []
     var rewoundDatabases: [UInt8] = []
 }
 
 // Operator actions for when a node never joined or a partition has lost its majority (Job rules 3 and 17). Each call
-// changes the record of founders. Runs on the first loop.
+// changes the manifest. Runs on the first loop.
 extension JobService.Parts {
     typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
 
-    /// Jobs begin although these nodes have never been up.
+    /// Starts the job service without waiting for these nodes, which have never been up.
     func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
         guard keeper.manifest == nil || keeper.isUnconfirmed else {
             let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
@@ -34,19 +34,21 @@ extension JobService.Parts {
             let detail = "\(there.phrase) can be reached: jobs begin with it once all others are there."
             return completion(.failure(Problem(.conflict, detail)))
         }
+
         found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time) { result in
             guard case .success = result else { return completion(result) }
             cluster.openGate(without: nodes) { _ in completion(result) }
         }
     }
 
-    /// Partitions that have no majority without these nodes go on from the best copy that is left, or from none.
+    /// Restarts the partitions that lack a majority without these nodes, from the best remaining copy or else empty.
     func recover(_ nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
         guard keeper.manifest != nil else {
             let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
             return completion(.failure(Problem(.conflict, detail)))
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
+
         let blocked = held.groups.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
         let others = Set(blocked.flatMap { $0.outage?.nodes ?? [] }).subtracting(nodes).sorted()
         guard !blocked.isEmpty, others.isEmpty else {
@@ -56,6 +58,7 @@ extension JobService.Parts {
                 : "These queues are also waiting for \(others.phrase): repair that first, or name it too."
             return completion(.failure(Problem(.conflict, detail)))
         }
+
         let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? held.own.id) }
         var recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
         recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
@@ -72,7 +75,7 @@ extension JobService.Parts {
         }
     }
 
-    /// Partitions without a sound copy go on from what can be read in this node's damaged files.
+    /// Restarts the partitions that have no intact copy, using the readable parts of this node's damaged files.
     func salvage(time: UInt64, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
         let damaged = zip(held.all, held.groups).filter { partition, group in
@@ -85,6 +88,7 @@ extension JobService.Parts {
                 + "if a sound copy is left and queues still wait, use tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }
+
         let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
         for partition in damaged { partition.assumeIsolated { $0.state = .busy } }
         held.loop.offload {
@@ -131,22 +135,23 @@ extension JobService.Parts {
             metadata: [
                 "partitions": "\(recovery.partitions)", "empty": "\(recovery.empty)", "without": "\(nodes.phrase)",
             ])
+
         keeper.giveUp(Set(nodes), founders: founders, time: time) { isInForce in
             guard isInForce, let manifest = keeper.manifest else {
                 let detail = "The other nodes have not agreed in time, or another such change is under way. Try again."
                 return completion(.failure(Problem(.deadline, detail)))
             }
-            // Another node may have been asked for something else at the same time.
+            // A concurrent request to another node may have changed the manifest instead.
             let isDone = founders.allSatisfy { manifest[$0].log != before?[$0].log && manifest[$0].founder.id == $1 }
             completion(
                 isDone ? .success(recovery) : .failure(Problem(.conflict, "Another change came first. Try again.")))
         }
     }
 
-    /// This node, or one that it can ask.
+    /// Whether `id` is this node or has a link to it.
     private func isLinked(_ id: NodeID) -> Bool { id == held.own.id || keeper.linked.contains(id) }
 
-    /// It can be asked, or other nodes see it.
+    /// Whether the node is linked to this one, or other nodes see it.
     private func isThere(_ id: NodeID) -> Bool { isLinked(id) || cluster.view.snapshot[id]?.isPresent == true }
 }
 

@@ -9,7 +9,7 @@ import Synchronization
 // The entry points for the job routes. They may be called on any loop. `completion` is called once, on the same loop,
 // within `time` milliseconds.
 extension JobService {
-    /// Where the jobs of a queue are kept.
+    /// The partition that stores a queue's jobs.
     nonisolated func partition(of queue: String) -> JobPartitionID {
         JobPartitionID(of: queue, count: begin.settings.jobPartitions)
     }
@@ -21,7 +21,7 @@ extension JobService {
         _ command: JobCommand, in partition: JobPartitionID, on loop: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
     ) {
-        // A settlement that comes twice is told apart by its lease, and a step by its name.
+        // Settlements and steps need no request id: a retry is recognised by its lease token or step name.
         switch command {
         case .settle, .step: begin({ _ in .command(command, id: nil) }, partition, loop, time, completion)
         default: begin({ .command(command, id: $0.makeRequestID()) }, partition, loop, time, completion)
@@ -48,8 +48,8 @@ extension JobService {
         }
     }
 
-    /// Hands out jobs of the first of `request.queues` that has any; the queues may lie in several partitions. Without
-    /// one it waits up to `wait` milliseconds for work, and answers with no jobs after that.
+    /// Leases jobs from the first of `request.queues` that has any. The queues may be in different partitions. If none
+    /// has jobs, waits up to `wait` milliseconds for some, then answers with an empty list.
     nonisolated func lease(
         _ request: LeaseRequest, wait: UInt64, on home: EventLoop, time: UInt64,
         completion: @escaping @Sendable (JobReply) -> Void
@@ -64,7 +64,7 @@ extension JobService {
     }
 }
 
-// MARK: - Messages of other nodes
+// MARK: - Messages from other nodes
 
 extension JobService {
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
@@ -107,6 +107,7 @@ extension JobService {
             }
             parts.held.peers.send([JobForwarder.message(bytes, to: peer)])
         }
+
         guard let partition = parts.held[message.partition] else { return answer(nil) }
         do throws(WireFault) {
             switch message.kind {
@@ -120,7 +121,7 @@ extension JobService {
             case .withdrawal, .answer, .notLeader, .report, .reportWithNotes, .copies, .relay, .relayed: break
             }
         } catch {
-            // A later version asks for something that this one doesn't know.
+            // The peer runs a newer version, and sent a request that this one cannot decode.
             answer(.refused(.conflict))
         }
     }
@@ -134,13 +135,13 @@ extension JobService {
         case .relay:
             var reader = WireReader(payload.span.extracting(droppingFirst: JobMessage.size))
             if let node = try? reader.nodeID() { unsent(type, payload.suffix(reader.remaining), to: node) }
-        // Jobs that are granted all the same are given back, and the next report comes within a second. Raft sends
-        // again what a relay drops; a request ends at its deadline.
+        // These are safe to drop. Jobs granted after a lost withdrawal are released, and the next report follows within
+        // a second. If a relay drops a message, Raft resends it or the request times out.
         case .withdrawal, .report, .reportWithNotes, .relayed: break
         }
     }
 
-    /// The peer reads more slowly than it is answered. Once its link is down it asks again by itself.
+    /// Retries an answer to a peer that is reading too slowly. If the link goes down, the peer resends its request.
     private func sendLater(_ payload: [UInt8], to peer: NodeID) {
         guard let parts, parts.cluster.view.snapshot.links[peer] != nil else { return }
         var timer: LoopTimer?

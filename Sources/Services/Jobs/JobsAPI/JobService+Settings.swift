@@ -1,6 +1,6 @@
 package import Settings
 
-// Its rows of the settings table.
+// The job service's rows of the settings table.
 extension JobService {
     package static let settings: [Setting] = [
         Setting(

@@ -7,13 +7,12 @@ package import Reactor
 package import Settings
 import Synchronization
 
-/// The job plane as a service of its node: takes requests about jobs on any loop and brings them to the node that leads
-/// their partition.
+/// The job service: accepts job requests on any loop and routes them to the node that leads their partition.
 ///
-/// All of them pass the first loop. `JobForwarder` sends them and waits for answers, `HeldPartitions` has this node's
-/// copies and knows who leads what, `JobPeers` carries messages to other nodes, `WaitingLeases` has the workers that
-/// wait here, and `JobManifestKeeper` the record of where each partition began. `Pusher` and `ScheduleRunner` act
-/// for the partitions that this node leads.
+/// All requests pass through the first loop. `JobForwarder` sends them and waits for answers. `HeldPartitions` holds
+/// this node's copies and tracks the leaders. `JobPeers` carries messages to other nodes. `WaitingLeases` holds the
+/// workers that wait here. `JobManifestKeeper` stores the manifest, which says where each partition began. `Pusher` and
+/// `ScheduleRunner` act for the partitions that this node leads.
 package actor JobService: NodeService {
     package static let questions: [PeerQuestion] = [.jobs]
     package static let messages: [FrameType] = [.jobs]
@@ -22,12 +21,12 @@ package actor JobService: NodeService {
     let folder: JobFolder
     private(set) var parts: Parts?
     private(set) var isDraining = false
-    /// Leases under way, by their tickets.
+    /// Pending lease requests, by ticket.
     private var searches: [UInt64: LeaseSearch] = [:]
     let latestTicket = Atomic<UInt64>(0)
     /// `tribe dev` signs pushes with a key of its own, unless it is given a file.
     package nonisolated let developmentKeys: PushKeys?
-    /// The roster whose ports the guard knows.
+    /// The version of the roster whose ports were last given to the `AddressGuard`.
     var guardedRoster: RosterVersion?
     /// See `DataDirectory.isRenamed`.
     private var isRenamed: Bool
@@ -52,13 +51,14 @@ package actor JobService: NodeService {
 
     package nonisolated var loop: EventLoop { begin.group.loops[0] }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         let peers = JobPeers(node.clusterAtStart) { [unowned cluster] in cluster.send($0) }
         let held = HeldPartitions(begin, folder, peers)
         let leases = WaitingLeases(held, breakers: node.services.all.lazy.compactMap { $0 as? any BreakerStates }.first)
         let calls = JobForwarder(held, leases, send: peers.send)
+
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in
             parts?.reviewed()
@@ -66,6 +66,7 @@ package actor JobService: NodeService {
         }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
         peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
+
         let core = JobBootstrap(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
             roster: node.clusterAtStart.snapshot.roster, record: folder.record,
@@ -75,6 +76,7 @@ package actor JobService: NodeService {
         } onChange: {
             held.reviewSoon()
         }
+
         parts = Parts(
             held: held, leases: leases, calls: calls, keeper: keeper, cluster: cluster,
             pusher: Pusher(held, leases, calls, descriptors: node.descriptors.limit), schedules: ScheduleRunner(held))
@@ -107,15 +109,16 @@ package actor JobService: NodeService {
         guard let held = parts?.held else { return [] }
         let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
         return [
-            // No issue, because the operator waits for a sound cluster before the restore.
+            // Only a warning, not an issue: the operator waits for a healthy cluster before restoring.
             held.awaitsRestore ? JobNotices.awaitsRestore : nil,
             rings.first.map { JobNotices.failingRings(rings.count, example: $0) },
         ].compactMap(\.self)
     }
 
-    /// A node that is told to stop does not wait for what cannot happen. One that an operator drains has to.
+    /// The number of partitions that still need this node. A stopping node does not wait for handovers that cannot
+    /// happen, but a node that an operator drains must wait for them.
     package var needing: Int {
-        // The others take no copies of jobs that are not the cluster's.
+        // An outranked node has nothing to hand over: the other nodes would not accept its jobs.
         guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
         let own = parts.held.own
         let isStopping = parts.cluster.node.isDraining
@@ -126,7 +129,7 @@ package actor JobService: NodeService {
         parts.map { parts in parts.held.groups.contains { $0.homes == [parts.held.own.id] } } ?? false
     }
 
-    /// Leases that wait are answered; nothing waits from now on.
+    /// Answers all waiting lease requests. Later requests do not wait for jobs.
     package func drain() {
         isDraining = true
         for search in searches.values { search.endWaiting() }
@@ -168,13 +171,13 @@ package actor JobService: NodeService {
 }
 
 extension JobService.Parts {
-    /// Messages to and from the node may have been lost. `isReset`: its link has broken.
+    /// Called when messages to or from the node may have been lost. `isReset` is true if its link broke.
     fileprivate func lost(_ node: NodeID, isReset: Bool) {
         calls.lost(node)
         held.lost(node, isReset: isReset)
     }
 
-    /// `held` has worked out its groups anew.
+    /// Called after `held` has recomputed its view of the partitions.
     fileprivate func reviewed() {
         // A node of an earlier release does not say whether it has had jobs.
         let use = held.reports.mapValues { $0.notes?.use ?? .used }
@@ -182,12 +185,14 @@ extension JobService.Parts {
         held.outrankedBy = keeper.outrankedBy
         calls.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
+
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {
             calls.changed([])
         } else if held.manifest?.id == keeper.manifest?.id {
             calls.changed(held.currentRoutes())
         }
+
         if !held.isGateOpen, held.isAlone, held.statuses.contains(where: { $0.copy?.hasSteps == true }) {
             cluster.openGate { _ in }
         }
@@ -195,7 +200,7 @@ extension JobService.Parts {
         schedules.review()
     }
 
-    /// Why pushes or schedules of this node's partitions stand still.
+    /// The reasons why pushes or schedules are stalled in this node's partitions.
     var notices: [String] {
         let isSuspended = held.statuses.contains { $0.isLeader && $0.copy?.automation.isSuspended == true }
         let zones = schedules.missingZones

@@ -1,6 +1,6 @@
 import Web
 
-// The routes for operators who go on without a node, as `/openapi.json` describes them.
+// The routes for recovering from a missing or lost node, as `/openapi.json` describes them.
 
 extension Operation {
     static let beginJobs = Operation(

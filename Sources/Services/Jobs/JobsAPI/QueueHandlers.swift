@@ -4,7 +4,7 @@ import Reactor
 import Settings
 import Web
 
-/// Routes about queues: their figures, their settings, and what operators do with all jobs of one.
+/// The routes for queues: their figures, their settings, and bulk operations on their jobs.
 enum QueueHandlers {
     static let get: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
@@ -45,7 +45,8 @@ enum QueueHandlers {
         }
     }
 
-    /// Creates the queue if it is unknown, and says so: the name may be misspelled. `edit` gets its retention so far.
+    /// Creates the queue if it is unknown, and flags that in the response in case the name was misspelled. `edit`
+    /// receives the queue's current retention.
     private static func configure(
         _ queue: String, _ rules: RulesChange, _ call: JobExchange,
         _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
@@ -56,17 +57,20 @@ enum QueueHandlers {
             if let url = rules.values.target?.url, let reason = await call.jobs.objection(to: [url]) {
                 throw Problem(member: "/push/url", reason)
             }
+
             let reply = await call.askEach(.queue(queue), of: [partition])[0]
             guard case .answer(let present) = reply else { throw Problem(reply) ?? .unexpectedAnswer }
             let former: QueueFigures? = if case .queues(let queues) = present { queues.first } else { nil }
             var change = QueueChange()
             edit(&change, former?.retention)
+
             // The rules go first, because they are refused during an upgrade.
             var commands: [JobCommand] = rules.members.isEmpty ? [] : [.setRules(queue: queue, rules)]
             if change != QueueChange() { commands.append(.configure(queue: queue, change)) }
             var last = present
             for command in commands { last = try await call.run(command, in: partition) }
-            // The figures hide the path of a target, so a new one cannot be told from the old.
+
+            // Always audit a request that sets a target: the figures hide its path, so a change cannot be detected.
             if case .queues(let queues) = last, let new = queues.first,
                 rules.values.target != nil || new.setup?.rules != former?.setup?.rules
                     || new.isPaused != former?.isPaused
@@ -83,7 +87,7 @@ enum QueueHandlers {
     private static func answer(_ call: JobExchange, _ answer: JobAnswer, isNew: Bool = false) {
         guard case .queues(let queues) = answer, let queue = queues.first else { return call.unexpected(answer) }
         call.perform {
-            // A worker's token may not read the breaker itself.
+            // Include the breaker's state, because a worker's token may not read the breaker directly.
             var breaker: BreakerPosition?
             if let name = queue.setup?.rules.breaker { breaker = await call.jobs.position(ofBreaker: name) }
             call.answer { json in
@@ -107,7 +111,7 @@ enum QueueHandlers {
         call.sweep(queue) { _ in .purge(queue: queue, states: states.map(\.state)) }
     }
 
-    /// Those that no worker has.
+    /// The states that can be purged: all except `leased`.
     private enum PurgedState: String, CaseIterable {
         case scheduled, ready, held, retrying, completed, dead, cancelled
 
@@ -174,7 +178,7 @@ extension JobRetention {
 }
 
 extension JSONShape where Output == Int {
-    /// Bytes: a number, or text with a unit.
+    /// A size in bytes, given as a number or as text with a unit.
     static func size(in range: ClosedRange<Int>) -> JSONShape {
         JSONShape { value, faults in
             let size = value.string.flatMap { try? ByteSize.parse($0.utf8.span) } ?? value.integer(as: Int.self)

@@ -24,6 +24,7 @@ enum QueueListing {
     private static func answer(_ call: JobExchange, after last: String?, _ limit: Int, _ secret: HashSecret) async {
         let replies = await call.askEach(.queues)
         guard call.exchange.isAnswerable else { return }
+
         var missing = MissingPartitions()
         var found: [QueueFigures] = []
         for (partition, reply) in zip(call.jobs.partitions, replies) {
@@ -34,6 +35,7 @@ enum QueueListing {
             }
         }
         if missing.count == replies.count { return missing.refuse(call) }
+
         found.sort { $0.name < $1.name }
         let page = found.prefix(limit)
         call.answer { json in
@@ -49,7 +51,7 @@ enum QueueListing {
         }
     }
 
-    /// A keyed check, then the name in hexadecimal digits.
+    /// The cursor is a keyed checksum followed by the name, both in hexadecimal.
     private static func cursor(of name: String, _ secret: HashSecret) -> String {
         let digits = name.utf8.flatMap { [Hex.digit($0 >> 4), Hex.digit($0)] }
         return JobID(rawValue: secret.hash(name.utf8.span) >> 1).description + String(decoding: digits, as: UTF8.self)

@@ -2,8 +2,8 @@ import JobEngine
 import Reactor
 import Web
 
-// Work over all jobs of a queue, in steps of at most a thousand, so that others get their turn. It ends after half of
-// the request's time, and the answer says whether there is more to do.
+// Bulk operations on a queue's jobs. They run in steps of at most a thousand jobs, so that other requests get a turn.
+// They stop after half of the request's timeout, and the response says whether there is more to do.
 
 extension JobExchange {
     /// `command` gets the number of jobs that a step may touch.
@@ -27,7 +27,7 @@ extension JobExchange {
         }
     }
 
-    /// Answers how many dead jobs a redrive would take.
+    /// Responds with the number of dead jobs that a redrive would retry.
     func countDead(in queue: String, _ asked: RedriveBody) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
@@ -37,6 +37,7 @@ extension JobExchange {
             filter.queue = queue
             filter.state = .dead
             filter.type = asked.type
+
             repeat {
                 let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
                 guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue))
@@ -44,6 +45,7 @@ extension JobExchange {
                 count = min(count + found.count, asked.max)
                 position = next
             } while position != nil && count < asked.max && exchange.isAnswerable && exchange.loop.monotonicNow < end
+
             answer { json in
                 json.member("jobs", count)
                 json.member("more", position != nil)

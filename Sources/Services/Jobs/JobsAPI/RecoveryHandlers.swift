@@ -4,7 +4,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// Routes for operators who go on without a node, or without the jobs that were on its disk.
+/// The routes that let an operator continue without a node, or without the jobs that were on its disk.
 enum RecoveryHandlers {
     static let begin: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
@@ -49,9 +49,9 @@ enum RecoveryHandlers {
     }
 
     private static let nodesMax = 100
-    /// Milliseconds that an answer may take beyond the time that the nodes have to agree.
+    /// Extra milliseconds for the response, on top of the time that the nodes get to agree.
     private static let answerTime: UInt64 = 5_000
-    /// The same where whole files are copied first.
+    /// The extra time for a salvage, which first copies whole files.
     private static let salvageTime: UInt64 = 3_600_000
 
     /// Runs `action` on the first loop.

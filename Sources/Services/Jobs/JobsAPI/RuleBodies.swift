@@ -36,7 +36,7 @@ extension JobPlan {
 
     private static let followUp = JSONShape<NewJob>.object { JobBody.readJob(&$0, as: .followUp) }
 
-    /// Nil for a plain job.
+    /// Returns nil if the job has neither a limit nor follow-ups.
     static func read(_ fields: inout JSONFields, mayFollow: Bool) -> JobPlan? {
         var plan = JobPlan()
         plan.limit = fields.optional("limit", limitShape)
@@ -54,7 +54,7 @@ extension JobPlan {
         return plan
     }
 
-    /// Leaves out messages, whose targets are secrets.
+    /// Leaves out QStash messages, because their targets are secret.
     func write(to json: inout JSONWriter) {
         if let limit {
             json.object("limit") { json in
@@ -69,7 +69,7 @@ extension JobPlan {
 }
 
 extension NewJob {
-    /// A job that is yet to be enqueued: a follow-up, or that of a schedule.
+    /// Writes a job that has not been enqueued yet: a follow-up or a schedule's job.
     func write(to json: inout JSONWriter) {
         json.member("type", type)
         json.member("payload", json: plan.shown(payload))
@@ -88,7 +88,7 @@ extension JobPlan? {
 }
 
 extension RulesChange {
-    /// No fault quotes the URL or a header's value.
+    /// Error messages never quote the URL or a header's value.
     private static let target = JSONShape<PushTarget>.object { fields in
         let text = fields.required("url", .string)
         let headers = fields.optional("headers", headers) ?? []

@@ -2,7 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// How a worker settles a job, alone or among others.
+/// Parses a worker's settlement of a job, sent alone or in a batch.
 enum SettlementBody {
     enum Word: String, CaseIterable {
         case complete, fail, extend, release
@@ -12,7 +12,7 @@ enum SettlementBody {
         let id = fields.required("id", .jobID)
         let word: Word? = fields.required("outcome", .word)
         guard let word else {
-            // So that members which belong to one of the outcomes are no faults beside it.
+            // Consume the members of all outcomes, so that they are not also reported as unknown.
             for name in ["token", "result", "error", "retryIn", "retry", "lease", "progress"] {
                 _ = fields.value(name)
             }
@@ -22,7 +22,7 @@ enum SettlementBody {
         return Settlement(id: id, token: report.token, outcome: report.outcome)
     }
 
-    /// The members that go with an outcome.
+    /// Reads the lease token and the members that belong to the given outcome.
     static func read(
         _ fields: inout JSONFields, _ word: Word
     ) -> (token: JobToken, outcome: Settlement.Outcome)? {
@@ -53,14 +53,14 @@ enum SettlementBody {
 }
 
 extension JSONShape where Output == String {
-    /// Cut to what is kept: an error's stack trace is no reason to refuse the report.
+    /// Truncates long text, so that a long stack trace does not get the report rejected.
     fileprivate static var errorText: JSONShape {
         JSONShape { value, faults in JSONShape.string.read(value, faults).map(JobError.cut) }
     }
 }
 
 extension JSONShape where Output == [UInt8] {
-    /// Any JSON of a result's or progress' length, as it is in the source.
+    /// Any JSON value, unchanged, within the size limit for results and progress.
     static var shortSource: JSONShape {
         JSONShape { value, faults in
             guard value.span.count <= JobLimits.resultBytesMax else {
@@ -82,7 +82,7 @@ extension JSONShape where Output == JobToken {
 }
 
 extension JobToken {
-    /// 16 hexadecimal digits: a later lease of a queue has the greater text.
+    /// The token as 16 hexadecimal digits. Within a queue, later leases sort after earlier ones.
     var text: String { JobID(rawValue: rawValue).description }
 
     init?(_ text: String) {

@@ -20,6 +20,7 @@ enum WorkerHandlers {
         let exchange = call.exchange
         let lease = exchange.readJSON(body, isOptional: queue != nil) { LeaseBody.read(&$0, queue: queue) }
         guard let lease, call.admits(lease.request.queues) else { return }
+
         call.allow(wait: lease.wait)
         let workers = WorkerService.of(call.node)
         let address = exchange.peerAddress
@@ -34,14 +35,15 @@ enum WorkerHandlers {
                 }
             }
         }
+
         exchange.whenClientLeaves {
             ticket.withdraw()
-            // It may have shut its own end alone, and read on.
+            // The client may have closed only its sending side, and still be reading.
             call.answer { $0.array("jobs") { _ in } }
         }
     }
 
-    /// The client has gone in the moment in which it got its jobs: others can have them at once.
+    /// Releases jobs that were granted just as the client disconnected, so that other workers can lease them at once.
     private static func giveBack(_ reply: JobReply, _ call: JobExchange) {
         guard case .answer(.leased(let jobs)) = reply, !jobs.isEmpty else { return }
         for (partition, jobs) in Dictionary(grouping: jobs, by: { call.home(of: $0.id) }) {
@@ -78,7 +80,7 @@ enum WorkerHandlers {
         }
     }
 
-    /// Settles jobs of any queue; each has a result of its own, in order.
+    /// Settles jobs from any queues, and responds with one result per job, in order.
     static let settleMany: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         let limits = JSONLimits(bytesMax: settleBodyMax)
@@ -102,6 +104,7 @@ enum WorkerHandlers {
         for (place, settlement) in settlements.enumerated() where !forbidden.contains(settlement.id) {
             shares[call.home(of: settlement.id), default: []].append(place)
         }
+
         let results = Collected<Result>(from: shares.count + 1) { results in
             let inOrder = results.sorted { $0.place < $1.place }
             call.answer { json in
@@ -117,6 +120,7 @@ enum WorkerHandlers {
                     })
             }
         }
+
         let problem = Problem(.forbidden, "The token is not bound to the queue of this job.")
         results.add(
             settlements.indices.filter { forbidden.contains(settlements[$0].id) }.map { place in
@@ -124,7 +128,7 @@ enum WorkerHandlers {
             })
     }
 
-    /// One result of several, written already.
+    /// One result of a batch, already encoded as JSON.
     private struct Result: Sendable {
         let place: Int
         let json: [UInt8]
@@ -133,7 +137,7 @@ enum WorkerHandlers {
             self.init(place, id) { problem.writeResult(to: &$0, requestID) }
         }
 
-        /// `index`: of the job in the reply.
+        /// `place` is the job's index in the request, and `index` is its index in `reply`.
         init(_ place: Int, _ id: JobID, _ reply: JobReply, _ index: Int, _ requestID: String) {
             guard case .answer(.settled(let outcomes)) = reply, index < outcomes.count else {
                 let missing = Problem(.internalError, "The answer has no result for this job.")
@@ -168,14 +172,14 @@ extension Settled {
 }
 
 extension JobExchange {
-    /// Which of these jobs are in queues that the caller may not have. Asks only for callers that are bound to some.
+    /// Finds the jobs whose queues the caller may not use. Looks them up only if the token is bound to queues.
     fileprivate func findForbidden(_ ids: [JobID], _ body: @escaping @Sendable (Set<JobID>) -> Void) {
         let ids = isBound ? Array(Set(ids)) : []
         guard !ids.isEmpty else { return body([]) }
         let found = Collected<JobID>(from: ids.count) { body(Set($0)) }
         for id in ids {
             jobs.ask(.job(id), in: home(of: id), on: exchange.loop, time: time) { reply in
-                // A job that nobody can tell about now is settled by nobody now.
+                // If the lookup fails, the job's queue is unknown, so treat the job as forbidden.
                 guard case .answer(.job(let details)) = reply else { return found.add(isMissing(reply) ? [] : [id]) }
                 found.add(permits(details.summary.queue) ? [] : [id])
             }

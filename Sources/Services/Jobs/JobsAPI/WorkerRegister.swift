@@ -14,9 +14,9 @@ final class WorkerRegister: LoopPart {
 
     private struct Worker {
         var queues: [String]
-        /// Jobs that it got since it was first seen.
+        /// The number of jobs that the worker has leased since it was first seen.
         var jobs = 0
-        /// Since 1970.
+        /// Milliseconds since 1970.
         var seenAt: UInt64
     }
 
@@ -27,7 +27,7 @@ final class WorkerRegister: LoopPart {
 
     static func of(_ loop: EventLoop) -> WorkerRegister { LoopParts.of(loop)[WorkerRegister.self] }
 
-    /// A worker asks, or has got `jobs`.
+    /// Records that a worker has asked for jobs, or has received `jobs` of them.
     func note(_ request: LeaseRequest, from address: String, jobs: Int, at now: UInt64) {
         let name = Name(text: request.worker, address: address)
         if workers[name] == nil, workers.count >= Self.workersMax {
@@ -41,7 +41,7 @@ final class WorkerRegister: LoopPart {
 
     private func forget(before now: UInt64) { workers = workers.filter { $0.value.seenAt + Self.memory > now } }
 
-    /// One JSON object each, the last seen first.
+    /// Returns one JSON object per worker, most recently seen first.
     func list(node: String, at now: UInt64) -> [[UInt8]] {
         forget(before: now)
         let sorted = workers.sorted { ($0.value.seenAt, $0.key.text) > ($1.value.seenAt, $1.key.text) }
@@ -59,7 +59,7 @@ final class WorkerRegister: LoopPart {
         }
     }
 
-    /// As one node answers another: an array of as many as fit.
+    /// Encodes the answer to a peer: a JSON array of as many workers as fit.
     static func answer(_ workers: [[UInt8]]) -> [UInt8] {
         var json = JSONWriter()
         var room = bytesMax

@@ -20,7 +20,7 @@ package actor WorkerService: NodeService {
 
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { WorkerRegister() }
 
-    /// A worker asks for jobs on `loop`, or has got so many.
+    /// Records that a worker on `loop` has asked for jobs, or has received `jobs` of them.
     nonisolated func note(_ request: LeaseRequest, from address: SocketAddress?, jobs: Int, on loop: EventLoop) {
         WorkerRegister.of(loop).note(request, from: address?.description ?? "", jobs: jobs, at: loop.now)
     }
@@ -59,7 +59,7 @@ package actor WorkerService: NodeService {
         loop.run { [self] in completion(WorkerRegister.answer(await own())) }
     }
 
-    /// Nil if the node does not know the question.
+    /// Splits a peer's answer into one JSON object per worker. Returns nil if the peer did not understand the question.
     private static func objects(in answer: [UInt8]) -> [[UInt8]]? {
         guard let document = try? JSONDocument(answer), var elements = document.root.elements else { return nil }
         var objects: [[UInt8]] = []

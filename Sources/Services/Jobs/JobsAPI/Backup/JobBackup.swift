@@ -4,8 +4,8 @@ import JobEngine
 import Reactor
 package import Web
 
-/// Reads the file of one job partition after the other from its leader, each as it was at one moment. If the leader
-/// changes meanwhile, that partition begins again.
+/// Reads each job partition's file in turn from its leader, as a consistent snapshot. If the leader changes during the
+/// transfer, that partition starts over.
 package final class JobBackup: BackupSource {
     private let parts: JobService.Parts
     private var left: ArraySlice<JobPartitionID>
@@ -15,7 +15,7 @@ package final class JobBackup: BackupSource {
     /// When the current partition first failed, in monotonic milliseconds.
     private var troubleSince: UInt64?
 
-    /// Milliseconds: for one piece, between two attempts, and for all attempts at a partition.
+    /// In milliseconds: the timeout for one piece, the pause between attempts, and how long to retry a partition.
     private static let pieceTime: UInt64 = 15_000
     private static let pause: UInt64 = 250
     private static let patience: UInt64 = 60_000
@@ -38,6 +38,7 @@ package final class JobBackup: BackupSource {
             piece.queues = part.queues
             piece.bytes = part.bytes
             for (state, count) in zip(JobState.allCases, part.counts) { piece.jobs[state.word] = count }
+
             offset += UInt64(part.bytes.count)
             if offset >= part.size {
                 left = left.dropFirst()
@@ -60,6 +61,7 @@ package final class JobBackup: BackupSource {
             default: Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
             }
         if let problem { return completion(.failure(problem)) }
+
         if case .answer = reply { offset = 0 }
         var timer: LoopTimer?
         timer = LoopTimer(loop: loop) { [self] in
@@ -71,7 +73,7 @@ package final class JobBackup: BackupSource {
 }
 
 extension JobService {
-    /// On the first loop, where backups and restores run.
+    /// Must be called on the first loop, where backups and restores run.
     nonisolated func partsForBackup() throws(Problem) -> Parts {
         let result = assumeIsolated { jobs in
             Result { () throws(Problem) in LoopBound(try jobs.checkedParts(), on: loop) }

@@ -6,8 +6,8 @@ import Raft
 package import Reactor
 package import Web
 
-/// Puts the job files of a backup on this node's disk, and at the end has the cluster agree that all partitions begin
-/// anew with them. From there they are copied to their homes like any other log. Until then nothing has changed.
+/// Stages a backup's job files on this node's disk, then has the cluster agree to restart all partitions from them.
+/// Nothing changes before that agreement. Afterwards the logs are copied to their home nodes like any others.
 package final class JobRestore: RestoreSink {
     private let parts: JobService.Parts
     private let pausesQueues: Bool
@@ -41,7 +41,7 @@ package final class JobRestore: RestoreSink {
                     + "jobPartitions to \(header.jobPartitions), and start the nodes with empty data directories."
                 return completion(Problem(.conflict, detail))
             }
-            // Before the fence, so that a restore sent to a cluster in use does not disturb it.
+            // Check before fencing off new jobs, so that a restore sent to a cluster in use does not disturb it.
             findObjection { [self] problem in
                 if problem == nil {
                     held.isRestoring = true
@@ -90,6 +90,7 @@ package final class JobRestore: RestoreSink {
         guard missing.isEmpty else {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
+
         let groups =
             hasDurableGroups ? DatabaseID.allDurable.map { DurableLogCall(group: $0.shown.number, .figures) } : []
         let queries =
@@ -103,6 +104,7 @@ package final class JobRestore: RestoreSink {
             if count == 0 { detail += " Open pages write tribe:channels:log, unless jobs.awaitRestore is set." }
             completion(count + keys > 0 ? Problem(.conflict, detail) : problem)
         }
+
         for (partition, query) in queries {
             parts.calls.begin(.query(query), in: partition, time: Self.answerTime) { reply in
                 problem = problem ?? Problem(reply)
@@ -120,6 +122,7 @@ package final class JobRestore: RestoreSink {
         let log = isLast && piece.size > 0 ? random.next() : nil
         logs[id] = log
         jobs[piece.partition] = piece.jobs.values.reduce(0, +)
+
         held.loop.offload { [own = held.own, now = held.loop.now, pausesQueues] in
             Result { () throws(JobStoreFault) in
                 guard piece.size > 0 else { return file.discard() }
@@ -142,7 +145,7 @@ package final class JobRestore: RestoreSink {
 
     private func commit(_ completion: @escaping (Problem?) -> Void) {
         let founders = Dictionary(uniqueKeysWithValues: held.all.map { ($0.id, held.own.id) })
-        // The record may come into force even if this node gives up waiting for it.
+        // Keep the files: the new manifest may take effect even if this node stops waiting for it.
         isStaging = false
         parts.keeper.giveUp([], founders: founders, logs: logs, time: Self.answerTime) { [self] isInForce in
             guard isInForce, let manifest = parts.keeper.manifest, logs.allSatisfy({ manifest[$0].log == $1 }) else {

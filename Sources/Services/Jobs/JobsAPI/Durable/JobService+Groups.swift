@@ -11,7 +11,7 @@ extension JobService: DurableLog {
     ) {
         let call = DurableLogCall(group: group.shown.number, request)
         let partition = call.partition(of: begin.settings.jobPartitions)
-        // Epochs and numbers make a repeat harmless, so there is no request id.
+        // No request id is needed: epochs and sequence numbers make a retry harmless.
         let work: JobForwarder.Work = request.isChange ? .command(.group(call), id: nil) : .query(.group(call))
         let finish: @Sendable (JobReply) -> Void = { reply in
             if case .answer(.group(let answer)) = reply { completion(answer) } else { completion(nil) }

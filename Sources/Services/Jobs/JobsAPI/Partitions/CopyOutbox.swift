@@ -2,8 +2,8 @@ import Cluster
 import JobEngine
 import Reactor
 
-/// Gathers what all partitions have for a peer in one turn of the first loop, and sends it as one message for each
-/// kind of link (Job rule 33).
+/// Batches the messages that all partitions send during one turn of the first loop, into one message per peer and kind
+/// of link (Job rule 33).
 final class CopyOutbox {
     private struct Parcel {
         let node: NodeID
@@ -11,7 +11,7 @@ final class CopyOutbox {
         var writer: WireWriter
     }
 
-    /// In the order of sending. Only the last one for a node and link takes more.
+    /// In sending order. Messages are only appended to the last parcel for their node and link.
     private var parcels: [Parcel] = []
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void

@@ -6,8 +6,8 @@ import Raft
 import Reactor
 import Settings
 
-/// This node's copies of job partitions, and its view of everybody else's: exchanges reports with the other nodes and
-/// tells each copy which members its group should have. Used on the first loop; `JobPartitionView` decides.
+/// This node's copies of job partitions, and its view of the other nodes' copies. Exchanges reports with those nodes,
+/// and tells each copy which members its Raft group should have. Used on the first loop; `JobPartitionView` decides.
 final class HeldPartitions {
     let own: RaftMember
     let folder: JobFolder
@@ -17,26 +17,26 @@ final class HeldPartitions {
     private(set) var all: [QueuePartition] = []
     /// By partition, as of the last review.
     private(set) var statuses: [QueuePartition.Status] = []
-    /// By partition. None: jobs have not begun.
+    /// Indexed by partition. Empty until jobs have begun.
     private(set) var groups: [JobPartitionView] = []
     private(set) var isStopping = false
     var settings: NodeSettings { didSet { reviewSoon() } }
     var onReady: ([ReadyJobs]) -> Void = { _ in }
-    /// `groups` were worked out anew.
+    /// Called after `groups` has been recomputed.
     var onReview: () -> Void = {}
-    /// Trouble of pushes and schedules, for this node's report.
+    /// Supplies problems with pushes and schedules for this node's report.
     var moreNotices: () -> [String] = { [] }
     let peers: JobPeers
     /// The report of each node, including this one, as of the last review.
     private(set) var reports: [NodeID: JobReport] = [:]
     /// See `JobBootstrap.outrankedBy`.
     var outrankedBy: [NodeID] = [] { didSet { if outrankedBy != oldValue { reviewSoon() } } }
-    /// This node takes a backup in.
+    /// Whether this node is restoring a backup.
     var isRestoring = false { didSet { reviewSoon() } }
     private var isAnyRestoring = false
-    /// The registry says that this cluster has taken a backup in.
+    /// Whether the registry says that a backup has been restored into this cluster.
     var wasRestored = false
-    /// The stores learn of it at once, because the step that has opened the gate may follow in the same turn.
+    /// The protocol gate. The stores are told at once, because the step that opened it may arrive in the same turn.
     var isGateOpen = false {
         didSet {
             guard isGateOpen != oldValue else { return }
@@ -46,16 +46,16 @@ final class HeldPartitions {
     }
 
     var awaitsRestore: Bool { settings.jobs.awaitsRestore && !wasRestored }
-    /// No new jobs are taken, because a restore needs a cluster that has none.
+    /// Whether new jobs are refused, because a restore needs an empty cluster.
     var isFenced: Bool { isAnyRestoring || awaitsRestore }
 
     private var placement: JobPlacement
     private(set) var clock: ClusterClock
     /// Monotonic milliseconds.
     private let startedAt: UInt64
-    /// Since when a partition has had no majority.
+    /// When each blocked partition lost its majority.
     private var blockedSince: [JobPartitionID: UInt64] = [:]
-    /// The last rewind, and until when `tribe status` tells of it.
+    /// How far a partition's time was last set back, and when `tribe status` stops reporting that.
     private var rewind: (lead: UInt64, until: UInt64)?
     private var isReviewDue = false
     private var timer: LoopTimer?
@@ -63,9 +63,9 @@ final class HeldPartitions {
 
     /// Milliseconds.
     private static let reportInterval: UInt64 = 1_000
-    /// A node that starts waits so long for the reports of others before it founds a log.
+    /// A starting node waits this long for the other nodes' reports before it founds a log.
     private static let meetingTime: UInt64 = 3_000
-    /// After so long without a majority, a machine that was only rebooted would be back.
+    /// An outage counts as lasting after this long: a machine that was only rebooting would be back by then.
     private static let outageTime: UInt64 = 600_000
     private static let rewindNoticeTime: UInt64 = 15_000
 
@@ -81,6 +81,7 @@ final class HeldPartitions {
         startedAt = loop.monotonicNow
         outbox = CopyOutbox(loop: loop, send: peers.send)
         all = JobPartitionID.first(settings.jobPartitions).map { QueuePartition($0, LoopBound(self, on: loop)) }
+
         timer = LoopTimer(loop: loop) { [unowned self] in
             peers.tick()
             for partition in all { partition.assumeIsolated { $0.lookAtDivergedFile() } }
@@ -93,10 +94,10 @@ final class HeldPartitions {
 
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
 
-    /// Files follow only a record that is on the disk. Else a crash could leave a file whose log nobody knows.
+    /// The manifest as saved on disk. If files followed an unsaved one, a crash could leave a file with an unknown log.
     var manifest: JobManifest? { folder.keptManifest }
 
-    /// Milliseconds since 1970, as most nodes have it.
+    /// Milliseconds since 1970, according to the majority of nodes.
     var clusterTime: UInt64 { clock.wall(at: Moment(monotonic: loop.monotonicNow, wall: loop.now)) }
 
     var isAlone: Bool { view.snapshot.roster.nodes.allSatisfy { $0.id == own.id } }
@@ -130,7 +131,7 @@ extension HeldPartitions {
         reviewSoon()
     }
 
-    /// Whether another node has a copy of this log. Nil: not all have reported yet.
+    /// Whether another node has a copy of this log. Returns nil while still waiting for the nodes' reports.
     func hasOthers(_ id: JobPartitionID, log: UInt64) -> Bool? {
         let others = peers.all.compactMapValues(\.report)
         if others.values.contains(where: { $0.copies[id].map { $0.log == log && $0.members != .none } ?? false }) {
@@ -168,16 +169,19 @@ extension HeldPartitions {
         for partition in all { partition.assumeIsolated { $0.advance() } }
         statuses = all.map(\.status)
         guard !isStopping else { return }
+
         let snapshot = view.snapshot
         let clocks = snapshot.members.compactMap { snapshot.clockOrigins[$0.id] }
         clock.compare(
             with: clocks, nodes: snapshot.members.count, at: Moment(monotonic: loop.monotonicNow, wall: loop.now))
+
         if let until = rewind?.until, until <= loop.monotonicNow { rewind = nil }
         let report = ownReport
         let nodes = peers.all.merging([own.id: .linked(own.uid, report)]) { $1 }
         logNews(in: report.notes?.notices ?? [])
         reports = nodes.compactMapValues(\.report)
         isAnyRestoring = reports.values.contains { $0.notes?.isRestoring == true }
+
         if let manifest {
             let settings = storeSettings
             let favourites = favourites
@@ -194,6 +198,7 @@ extension HeldPartitions {
                 statuses[Int(partition.id.rawValue)] = partition.status
             }
         }
+
         peers.tell(report)
         onReview()
     }
@@ -208,7 +213,7 @@ extension HeldPartitions {
         return favourites
     }
 
-    /// Where requests go, by partition. To be called after each review.
+    /// Returns the route for each partition's requests. Call it after each review.
     func currentRoutes() -> [JobRoute] {
         groups.map { group in
             guard case .blocked(var outage) = group.route else {
@@ -226,7 +231,7 @@ extension HeldPartitions {
         var report = JobReport()
         var notes = JobReport.Notes()
         report.revision = manifest?.revision ?? 0
-        // The partitions share a disk: those that are idle have not noticed yet that it hangs.
+        // All partitions share one disk, so one hung copy is enough: idle copies would not have noticed yet.
         let isHung = statuses.contains { $0.copy?.isDiskHung == true }
         report.mayLead = !view.partitions.isLeaving && !view.snapshot.isAstray && !isHung
         for partition in all { report.copies[partition.id] = partition.assumeIsolated { $0.report } }
@@ -239,7 +244,7 @@ extension HeldPartitions {
     }
 
     func noteRewind(by lead: UInt64) {
-        // The partitions of one node have about the same, and one line of the log stands for all.
+        // A node's partitions all rewind by about the same amount. Keep the first, so that only one line is logged.
         rewind = (rewind?.lead ?? lead, loop.monotonicNow + Self.rewindNoticeTime)
         reviewSoon()
     }

@@ -3,23 +3,23 @@ import JobEngine
 import Raft
 import Reactor
 
-/// A node's job metadata on disk: the record of founders, and the logs that it has founded. Used on the first loop.
-/// Files are written one at a time in libuv's thread pool.
+/// A node's job metadata on disk: the manifest, and the logs that the node has founded. Used on the first loop. Files
+/// are written one at a time in libuv's thread pool.
 final class JobFolder {
     private struct Contents: Hashable, Sendable {
         var record = JobBootstrap.Record()
         /// The log of each partition that had a file here before jobs were replicated.
         var unreplicated: [UInt16: UInt64] = [:]
-        /// The last log of each partition that began here.
+        /// For each partition, the last log that this node founded.
         var founded: [UInt16: UInt64] = [:]
     }
 
-    /// Nil: jobs are in memory.
+    /// Nil if jobs are kept in memory.
     private let folder: String?
     private let own: RaftMember
     private let loop: EventLoop
     private var contents: Contents
-    /// The record in force, once it is on the disk.
+    /// The current manifest, once it has been saved to disk.
     private(set) var keptManifest: JobManifest?
     private var isWriting = false
     private var waiting: [(HostFile.Fault?) -> Void] = []
@@ -27,19 +27,20 @@ final class JobFolder {
     private static let format: UInt8 = 2
     private static let bytesMax = 1 << 20
 
-    /// Reads the record; blocking. `folder`: nil keeps nothing.
+    /// Reads the metadata file, blocking the thread. If `folder` is nil, nothing is read or saved.
     init(_ folder: String?, own: RaftMember, loop: EventLoop) throws(HostFile.Fault) {
         self.folder = folder
         self.own = own
         self.loop = loop
         contents = Contents()
+
         guard let file, HostFile.status(of: file) != nil else { return }
         let bytes = try HostFile.contents(of: file, bytesMax: Self.bytesMax)
         do throws(WireFault) {
             contents = try Self.read(bytes.span)
             keptManifest = contents.record.manifest
         } catch {
-            // Without it an empty queue could stand in for a full one, so it is no reason to begin anew.
+            // Fail rather than start afresh: without the manifest, an empty queue could replace a full one.
             let reason =
                 (bytes.first ?? 0) > Self.format
                 ? "a later release of Tribe wrote it: run that release or a newer one"
@@ -61,7 +62,7 @@ final class JobFolder {
         contents.founded[id.rawValue] == log ? .resume : contents.unreplicated[id.rawValue] == log ? .upgrade : .found
     }
 
-    /// Calls `completion` once that is on the disk, or with the reason why it isn't.
+    /// Records that this node has founded the log. Calls `completion` once that is on disk, or with the failure.
     func noteFounded(_ id: JobPartitionID, log: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
         contents.founded[id.rawValue] = log
         save { [self] failure in
@@ -70,7 +71,7 @@ final class JobFolder {
         }
     }
 
-    // MARK: The record
+    // MARK: The manifest
 
     func keep(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
         if let manifest = record.manifest {
@@ -97,6 +98,7 @@ final class JobFolder {
         let served = waiting
         isWriting = true
         waiting = []
+
         loop.offload {
             do throws(HostFile.Fault) {
                 try HostFile.replace(file, with: bytes)
@@ -111,7 +113,7 @@ final class JobFolder {
         }
     }
 
-    // MARK: On the disk: format 1 | checksum 8 | plane | draft | unreplicated logs | founded logs
+    // MARK: On the disk: format 1 | checksum 8 | manifest | draft | unreplicated logs | founded logs
 
     private static func bytes(of contents: Contents) -> [UInt8] {
         var body = WireWriter(capacity: 1_024)
@@ -126,6 +128,7 @@ final class JobFolder {
                 body.append(log)
             }
         }
+
         var writer = WireWriter(capacity: body.bytes.count + 9)
         writer.append(format)
         writer.append(XXH3.hash(body.bytes.span, seed: 0))
@@ -139,6 +142,7 @@ final class JobFolder {
         guard 1...Self.format ~= format else { throw .invalid }
         let checksum: UInt64 = try reader.number()
         guard bytes.count > 9, XXH3.hash(bytes.extracting(9...), seed: 0) == checksum else { throw .invalid }
+
         var contents = Contents()
         if try reader.flag() { contents.record.manifest = try reader.jobManifest() }
         if try reader.flag() { contents.record.draft = try reader.jobManifest() }

@@ -3,8 +3,8 @@ import JobEngine
 import Raft
 import Reactor
 
-/// The requests of this node's clients about jobs: has each carried out by the node that leads its partition, which may
-/// be this one, and answers it once. Used on the first loop; `JobRequestTable` decides.
+/// Forwards the job requests of this node's clients to each partition's leader, which may be this node, and completes
+/// each request once. Used on the first loop; `JobRequestTable` decides.
 final class JobForwarder {
     enum Work {
         case command(JobCommand, id: WriteID?)
@@ -16,14 +16,14 @@ final class JobForwarder {
         let partition: JobPartitionID
         let work: Work
         let began: UInt64
-        /// Nil: see `lease`.
+        /// Receives nil if a lease request has to be split; see `lease`.
         let completion: (JobReply?) -> Void
     }
 
-    /// Commands of this turn that have not left yet.
+    /// Commands from this turn that have not been sent yet.
     private struct Gathered {
         var bundle = JobBundle()
-        /// That of the first command serves for all.
+        /// The first command's request id, which identifies the whole bundle.
         let id: WriteID?
         let time: UInt64
         var completions: [(JobReply) -> Void] = []
@@ -39,10 +39,10 @@ final class JobForwarder {
     private var gathered: [Gathered?]
     private var table = JobRequestTable()
     private var calls: [UInt64: Call] = [:]
-    /// Above all numbers of earlier starts of this node.
+    /// Higher than any call number that this node used before it restarted.
     private let firstNumber: UInt64
     private var latestNumber: UInt64
-    /// Leases that nobody waits for any more, and that may be granted all the same.
+    /// Lease requests that were abandoned, but that the leader may still grant.
     private var recalled: Set<UInt64> = []
     private let own: NodeID
     /// Identifies this run of the process. Combined with a number, it forms a request id.
@@ -54,14 +54,14 @@ final class JobForwarder {
     private let send: ([PeerMessage]) -> Void
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
-    /// Nodes whose jobs are the cluster's, while this node has others.
+    /// The nodes that hold the cluster's jobs, if this node's jobs were started separately.
     var outrankedBy: [NodeID] = []
     private var timer: LoopTimer?
     private var isTicking = false
 
     /// If a recalled request is forgotten, its jobs become available again when their leases expire.
     private static let recalledMax = 100_000
-    /// Milliseconds between two looks at deadlines.
+    /// Milliseconds between deadline checks.
     private static let tickTime: UInt64 = 25
     /// Longer messages use the bulk link, where they cannot delay heartbeats.
     private static let controlMax = 32 << 10
@@ -96,7 +96,7 @@ final class JobForwarder {
 // MARK: - Calls
 
 extension JobForwarder {
-    /// `completion` is called on this loop, at the latest when `time` milliseconds are over.
+    /// `completion` is called on this loop within `time` milliseconds.
     func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
         let place = Int(partition.rawValue)
         if case .command(let command, let id) = work, place < gathered.count {
@@ -122,9 +122,11 @@ extension JobForwarder {
         }
     }
 
-    /// Returns the call's number. No reply: its partitions no longer have one leader, so the caller has to split it.
+    /// Returns the call's number. The reply is nil if the call's partitions no longer share a leader, in which case the
+    /// caller must split it.
     func lease(_ call: LeaseCall, time: UInt64, completion: @escaping (JobReply?) -> Void) -> UInt64 {
-        // A worker settles a job and asks for the next in one go, and the first may free its queue's slot.
+        // Send pending commands first: a worker often settles a job and asks for the next at once, and the settlement
+        // may free a slot in the queue.
         for part in call.parts { sendGathered(to: part.partition) }
         return begin(.lease(call), call.parts[0].partition, time, isPatient: call.waits, completion)
     }
@@ -138,6 +140,7 @@ extension JobForwarder {
             loop.atEndOfTurn { [outrankedBy] in completion(.outranked(by: outrankedBy)) }
             return latestNumber
         }
+
         let bytes =
             switch work {
             case .command(let command, _): command.byteCount
@@ -152,13 +155,14 @@ extension JobForwarder {
         return number
     }
 
-    /// Its caller waits no longer. Jobs that it gets all the same are given back.
+    /// Cancels a call whose caller has stopped waiting. Any jobs that are still granted to it are released.
     func withdraw(_ number: UInt64) {
         perform(table.withdraw(number))
         forget(number)
     }
 
-    /// A lease may be granted after its end, or after that of the process that asked for it.
+    /// Removes a call, but remembers a lease request: it may still be granted after the call, or even this process, has
+    /// ended.
     @discardableResult
     private func forget(_ number: UInt64) -> Call? {
         guard let call = calls.removeValue(forKey: number) else { return nil }
@@ -197,6 +201,7 @@ extension JobForwarder {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard let call = calls[number] else { return }
         if node == own { return runHere(number, call) }
+
         let bytes: [UInt8]
         switch call.work {
         case .command(let command, let id):
@@ -208,6 +213,7 @@ extension JobForwarder {
             lease.waited = UInt32(clamping: loop.monotonicNow - call.began)
             bytes = JobMessage(.lease, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
         }
+
         guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {
             if table.answered(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
             return
@@ -233,7 +239,7 @@ extension JobForwarder {
 // MARK: - Answers
 
 extension JobForwarder {
-    /// - Parameter answer: nil: the node doesn't lead the partition.
+    /// - Parameter answer: nil if the node does not lead the partition.
     func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
         guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }
         guard table.answered(number, by: node), let call = calls.removeValue(forKey: number) else {
@@ -243,13 +249,13 @@ extension JobForwarder {
         call.completion(.answer(answer))
     }
 
-    /// Nobody waits for these jobs any more: others are to have them at once (Job rule 31).
+    /// Releases jobs whose worker has gone, so that other workers can lease them at once (Job rule 31).
     func giveBack(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
         begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: 10_000) { _ in }
     }
 
-    /// A request did not leave.
+    /// Called when a request could not be sent.
     func unsent(_ number: UInt64) { table.unsent(number, at: loop.monotonicNow) }
 
     func lost(_ node: NodeID) { table.lost(node, at: loop.monotonicNow) }
@@ -263,6 +269,7 @@ extension JobForwarder {
                 $0.partition != call.partition && (leader == nil || routes[Int($0.partition.rawValue)].leader != leader)
             }
         }
+
         for number in split.keys { withdraw(number) }
         perform(table.changed(routes))
         for (_, call) in split.sorted(by: { $0.key < $1.key }) { call.completion(nil) }

@@ -3,8 +3,8 @@ import JobEngine
 import Logging
 import Reactor
 
-/// Keeps the record of where job partitions begin, and agrees with the other nodes on it. Used on the first loop;
-/// `JobBootstrap` decides.
+/// Stores the manifest, which says where each job partition's log began, and agrees on it with the other nodes. Used on
+/// the first loop; `JobBootstrap` decides.
 final class JobManifestKeeper {
     private var core: JobBootstrap
     private let folder: JobFolder
@@ -13,19 +13,19 @@ final class JobManifestKeeper {
     private var random = LoopRandom()
     private var timer: LoopTimer?
     private var ticks = 0
-    /// The last attempt to save the record has failed.
+    /// True if the last attempt to save the manifest failed.
     private var needsSave = false
     private(set) var linked: [NodeID] = []
     private var change: Change?
-    /// Nodes that are being told of a record that has come into force.
+    /// The number of announcements of a new manifest that peers have not answered yet.
     private var telling = 0
     private let ask: (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void
-    /// Another record is on the disk, or a peer may have confirmed this one.
+    /// Called after each attempt to save the manifest, and when a peer may have confirmed it.
     private let onChange: () -> Void
 
     /// Milliseconds between two attempts to begin, or to learn that jobs have begun.
     private static let retryTime: UInt64 = 1_000
-    /// A cluster that starts as a whole is up by then.
+    /// Ticks before warning about missing nodes. Nodes that were started together are all up by then.
     private static let ticksUntilMissed = 10
 
     /// An operator's change that has not taken effect yet.
@@ -72,6 +72,7 @@ final class JobManifestKeeper {
         perform(core.advance(using: &random))
         ticks += 1
         endChange()
+
         if ticks == Self.ticksUntilMissed, !missing.isEmpty {
             let names = missing.map(\.text)
             logger.warning(
@@ -89,7 +90,7 @@ final class JobManifestKeeper {
         perform(core.changed(roster, linked: linked, using: &random))
     }
 
-    /// Another node asks. An empty answer: the question is of a later version.
+    /// Answers another node's question. The answer is empty if the question needs a newer version.
     func answer(_ payload: [UInt8], from node: NodeID, completion: @escaping ([UInt8]) -> Void) {
         guard let question = try? JobManifestQuestion(reading: payload.span) else { return completion([]) }
         let (answer, directives) = core.answer(question, from: node)
@@ -101,9 +102,9 @@ final class JobManifestKeeper {
         perform(directives.filter { $0 != .keep })
     }
 
-    /// An operator gives nodes up; see `JobBootstrap.giveUp`. Calls `completion` once another record is in force and
-    /// all nodes have heard of it, or with false when `time` milliseconds are over. One such change is under way at a
-    /// time.
+    /// Gives up on nodes at an operator's request; see `JobBootstrap.giveUp`. Calls `completion` once a new manifest is
+    /// in force and all nodes have been told, or with false if none is in force after `time` milliseconds. Only one
+    /// such change can run at a time.
     func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: UInt64,
         completion: @escaping (Bool) -> Void

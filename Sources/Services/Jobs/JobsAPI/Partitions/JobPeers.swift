@@ -4,13 +4,13 @@ import JobEngine
 import Raft
 import Reactor
 
-/// The other nodes as the job plane sees them: their reports, and the way of messages to each. Used on the first loop;
-/// `JobPaths` decides.
+/// The job service's view of the other nodes: their reports, and the route to each. Used on the first loop; `JobPaths`
+/// decides.
 final class JobPeers {
     private(set) var view: ClusterView
     /// Nodes with a link.
     private(set) var linked: [NodeID: NodeUID] = [:]
-    /// Messages to and from this node may have been lost, because they take another way now.
+    /// Called when the route to a node changes, because messages to or from it may have been lost.
     var onDetour: (NodeID) -> Void = { _ in }
 
     private var paths = JobPaths()
@@ -24,7 +24,7 @@ final class JobPeers {
         self.transmit = transmit
     }
 
-    /// Members of the roster, and those that still hand over what they hold.
+    /// The other members of the roster, plus departing nodes that are still handing over their data.
     private var others: [Member] { (view.snapshot.members + view.snapshot.departing).filter { $0.id != own.id } }
     private var own: PeerIdentity { view.snapshot.own }
 
@@ -50,7 +50,7 @@ final class JobPeers {
         choosePaths()
     }
 
-    /// Once a second.
+    /// Called once a second.
     func tick() {
         told = nil
         paths.tick()
@@ -64,7 +64,7 @@ final class JobPeers {
         for node in paths.choose(linked: Set(linked.keys), present: present, unheard: unheard) {
             told = nil
             if paths.paths[node] != .direct { reports[node] = nil }
-            // A link that breaks says so itself.
+            // The loss of a direct link is reported separately.
             if before[node] != nil, before[node] != .direct || paths.paths[node] != nil { onDetour(node) }
         }
     }
@@ -100,7 +100,7 @@ extension JobPeers {
 // MARK: - Reports
 
 extension JobPeers {
-    /// Returns whether it is news.
+    /// Stores a peer's report. Returns true if it differs from the previous one.
     func receive(_ report: JobReport, from peer: PeerIdentity, isRelayed: Bool) -> Bool {
         let wasHeard = paths.hears(peer.id)
         if !isRelayed { paths.heard(peer.id) }
@@ -111,7 +111,7 @@ extension JobPeers {
         return isNews
     }
 
-    /// Nodes that are not among them are unreachable.
+    /// The state of each peer. Unreachable nodes are left out.
     var all: [NodeID: JobPeer] {
         var peers: [NodeID: JobPeer] = [:]
         for member in others {
@@ -124,7 +124,7 @@ extension JobPeers {
         return peers
     }
 
-    /// For this node's report.
+    /// The nodes that this node does not hear from directly, for its own report.
     var unheard: [NodeID] { others.map(\.id).filter { !paths.hears($0) } }
 
     func tell(_ report: JobReport) {
@@ -138,7 +138,7 @@ extension JobPeers {
 
         let full = JobMessage(.reportWithNotes).bytes { $0.append(raw: report.bytes) }
         let direct = linked.keys.map { PeerMessage(.jobs, full, to: $0) }
-        // A silent link gets them too, so that its other end notices when it works again.
+        // Reports also go over silent links, so that the other end notices when a link recovers.
         transmit(
             direct + paths.paths.filter { $0.value != .direct }.map { routed(PeerMessage(.jobs, full, to: $0.key)) })
     }

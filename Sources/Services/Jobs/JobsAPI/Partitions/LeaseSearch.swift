@@ -2,27 +2,28 @@ import Cluster
 import JobEngine
 import Reactor
 
-/// A lease over queues that may lie on several nodes (Job rule 31): asks these in the order of the queues, then waits
-/// at all of them. The first that has jobs wins; what others grant meanwhile is given back. Used on the first loop.
+/// A lease request for queues that may have different leaders (Job rule 31). Asks the leaders in queue order, then
+/// waits at all of them. The first to grant jobs wins, and any jobs that others grant are released. Used on the first
+/// loop.
 final class LeaseSearch {
     private let calls: JobForwarder
     /// When to stop waiting for jobs, or 0 if the search does not wait.
     private let deadline: UInt64
     private let time: UInt64
     private let loop: EventLoop
-    /// In the order of the queues, neighbours of one partition together.
+    /// The queues in their given order. Consecutive queues of the same partition share a part.
     private var parts: [LeaseCall.Part] = []
-    /// Its calls; those that are over do no harm here.
+    /// The numbers of all calls made so far. Withdrawing a finished call is harmless.
     private var numbers: [UInt64] = []
-    /// Calls that wait for work.
+    /// The number of calls that are waiting for jobs.
     private var waiting = 0
     private var completion: ((JobReply) -> Void)?
     /// The outcome of a request that got no answer.
     private var failure: JobReply?
-    /// A node has no jobs.
+    /// True once any node has turned out to have no jobs.
     private var isAnswered = false
 
-    /// `wait`: for work, in milliseconds; `time`: for an answer of a node, beside that.
+    /// `wait` is how long to wait for jobs, and `time` is the timeout for a node's answer. Both are in milliseconds.
     init(
         _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobForwarder, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
@@ -32,6 +33,7 @@ final class LeaseSearch {
         self.loop = loop
         self.completion = completion
         deadline = wait > 0 ? loop.monotonicNow + wait : 0
+
         var empty = request
         empty.queues = []
         for queue in request.queues {
@@ -50,7 +52,7 @@ final class LeaseSearch {
         numbers = []
     }
 
-    /// The node is about to stop: nobody waits for work any more.
+    /// Ends a waiting search with no jobs, because the node is about to stop.
     func endWaiting() { if deadline > 0 { end(.answer(.leased([]))) } }
 
     private func end(_ reply: JobReply) {
@@ -59,10 +61,10 @@ final class LeaseSearch {
         completion(reply)
     }
 
-    /// One node that can't be reached is no reason to say that there is no work on the others.
+    /// Reports a failure only if no node answered, so that one unreachable node does not fail the whole request.
     private func endWithoutJobs() { end(isAnswered ? .answer(.leased([])) : failure ?? .answer(.leased([]))) }
 
-    /// The first parts that one node leads, without waiting; then the rest.
+    /// Asks for the first run of parts that share a leader, without waiting for jobs, then moves on to the rest.
     private func ask(_ rest: ArraySlice<LeaseCall.Part>) {
         guard completion != nil else { return }
         guard let first = rest.first else {
@@ -78,7 +80,7 @@ final class LeaseSearch {
         numbers.append(number)
     }
 
-    /// At all nodes at once.
+    /// Waits for jobs at all leaders at once.
     private func waitForWork(_ parts: [LeaseCall.Part]) {
         let shares = byLeader(parts)
         waiting += shares.count

@@ -4,7 +4,7 @@ import Logging
 import Raft
 import Reactor
 
-// Messages of other copies, and the snapshots among them, which replace the file (Job rule 38).
+// Handles messages from other copies, including snapshots, which replace the file (Job rule 38).
 extension QueuePartition {
     /// The snapshot that is arriving.
     struct Download {
@@ -12,11 +12,11 @@ extension QueuePartition {
         let transfer: UInt64
         let snapshot: IncomingSnapshot
         var offset: UInt64 = 0
-        /// When the next part is overdue. Nil: the disk is at work.
+        /// The deadline for the next part. Nil while a disk operation is running.
         var deadline: UInt64?
     }
 
-    /// Milliseconds.
+    /// The timeout for each part, in milliseconds.
     private static let partTime: UInt64 = 60_000
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
@@ -45,6 +45,7 @@ extension QueuePartition {
         guard let download, (download.sender, download.transfer) == (sender, part.transfer),
             download.offset == part.offset
         else { return answer(.declined) }
+
         self.download?.deadline = nil
         loop.offload { [snapshot = download.snapshot] in
             Result { () throws(JobStoreFault) in try snapshot.append(part) }
@@ -61,7 +62,7 @@ extension QueuePartition {
         }
     }
 
-    /// Nil: the snapshot is wanted.
+    /// Returns nil if the snapshot should be accepted.
     private func refusal(of part: SnapshotPart) -> SnapshotReceipt? {
         guard part.log == origin?.log else { return .declined }
         return switch state {
@@ -76,6 +77,7 @@ extension QueuePartition {
             discardDownload()
             return answer(refusal)
         }
+
         let hardState = part.hardState(from: download.sender, store?.raft)
         close { [self] in
             loop.offload { [snapshot = download.snapshot] in

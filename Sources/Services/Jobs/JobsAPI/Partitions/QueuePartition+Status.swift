@@ -3,7 +3,7 @@ import JobEngine
 import Raft
 import Reactor
 
-// The partition as the rest of the job plane sees it: values, never the store.
+// The partition's status for the rest of the job service, which sees copied values but never the store.
 extension QueuePartition {
     struct Status: Sendable {
         let id: JobPartitionID
@@ -31,7 +31,7 @@ extension QueuePartition {
         let hasSteps: Bool
     }
 
-    /// On the partition's loop.
+    /// Must be read on the partition's loop.
     nonisolated var status: Status {
         assumeIsolated {
             Status(id: $0.id, isLeader: $0.isLeader, use: $0.use, divergedFile: $0.divergedFile, copy: $0.openCopy)

@@ -7,8 +7,8 @@ import Reactor
 import Settings
 import Synchronization
 
-/// This node's copy of one job partition, or the lack of one: opens the file, opens it again after a fault, replaces it
-/// with a leader's snapshot, and removes it when the group has moved on.
+/// Manages this node's copy of one job partition, if it has one. Opens the file, reopens it after a fault, replaces it
+/// with a leader's snapshot, and removes it when the partition has moved to other nodes.
 ///
 /// All partitions run on the first loop, where they share the outbox and the links. No method awaits, so requests reach
 /// the log in the order of the calls.
@@ -16,7 +16,7 @@ actor QueuePartition: LoopActor {
     enum State {
         /// To be opened at this monotonic time.
         case closed(until: UInt64)
-        /// A node without others makes the file with the first job.
+        /// There is no file yet: a node that runs alone creates it for the first job.
         case unused
         /// There is no file. A leader may send one.
         case absent
@@ -29,30 +29,30 @@ actor QueuePartition: LoopActor {
     let id: JobPartitionID
     nonisolated let loop: EventLoop
     private let boundHost: LoopBound<HeldPartitions>
-    /// Nil: jobs are in memory.
+    /// Nil if jobs are kept in memory.
     let file: JobFile?
     var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
     /// The origin of the log that `state` refers to. Nil until jobs have begun.
     private(set) var origin: JobManifest.Partition?
     var download: Download?
-    /// A copy that was set aside because it differed from the others, until an operator takes it away.
+    /// A file that was set aside because it differed from the other copies. Nil again once an operator removes it.
     private(set) var divergedFile: String?
     /// A problem with the file, and advice for the operator.
     private var trouble: (reason: String, remedy: String)?
-    /// Its snapshot failed another node's checks.
+    /// True if another node rejected this copy's snapshot, or if two nodes were found leading at once.
     private var isSuspect = false
     /// A problem that affects the file while it is open.
     private var hindrance: (reason: String, remedy: String)?
-    /// Since the last transaction that worked.
+    /// The number of failures since the file last worked.
     private var failures: UInt64 = 0
     private var openedAt: UInt64 = 0
     private(set) var openingCount: UInt64 = 0
     private var whenStopped: (() -> Void)?
 
-    /// Milliseconds until a file is opened again, for each failure in a row.
+    /// The delay before reopening a file grows by this many milliseconds with each consecutive failure.
     private static let retryTime: UInt64 = 1_000
     private static let retryTimeMax: UInt64 = 5_000
-    /// A file that had failed counts as sound after a write, or after so long without one.
+    /// A file that failed counts as healthy again after a successful write, or after staying open this long.
     private static let probation: UInt64 = 5_000
 
     init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
@@ -76,7 +76,7 @@ actor QueuePartition: LoopActor {
 
     func lookAtDivergedFile() { if divergedFile != nil { divergedFile = file?.diverged } }
 
-    /// `target`: the members that its group should have, if this node knows.
+    /// `target` gives the members that the Raft group should have, or is nil if this node does not know them.
     func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings) {
         store?.adopt(target)
         store?.adopt(settings)
@@ -91,12 +91,12 @@ actor QueuePartition: LoopActor {
         if case .unused = state { true } else { store?.read { $0.raft.role } == .leader }
     }
 
-    /// It has no file, and none is arriving.
+    /// True if there is no file and no snapshot is arriving.
     var isVacant: Bool {
         if case .absent = state { download == nil } else { false }
     }
 
-    /// Nil: it has no copy, and misses none.
+    /// Nil if this node has no copy and no problem to report.
     var report: JobReport.Copy? {
         guard let origin else { return nil }
         var copy = JobReport.Copy(log: origin.log, failures > 0 ? .failed : .opening)
@@ -150,12 +150,14 @@ actor QueuePartition: LoopActor {
 
     private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
         if host.isFenced, command.addsData { return completion(.refused(.restoring)) }
-        // A group that is served before the restore would say that its keys do not exist.
+        // A durable database that is served before the restore would report its keys as missing.
         if host.awaitsRestore, case .group = command { return completion(.refused(.restoring)) }
+
         if let store {
             guard case .group = command else { return store.submit(command, id: id, completion: completion) }
             return store.submit(command, id: id, completion: notingDisk(of: store, completion))
         }
+
         guard case .unused = state else { return completion(nil) }
         let answer = command.answerWithoutJobs
         // The request is sent again as soon as the new file has a leader.
@@ -170,11 +172,11 @@ actor QueuePartition: LoopActor {
         store.ask(query, completion: notingDisk(of: store, completion))
     }
 
-    /// Has the answer of a durable group's log say whether the disk lets the groups grow.
+    /// Wraps `completion`, so that a durable log's answer says whether the disk has room for the databases to grow.
     private func notingDisk(of store: JobStore, _ completion: @escaping JobStore.Completion) -> JobStore.Completion {
         { [host] answer in
             guard case .group(var group) = answer else { return completion(answer) }
-            // The node's total may be some seconds old, and lack a group that grows fast.
+            // The node's total may be a few seconds old, and undercount a fast-growing database.
             let bytes = max(LoopParts.of(host.loop).node.durableBytes.load(ordering: .relaxed), group.state.size.bytes)
             group.isDiskShort = !store.statistics.hasRoom(forGroupsOf: bytes, reserve: host.settings.jobs.diskReserve)
             completion(.group(group))
@@ -185,7 +187,7 @@ actor QueuePartition: LoopActor {
 // MARK: - The file
 
 extension QueuePartition {
-    /// Takes the next step towards the copy that the record calls for. After each change, and once a second.
+    /// Moves the copy one step towards the state that the manifest requires. Runs after each change and every second.
     func advance() {
         expireDownload()
         let wanted = host.isStopping ? nil : host.manifest?[id]
@@ -212,7 +214,7 @@ extension QueuePartition {
         advance()
     }
 
-    /// Its group has other members now.
+    /// Deletes the copy, because this node is no longer a member of the partition's Raft group.
     func remove() {
         if case .absent = state { trouble = nil }
         guard store != nil, let file else { return }
@@ -226,7 +228,7 @@ extension QueuePartition {
         }
     }
 
-    /// `next` finds the state `busy`, and has to move on from it.
+    /// Closes the store and calls `next` in the state `busy`. `next` is responsible for leaving that state.
     func close(then next: @escaping () -> Void) {
         guard let store else {
             state = .busy
@@ -242,7 +244,7 @@ extension QueuePartition {
         if host.isAlone, file?.exists != true, file?.restored.exists != true {
             state = .unused
         } else if let isFounded = host.hasOthers(id, log: origin.log) {
-            // A data directory that was restored may be from before this node founded the log.
+            // A restored data directory may date from before this node founded the log.
             open(isFounded ? .resume : .found)
         }
     }
@@ -257,7 +259,7 @@ extension QueuePartition {
             case .failure(let fault): fail(fault)
             case .success(let store) where purpose == .resume: start(store)
             case .success(let store):
-                // Only then may anybody count on its jobs: a log must not be founded twice.
+                // Record the founding before accepting any job, because a log must never be founded twice.
                 host.folder.noteFounded(id, log: origin.log) { [self] failure in
                     start(store)
                     if let failure { close { [self] in fail(.file(path: failure.path, reason: failure.reason)) } }
@@ -272,6 +274,7 @@ extension QueuePartition {
         openedAt = loop.monotonicNow
         openingCount += 1
         store.adopt(host.clock)
+
         store.start { [self] event in
             switch event {
             case .send(let message, let member): host.send(message, of: id, to: member)
@@ -323,7 +326,7 @@ extension QueuePartition {
 
     func complain(_ fault: JobStoreFault) { complain("\(fault)", fault.remedy) }
 
-    /// Says it once, however often it happens.
+    /// Records a problem, and logs it only the first time.
     private func complain(_ reason: String, _ remedy: String) {
         let isKnown = trouble?.reason == reason || failures > 1
         trouble = (reason, remedy)
@@ -343,6 +346,7 @@ extension QueuePartition {
             failures = 0
             log(.info, "jobs can be kept again")
         }
+
         let before = hindrance?.reason
         let isHung = store.read { $0.isDiskHung }
         hindrance =

@@ -3,9 +3,9 @@ import Host
 import JobEngine
 import Reactor
 
-/// The workers of all nodes that ask for jobs of the partitions that this node leads. Used on the first loop.
+/// Holds the lease requests, from workers on any node, for the partitions that this node leads. Used on the first loop.
 final class WaitingLeases {
-    /// Whose lease it is: the node that asks, and its number there.
+    /// Identifies a lease request by the node that sent it and its call number on that node.
     struct Asker: Hashable {
         let node: NodeID
         let number: UInt64
@@ -20,13 +20,13 @@ final class WaitingLeases {
     }
 
     private let partitions: HeldPartitions
-    /// As of the last `dismissMisplaced`.
+    /// The partitions that this node led at the last `dismissMisplaced`.
     private var led: Set<JobPartitionID> = []
     private var waiters = LeaseWaiters()
     private var waits: [UInt64: Wait] = [:]
     private var ids: [Asker: UInt64] = [:]
     private var latestID: UInt64 = 0
-    /// Withdrawn while a partition was asked: what it grants is given back.
+    /// Requests that were withdrawn while a partition was handling them. Any jobs granted to them are released.
     private var abandoned: Set<UInt64> = []
     private let loop: EventLoop
 
@@ -35,7 +35,7 @@ final class WaitingLeases {
     private var gateTimer: LoopTimer?
     private var isWatchingGate = false
 
-    /// Milliseconds between two looks at the breakers that keep workers waiting.
+    /// Milliseconds between checks of the breakers that keep workers waiting.
     private static let gateTime: UInt64 = 100
 
     init(_ partitions: HeldPartitions, breakers: (any BreakerStates)?) {
@@ -49,7 +49,7 @@ final class WaitingLeases {
         for id in waiters.wake(ready) { look(id, in: 0) }
     }
 
-    /// Sends back the workers that wait for a partition that this node no longer leads (Job rule 30).
+    /// Answers "not the leader" to requests that wait on a partition that this node no longer leads (Job rule 30).
     func dismissMisplaced() {
         let before = led
         led = Set(partitions.statuses.filter(\.isLeader).map(\.id))
@@ -68,11 +68,12 @@ final class WaitingLeases {
 // MARK: - Leases
 
 extension WaitingLeases {
-    /// Hands out jobs of the first part that has any. A call that waits is answered once there are some, or not at all:
-    /// the asking node keeps the time.
+    /// Leases jobs from the first part that has any. A waiting call has no timeout here, because the requesting node
+    /// enforces the deadline.
     func lease(_ call: LeaseCall, _ asker: Asker, completion: @escaping JobStore.Completion) {
-        // It was sent again, and is answered in any case.
+        // Ignore a resent request: the original will be answered.
         guard ids[asker] == nil else { return }
+
         latestID += 1
         let id = latestID
         let waits = call.waits && !waiters.isFull
@@ -80,6 +81,7 @@ extension WaitingLeases {
         call.waits = waits
         self.waits[id] = Wait(call: call, asker: asker, completion: completion)
         ids[asker] = id
+
         if waits {
             let requests = call.parts.map(\.request)
             let waiter = LeaseWaiters.Waiter(
@@ -91,13 +93,13 @@ extension WaitingLeases {
         look(id, in: 0)
     }
 
-    /// Nobody waits for it any more.
+    /// Cancels a request whose worker has stopped waiting.
     func withdraw(_ asker: Asker) {
         if let id = ids[asker], remove(id)?.isLooking == true { abandoned.insert(id) }
     }
 
-    /// Nobody waits any more at nodes that are gone. One whose link breaks stays: it sends its leases again, and finds
-    /// them here.
+    /// Withdraws the requests of nodes that are gone. A broken link is not enough: that node resends its requests, and
+    /// finds them still waiting.
     func keepWaiting(_ isPresent: (NodeID) -> Bool) {
         for asker in ids.keys where !isPresent(asker.node) { withdraw(asker) }
     }
@@ -110,7 +112,7 @@ extension WaitingLeases {
         return wait
     }
 
-    /// Looks for jobs in one part of the call after the other.
+    /// Looks for jobs in each part of the call in turn, starting at `place`.
     private func look(_ id: UInt64, in place: Int) {
         guard let call = waits[id]?.call else { return }
         let part = call.parts[place]
@@ -144,7 +146,7 @@ extension WaitingLeases {
         }
     }
 
-    /// Its worker has gone: others get the jobs at once, and it was no attempt (Job rule 31).
+    /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 31).
     private func giveBack(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
         partitions[first.id.home]?.run(.settle(jobs.map(\.givenBack)), id: nil) { _ in }

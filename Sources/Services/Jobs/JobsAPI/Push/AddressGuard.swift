@@ -5,7 +5,7 @@ import Reactor
 struct AddressGuard: Sendable {
     /// `jobs.push.allow`.
     var allowed: [IPNetwork] = []
-    /// The ports of the cluster's nodes, which no setting opens.
+    /// The addresses and ports of the cluster's nodes. No setting can allow these.
     var nodes: [SocketAddress] = []
     /// This node's own ports, which are refused on loopback too.
     var ownPorts: Set<UInt16> = []
@@ -21,7 +21,7 @@ struct AddressGuard: Sendable {
     private static let unicast = networks("0.0.0.0/0", "2000::/3")
     private static let nat64 = networks("64:ff9b::/96")
 
-    /// Why the address is refused, and the cure. Nil: it may be called.
+    /// Returns the reason for refusing the address, with any remedy, or nil if it is allowed.
     func objection(to address: SocketAddress) -> String? {
         // NAT64 leads to the IPv4 address in the last 32 bits.
         let bits = Self.nat64.contain(address.bits) ? 0xFFFF << 32 | address.bits & 0xFFFF_FFFF : address.bits

@@ -4,9 +4,10 @@ import JobEngine
 import Reactor
 import Settings
 
-// The keys and the guard of this node's pushes.
+// The signing keys and the address guard for this node's pushes.
 extension JobService {
-    /// Nil: `jobs.push.keysFile` is not set. Called at the start and at each reload, which also rereads zone rules.
+    /// `keys` is nil if `jobs.push.keysFile` is not set. Called at startup and on each reload. Also makes the schedules
+    /// reread their time zones.
     package func adopt(_ keys: PushKeys?) {
         parts?.pusher.keys = keys ?? developmentKeys
         parts?.schedules.forgetZones()
@@ -14,7 +15,7 @@ extension JobService {
 
     var pushKeys: PushKeys? { parts?.pusher.keys }
 
-    /// Says why the cluster cannot push to these URLs.
+    /// Returns the reason why the cluster cannot push to these URLs, or nil if it can.
     func objection(to urls: [String]) -> String? {
         guard let pusher = parts?.pusher, pusher.keys != nil else {
             return "pushes are signed, and there is no key: set jobs.push.keysFile on all nodes (docs/push.md)"
@@ -22,13 +23,14 @@ extension JobService {
         return urls.compactMap { HTTPURL($0)?.address.flatMap { pusher.addresses.objection(to: $0) } }.first
     }
 
-    /// After the settings or the roster have changed. Host names take a lookup, so their ports follow a moment later.
+    /// Called when the settings or the roster change. Nodes with host names are added a moment later, after a lookup.
     func updateGuard(_ roster: Roster) {
         guard let parts else { return }
         let settings = parts.held.settings
         let node = parts.cluster.node
         let allowed = settings.jobs.pushAllow.compactMap(IPNetwork.init)
         parts.pusher.addresses.allowed = allowed + (settings.isDevelopment ? AddressGuard.loopback : [])
+
         guard guardedRoster != roster.version else { return }
         guardedRoster = roster.version
         let own = [node.httpAddress, node.respAddress]
@@ -40,6 +42,7 @@ extension JobService {
         let ownPorts = own.compactMap { $0.split(separator: ":").last.flatMap { UInt16($0) } }
         parts.pusher.addresses.ownPorts = Set(ownPorts + [settings.ownNode?.peer].compactMap { $0.map(UInt16.init) })
         parts.pusher.addresses.nodes = (own + ports).compactMap { try? SocketAddress(parsing: $0) }
+
         guard !roster.hostNames.isEmpty else { return }
         loop.offload {
             (own + ports).flatMap { (try? SocketAddress.resolve($0)) ?? [] }
@@ -51,7 +54,7 @@ extension JobService {
     package nonisolated func attach(to parts: LoopParts) -> (any LoopPart)? { LoopJobs(self, parts) }
 }
 
-/// The jobs' part of one loop: its QStash front and, on the first, the end of pushes when the node stops.
+/// The job service's part of each loop. Installs the QStash front and, on the first loop, drains pushes at shutdown.
 private final class LoopJobs: LoopPart {
     private let jobs: JobService
     private let loop: EventLoop

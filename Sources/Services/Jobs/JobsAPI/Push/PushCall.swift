@@ -2,19 +2,19 @@ import JobEngine
 import Reactor
 import Web
 
-/// One attempt of a pushed job: the request for it, and what its answer means. Pure.
+/// One attempt to push a job: builds the HTTP request and interprets the response. Does no I/O.
 struct PushCall: Sendable {
     let job: LeasedJob
     let order: PushOrder
     /// For a QStash callback, the job that it reports on. Nil if that job is gone.
     var parent: JobDetails?
 
-    /// Milliseconds that an answer may put the next attempt off.
+    /// The longest delay before the next attempt that a response can ask for, in milliseconds.
     static let delayMax: UInt64 = 86_400_000
-    /// Bytes of an answer that an error quotes.
+    /// An error quotes at most this many bytes of the response.
     private static let excerptMax = 2 << 10
 
-    /// Nil: there is nowhere to send it. `now`: milliseconds since 1970.
+    /// Returns nil if the job has no destination. `now` is in milliseconds since 1970.
     func request(_ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request? {
         var request: HTTPTransfer.Request
         let target: PushTarget
@@ -32,12 +32,13 @@ struct PushCall: Sendable {
             request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)
             request.headers.append(("Content-Type", "application/json"))
         }
+
         let own = Set(target.headers.map { $0.name.lowercased() })
         request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
         request.timeout = Int(order.timeout)
-        // An error for a long answer would repeat a call that has succeeded.
+        // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
         request.cutsLongBody = true
         return request
@@ -77,7 +78,7 @@ struct PushCall: Sendable {
 extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
 
-    /// Milliseconds, from seconds or a date.
+    /// The `Retry-After` delay in milliseconds. The header holds either seconds or a date.
     func retryAfter(at now: UInt64) -> UInt64? {
         guard let text = header("Retry-After") else { return nil }
         if let seconds = UInt64(text) { return min(seconds, PushCall.delayMax / 1_000) * 1_000 }
@@ -95,7 +96,7 @@ extension JobError {
     }
 
     init(_ response: HTTPTransfer.Response, detail: String) {
-        // A login page repeats the original URL in its query, secrets included.
+        // Drop the query: a redirect to a login page repeats the original URL there, secrets included.
         let place =
             response.header("Location").map { " with the location " + $0.prefix { $0 != "?" && $0 != "#" }.prefix(512) }
             ?? ""
@@ -104,14 +105,14 @@ extension JobError {
             kind: "http_\(response.status)", message: "The target answered \(response.status)\(hint).", detail: detail)
     }
 
-    /// Takes the words of the body's `error`: an object as a worker reports it, or a text.
+    /// Copies the message and detail from the body's `error`, which is a string or an object like a worker's error.
     fileprivate mutating func adoptHandlerError(in body: [UInt8]) {
         guard let document = try? JSONDocument(body), let error = document.root.member("error") else { return }
         if let text = error.string ?? error.member("message")?.string, !text.isEmpty { message = Self.cut(text) }
         if let text = error.member("detail")?.string { detail = Self.cut(text) }
     }
 
-    /// Cuts a part of an error to the length that is kept.
+    /// Truncates one field of an error to the length that is stored.
     static func cut(_ text: String) -> String {
         guard text.utf8.count > JobLimits.errorBytesMax else { return text }
         var end = text.utf8.index(text.startIndex, offsetBy: JobLimits.errorBytesMax)
@@ -121,7 +122,7 @@ extension JobError {
 }
 
 extension PushTarget {
-    /// They frame, route or sign the request.
+    /// Headers that users may not set, because they frame, route or sign the request.
     private static let reserved: Set = [
         "host", "content-length", "transfer-encoding", "connection", "keep-alive", "upgrade", "expect", "te", "trailer",
         "proxy-connection", "webhook-id", "webhook-timestamp", "webhook-signature", "upstash-signature",

@@ -1,6 +1,6 @@
 import JobEngine
 
-/// Notices a target whose route is wrong, from a single call. `QueueFailures` judges its handlers. A pure core.
+/// Detects a misconfigured push target from a single call. `QueueFailures` covers failing handlers. A pure core.
 struct PushFailures {
     /// By queue: the latest error of its route, if no call has succeeded since.
     private var errors: [String: String] = [:]
@@ -9,7 +9,7 @@ struct PushFailures {
 
     private static let webPageTime: UInt64 = 3_600_000
     private static let webPagesMax = 100
-    /// These errors and redirects come from the route, whatever the job.
+    /// These errors, like redirects, point to a wrong route rather than a problem with one job.
     private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address"]
 
     /// Nil while the route works.
@@ -34,7 +34,7 @@ struct PushFailures {
         webPages.filter { $0.value + Self.webPageTime > now }.keys.sorted()
     }
 
-    /// A queue without jobs to push has no way to prove that its target is back.
+    /// Clears the errors of queues with no jobs to push, since they cannot show that their target has recovered.
     mutating func forgetIdle(among queues: [QueueFigures]) {
         for queue in queues where [.ready, .leased, .retrying].allSatisfy({ queue.count(of: $0) == 0 }) {
             errors[queue.name] = nil

@@ -2,12 +2,12 @@ package import Reactor
 
 /// The keys that sign pushes (`jobs.push.keysFile`): the current one and, during a rotation, the next.
 package struct PushKeys: Equatable, Sendable {
-    /// As they stand in the file.
+    /// The keys as they are written in the file.
     package let texts: [String]
     private let secrets: [[UInt8]]
 
     private static let prefix = "whsec_"
-    /// Bytes, as Standard Webhooks has them.
+    /// The lengths in bytes that Standard Webhooks allows for a secret.
     private static let lengths = 24...64
     package static let recipe = #"echo "whsec_$(openssl rand -base64 32)" > FILE; chmod 600 FILE"#
 
@@ -16,7 +16,7 @@ package struct PushKeys: Equatable, Sendable {
         try PushKeys(try HostFile.text(of: path, bytesMax: 4 << 10, [.regular, .ownerOnly]), path: path)
     }
 
-    /// Blanks and empty lines are ignored. No fault quotes a key.
+    /// Whitespace and empty lines are ignored. Error messages never quote a key.
     init(_ text: [UInt8], path: String) throws(HostFile.Fault) {
         texts = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace).map(String.init)
         guard (1...2).contains(texts.count) else {
@@ -44,7 +44,7 @@ package struct PushKeys: Equatable, Sendable {
         secrets = [secret]
     }
 
-    /// The fields of Standard Webhooks, with one signature for each key. `time`: seconds since 1970.
+    /// The Standard Webhooks headers, with one signature for each key. `time` is in seconds since 1970.
     func webhookHeaders(id: String, time: UInt64, body: [UInt8]) -> [(name: String, value: String)] {
         let content = Array("\(id).\(time).".utf8) + body
         let signatures = secrets.map { "v1," + SHA256Digest(of: content.span, keyedWith: $0).bytes.base64 }
@@ -54,8 +54,8 @@ package struct PushKeys: Equatable, Sendable {
         ]
     }
 
-    /// QStash's JWT, keyed with the text of the current key. It is valid from a minute ago, because the Python SDK
-    /// tolerates no clock that is behind.
+    /// QStash's JWT, signed with the text of the current key. It is backdated by a minute, because the Python SDK does
+    /// not allow for a slow clock.
     func qstashSignature(id: String, url: String, time: UInt64, body: [UInt8]) -> String {
         var claims = JSONWriter()
         claims.object { json in

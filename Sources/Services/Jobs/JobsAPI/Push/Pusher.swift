@@ -11,11 +11,11 @@ import Settings
 /// Leases are short and extended while a call lasts, so a new leader calls again soon after this one dies. Calls go on
 /// when leadership moves, because settlements follow the leader.
 final class Pusher: @unchecked Sendable {
-    // The push loop only carries the reference back.
+    // The push loop holds a reference only to call back to the first loop, and never touches the state.
 
     private struct Flight {
         let job: LeasedJob
-        /// Monotonic: when its lease was last granted or extended.
+        /// The monotonic time at which the lease was last granted or extended.
         var renewedAt: UInt64
         var isExtending = false
     }
@@ -33,13 +33,13 @@ final class Pusher: @unchecked Sendable {
     private var pushLoop: PushLoop?
     /// The pushed queues of the partitions that this node leads.
     private var queues: [String: JobPartitionID] = [:]
-    /// The lease that waits for each queue's next jobs.
+    /// The pending lease request for each queue.
     private var waits: [String: WaitingLeases.Asker] = [:]
-    /// Queues that had no room for more calls, in the order in which they found that.
+    /// Queues that are waiting for room to make more calls, in order of arrival.
     private var starved: [String] = []
     private var flights: [UInt64: Flight] = [:]
     private var bytes = 0
-    /// `JobForwarder` numbers the other leases of this node, far below.
+    /// Starts far above the numbers that `JobForwarder` gives to this node's other lease requests.
     private var latestNumber: UInt64 = 1 << 63
     private var outbox: [JobPartitionID: [(number: UInt64, settlement: Settlement)]] = [:]
     private var unanswered = 0
@@ -64,13 +64,13 @@ final class Pusher: @unchecked Sendable {
 
     var count: Int { flights.count }
 
-    /// Queues that this node should push, and cannot.
+    /// The number of queues that this node cannot push because it has no signing key.
     var stalledCount: Int { keys == nil ? queues.count : 0 }
 
     private var loop: EventLoop { held.loop }
     private var room: Int { bytes < Self.bytesMax ? callsMax - flights.count : 0 }
 
-    /// Leaders or the rules of queues may have changed.
+    /// Called when leaders or queue rules may have changed.
     func review() {
         loop.assertInLoop()
         queues = [:]
@@ -78,6 +78,7 @@ final class Pusher: @unchecked Sendable {
             guard let status = partition.copy?.automation, !status.isSuspended else { continue }
             for (name, rules) in status.rules where rules.isPushed { queues[name] = partition.id }
         }
+
         for (name, asker) in waits where queues[name] == nil || keys == nil {
             waits[name] = nil
             leases.withdraw(asker)
@@ -114,6 +115,7 @@ extension Pusher {
         let asker = WaitingLeases.Asker(node: held.own.id, number: latestNumber)
         waits[name] = asker
         let call = LeaseCall(id: calls.makeRequestID(), waits: true, parts: [LeaseCall.Part(partition, request)])
+
         leases.lease(call, asker) { [self] answer in
             waits[name] = nil
             // After a refusal the next review tries again, within a second.
@@ -126,11 +128,12 @@ extension Pusher {
     private func start(_ job: LeasedJob) {
         latestNumber += 1
         let number = latestNumber
-        // Other queues may have taken the room since the lease began to wait.
+        // Other queues may have used up the capacity while this lease request was waiting.
         guard room > 0, draining == nil, let order = job.push else { return post(job.givenBack, for: number) }
         flights[number] = Flight(job: job, renewedAt: loop.monotonicNow)
         bytes += job.payload.count
         startTicking()
+
         var call = PushCall(job: job, order: order)
         guard let parent = call.reportedJob else { return send(number, call) }
         calls.begin(.query(.job(parent)), in: job.id.home, time: Self.extendAfter) { [self] reply in
@@ -157,15 +160,16 @@ extension Pusher {
         }
     }
 
-    /// No outcome: the lease is gone, so there is nothing to settle.
+    /// Ends a call. `outcome` is nil if the lease was lost, so that there is nothing to settle.
     private func end(_ number: UInt64, _ outcome: Settlement.Outcome?) {
         guard let job = flights.removeValue(forKey: number)?.job else { return }
         bytes -= job.payload.count
         var outcome = outcome
-        // The service is known to be down, so the failure is not the job's.
+        // The queue's breaker says that the service is down, so the failure does not count against the job.
         if case .fail(_, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
             outcome = .release(after: retryIn)
         }
+
         let word =
             switch outcome {
             case .complete: "completed"
@@ -178,6 +182,7 @@ extension Pusher {
             failures.note(outcome, of: job)
             post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number)
         }
+
         while room > 0, !starved.isEmpty { wait(for: starved.removeFirst()) }
         finishDraining()
     }
@@ -214,7 +219,7 @@ extension Pusher {
 // MARK: - Settlements
 
 extension Pusher {
-    /// The settlements of one turn share an entry.
+    /// Queues a settlement, so that those of one turn can share a log entry.
     private func post(_ settlement: Settlement, for number: UInt64) {
         if outbox.isEmpty { loop.atEndOfTurn { [self] in flush() } }
         outbox[settlement.id.home, default: []].append((number, settlement))
@@ -242,7 +247,7 @@ extension Pusher {
         }
     }
 
-    /// Only a call that is still under way cares how its settlement ended.
+    /// Handles the reply to a lease extension. Replies for calls that have already ended are ignored.
     private func noteExtension(of number: UInt64, _ reply: JobReply, _ place: Int, _ sentAt: UInt64) {
         flights[number]?.isExtending = false
         guard flights[number] != nil, case .answer(.settled(let all)) = reply, place < all.count else { return }
@@ -251,13 +256,13 @@ extension Pusher {
 }
 
 extension Settlement {
-    /// A hundred answers that are kept for callbacks would not fit into one entry.
+    /// True for a large response that is kept for a callback. A hundred of those would not fit into one log entry.
     fileprivate var needsOwnEntry: Bool {
         if case .complete(let result?) = outcome { result.count > JobLimits.resultBytesMax } else { false }
     }
 }
 
 extension JobID {
-    /// For ids that the job plane has made itself.
+    /// The job's partition. Use it only for ids that the job service generated, as it does not check the range.
     var home: JobPartitionID { JobPartitionID(rawValue: UInt16(partition)) }
 }

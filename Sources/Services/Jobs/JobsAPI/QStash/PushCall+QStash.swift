@@ -2,11 +2,11 @@ import JobEngine
 import Reactor
 import Web
 
-// The delivery of a QStash message. It gets no signature of Standard Webhooks: that one does not cover the URL, so a
-// publisher could forge the push of another queue.
+// Delivers a QStash message. It gets no Standard Webhooks signature: that does not cover the URL, so a publisher could
+// use it to forge another queue's push.
 
 extension PushCall {
-    /// QStash's wait after a failure, unless the message has its own.
+    /// QStash's default retry delay, for messages that do not set one.
     private static let defaultDelay = "1000 * exp(2.5 * (retried + 1))"
 
     /// The most bytes of a successful response that a callback includes. Matches QStash's message size limit.
@@ -30,7 +30,7 @@ extension PushCall {
         request.headers = [
             ("Upstash-Message-Id", id), ("Upstash-Retried", "\(job.attempt - 1)"),
             ("Upstash-Signature", keys.qstashSignature(id: id, url: url, time: now / 1_000, body: body)),
-            // An empty value keeps libcurl from making one up.
+            // An empty value stops libcurl from adding a default.
             ("Content-Type", ""),
         ]
         if let schedule = job.tags.value(after: QStashName.schedule) {
@@ -68,6 +68,7 @@ extension PushCall {
             kept = parent.member("error")?.member("detail")?.string ?? result
             attempt = parent.member("attempt")?.integer(as: Int.self) ?? 1
         }
+
         let response = KeptResponse(kept)
         let source = parent.flatMap(QStashMessage.init)
         let id = reportedJob.map(QStashName.text) ?? ""
@@ -92,9 +93,9 @@ extension PushCall {
     }
 }
 
-/// A target's answer as a job keeps it, in its result or in the detail of its error.
+/// A target's response, as stored in a job's result or in the detail of its error.
 struct KeptResponse {
-    /// 0: there was no answer.
+    /// 0 if there was no response.
     private(set) var status = 0
     /// A JSON object from names to lists of values.
     private(set) var headers = Array("{}".utf8)

@@ -5,13 +5,13 @@ import Web
 /// The query of a list, or of a change to many messages. An unknown parameter is refused: ignoring it would turn
 /// "delete those with this URL" into "delete all".
 struct QStashFilter: Sendable {
-    /// Nil: any message.
+    /// Nil matches any message.
     private(set) var ids: [JobID]?
     private(set) var count: Int?
-    /// Where the page begins, and how many of its events were on the last one.
+    /// The cursor: where the page begins, and how many events of its first message the previous page already showed.
     private(set) var after: JobPosition?
     private(set) var skipped = 0
-    /// Any value of a field matches, and so does a field without values.
+    /// A message must match one value in each set. An empty set matches everything.
     private var queues: Set<String> = []
     private var scheduleTags: Set<String> = []
     private var labelTags: Set<String> = []
@@ -20,7 +20,7 @@ struct QStashFilter: Sendable {
     static let pageMax = 100
     private static let idsMax = 1_000
 
-    /// `idsName`: the list of ids, in the query (JavaScript) or in the body (Python).
+    /// `idsName` names the list of ids. The JavaScript SDK sends it in the query, and the Python SDK in the body.
     init(_ request: QStashRequest, idsName: String, takesState: Bool = false) throws {
         var texts: [String]?
         for (name, value) in request.query {
@@ -41,6 +41,7 @@ struct QStashFilter: Sendable {
                         + "cursor\(takesState ? ", state" : "").")
             }
         }
+
         if !request.body.isEmpty, let listed = try Self.ids(in: try request.json(), idsName) {
             texts = (texts ?? []) + listed
         }
@@ -89,7 +90,7 @@ struct QStashFilter: Sendable {
 }
 
 extension QStashRequest {
-    /// One page of the messages in a state, or in any, and where the next one begins.
+    /// Returns one page of messages and the position of the next. A nil `state` matches every state.
     func page(
         _ filter: QStashFilter, _ state: JobState?, after position: JobPosition?, limit: Int
     ) async throws -> (messages: [QStashMessage], next: JobPosition?) {
@@ -110,8 +111,8 @@ extension QStashRequest {
         return (try await messages(ids).filter { filter.admits($0.summary, state) }, next)
     }
 
-    /// Has `change` work through the messages in a state from the filter's cursor on, and adds its results to `done`,
-    /// up to the filter's count. Fails when the request's time is over, so that no caller takes a part for all.
+    /// Applies `change` to the messages in `state`, page by page from the filter's cursor. Adds its results to `done`,
+    /// and stops at the filter's count. Throws on a timeout, so that a partial result cannot pass for a complete one.
     func sweep(
         _ filter: QStashFilter, _ state: JobState, done: Int = 0, _ change: ([QStashMessage]) async throws -> Int
     ) async throws -> (count: Int, next: JobPosition?) {

@@ -5,8 +5,8 @@ import Web
 
 /// QStash's REST interface under `/v2`, on one loop (docs/qstash.md).
 ///
-/// It stands beside the route table, because a destination is all that follows its prefix, slashes and query included,
-/// and because errors are `{"error":"…"}`.
+/// It bypasses the route table, because a destination is everything after the route's prefix, including slashes and the
+/// query, and because errors have the form `{"error":"…"}`.
 final class QStashFront: HTTPFallback {
     private unowned let service: APIService
 
@@ -28,6 +28,7 @@ final class QStashFront: HTTPFallback {
         if let refusal = BrowserRules.refusal(of: head, hosts: hosts, isChange: !head.method.isSafe) {
             return Problem(refusal.code, refusal.detail)
         }
+
         guard !service.access.isUnguarded else { return nil }
         switch service.access.requester(of: exchange) {
         case .missing, .wrong: return Problem(.unauthorized, "Set QSTASH_TOKEN to a valid token of this cluster.")

@@ -15,7 +15,7 @@ struct QStashMessage: Sendable {
 
     static let states = ["CREATED", "ACTIVE", "ERROR", "RETRY", "DELIVERED", "FAILED", "CANCELED"]
 
-    /// Nil: the job is no message.
+    /// Returns nil if the job is not a QStash message.
     init?(_ details: JobDetails) {
         guard let message = details.plan?.message else { return nil }
         self.details = details
@@ -52,7 +52,7 @@ struct QStashMessage: Sendable {
         KeptResponse(details.attempts.last?.error?.detail ?? "").write(to: &json)
     }
 
-    /// The newest first. They are derived from the job's last ten attempts.
+    /// The message's events, newest first, derived from the job's last ten attempts.
     var events: [Event] {
         var events = [Event(time: summary.enqueuedAt, state: "CREATED")]
         for (place, attempt) in details.attempts.enumerated() {

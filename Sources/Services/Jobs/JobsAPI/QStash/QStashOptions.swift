@@ -2,7 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// Turns the `Upstash-…` headers of a message into a job. Names match in any case, and unknown ones are ignored.
+/// Turns a message's `Upstash-…` headers into a job. Header names are case-insensitive, and unknown ones are ignored.
 struct QStashOptions {
     private let headers: [PushTarget.Header]
 
@@ -22,6 +22,7 @@ struct QStashOptions {
     func job(to destination: String, body: [UInt8], queue: String) throws -> NewJob {
         guard self["Workflow-RunId"] == nil else { throw Problem.notBuilt("workflows") }
         try refuseOtherForms(destination)
+
         let text = String(validating: body, as: UTF8.self)
         var payload = JSONWriter(capacity: body.count + 16)
         payload.string(text ?? body.base64)
@@ -31,6 +32,7 @@ struct QStashOptions {
         job.tags = try labels()
         job.unique = try uniqueKey(of: job, body: body)
         if let limit = try flowControl() { job.plan?.limit = limit }
+
         let callbacks: [(FollowUp.Trigger, PushMessage.Kind, String)] = [
             (.attempt, .callback, "Callback"), (.dead, .failureCallback, "Failure-Callback"),
         ]
@@ -42,13 +44,15 @@ struct QStashOptions {
             if self[name + "-Retries"] == nil { callback.attemptsMax = job.attemptsMax }
             job.plan?.followUps.append(FollowUp(on: trigger, callback))
         }
+
         guard (job.plan?.bytes.count ?? 0) <= JobLimits.planBytesMax else {
             throw Problem(.payloadTooLarge, "The URLs and headers of a message may take 64 KiB together.")
         }
         return job
     }
 
-    /// QStash obeys these, so ignoring them would deliver the message too early or without its headers.
+    /// Rejects option forms that only QStash supports. Ignoring them would deliver the message too early or without its
+    /// headers.
     private func refuseOtherForms(_ destination: String) throws {
         let names = destination.drop { $0 != "?" }.split { $0 == "?" || $0 == "&" }.map { $0.prefix { $0 != "=" } }
         if let name = names.first(where: { $0.lowercased().hasPrefix("upstash-") }) {
@@ -60,7 +64,7 @@ struct QStashOptions {
         }
     }
 
-    /// The message itself or a callback, from the headers whose names go on with `prefix`.
+    /// Builds the job for the message or one of its callbacks, from the headers that start with `Upstash-` + `prefix`.
     private func request(_ kind: PushMessage.Kind, _ prefix: String, to text: String, queue: String) throws -> NewJob {
         guard let url = HTTPURL(text) else {
             if prefix.isEmpty, !text.isEmpty, !text.contains(":") { throw Problem.notBuilt("URL groups") }
@@ -69,6 +73,7 @@ struct QStashOptions {
         }
         let method = self[prefix + "Method"]?.uppercased() ?? "POST"
         guard Self.methods.contains(method) else { throw fault(prefix + "Method", "an HTTP method") }
+
         var message = PushMessage(
             kind, method: method, PushTarget(url: text, origin: url.origin, headers: try forwarded(prefix)))
         message.retryDelay = self[prefix + "Retry-Delay"]
@@ -77,12 +82,13 @@ struct QStashOptions {
         }
         let redacted = self[prefix + "Redact-Fields"].map(Self.items) ?? []
         message.isRedacted = redacted.contains("body")
+
         var job = NewJob(type: QStashName.type, payload: Array("null".utf8))
         var plan = JobPlan()
         job.attemptsMax = UInt32(try number(prefix + "Retries", in: 0...Int(JobRanges.attemptsMax) - 1) ?? 3) + 1
         job.timeout = try duration(prefix + "Timeout", in: JobRanges.lease) ?? 900_000
         plan.message = message
-        // Otherwise one host that hangs would take every slot of the queue that all share.
+        // Limit each origin, or one hanging host could take every slot of the shared queue.
         if queue == QStashName.commonQueue {
             plan.limit = KeyLimit(key: url.origin, JobLimit(concurrency: Self.defaultParallelism))
         }

@@ -40,7 +40,7 @@ extension QStashRequest {
         return removed
     }
 
-    /// A message keeps its id.
+    /// A retried message keeps its id.
     func retryDead() async throws -> Answer {
         var retried: [String] = []
         let (_, next) = try await sweep(try QStashFilter(self, idsName: "dlqIds"), .dead) { messages in
@@ -54,10 +54,11 @@ extension QStashRequest {
         }
     }
 
-    /// Message by message, the newest first. A page may end in the middle of a message's events.
+    /// Lists events grouped by message, newest first. A page may end in the middle of a message's events.
     func listEvents() async throws -> Answer {
         let filter = try QStashFilter(self, idsName: "messageIds", takesState: true)
         let (messages, next) = try await page(filter, nil, after: filter.after, limit: filter.pageSize)
+
         var found: [(QStashMessage, QStashMessage.Event)] = []
         var before = filter.after
         var cursor = next.map { QStashFilter.cursor(after: $0) }
@@ -72,6 +73,7 @@ extension QStashRequest {
             }
             before = JobPosition(rank: 0, id: message.summary.id)
         }
+
         return Self.object { json in
             json.array("events") { json in
                 for (message, event) in found { json.object { message.write(event, to: &$0) } }

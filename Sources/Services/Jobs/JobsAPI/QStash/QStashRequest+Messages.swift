@@ -13,7 +13,7 @@ extension QStashRequest {
         return (job.isDuplicate ? HTTPStatus(202) : .ok, Self.object { Self.write(job, draft, to: &$0) }.json)
     }
 
-    /// One bad item refuses all, because the Python SDK cannot read an error among results.
+    /// One invalid item fails the whole batch, because the Python SDK cannot parse an error among the results.
     func publishBatch() async throws -> Answer {
         let drafts = try drafts(in: try json())
         return Self.list(Array(zip(try await enqueue(drafts), drafts))) { Self.write($0.0, $0.1, to: &$1) }
@@ -54,7 +54,7 @@ extension QStashRequest {
         return (queue, job)
     }
 
-    /// Refuses messages that spell out a forbidden address, and all while there is no key.
+    /// Throws if a URL contains a forbidden IP address, or if there is no signing key.
     func vet(_ drafts: [Draft]) async throws {
         let jobs = drafts.flatMap { [$0.job] + ($0.job.plan?.followUps.map(\.job) ?? []) }
         if let reason = await call.jobs.objection(to: jobs.compactMap { $0.plan?.message?.target.url }) {
@@ -91,7 +91,7 @@ extension QStashRequest {
         return message
     }
 
-    /// Leaves out ids that are unknown, no messages, or not the caller's.
+    /// Skips jobs that do not exist, are not QStash messages, or are in a queue that the caller may not use.
     func messages(_ ids: [JobID]) async throws -> [QStashMessage] {
         try await call.jobs.ask(ids.map { (.job($0), call.home(of: $0)) }, time: call.time).compactMap { reply in
             if case .answer(.refused(.notFound)) = reply { return nil }
@@ -121,7 +121,7 @@ extension QStashRequest {
         try await change(messages.filter { !$0.summary.state.isSettled }) { .cancel($0) }.count
     }
 
-    /// Returns those whose state allowed the command.
+    /// Runs the command on each message, and returns the messages whose state allowed it.
     func change(_ messages: [QStashMessage], _ command: (JobID) -> JobCommand) async throws -> [QStashMessage] {
         let commands = messages.map { (command($0.summary.id), $0.summary.id.home) }
         return try zip(messages, await call.jobs.run(commands, time: call.time)).filter { _, reply in

@@ -16,6 +16,7 @@ extension QStashRequest {
             change.values.limit.concurrency = count
             change.members.append(.concurrency)
         }
+
         // Paused first, so that no message slips through at the new parallelism.
         if let isPaused = document.root.member("paused")?.boolean { try await pause(queue, isPaused) }
         _ = try await call.run(.setRules(queue: queue, change), in: call.jobs.partition(of: queue))
@@ -40,7 +41,7 @@ extension QStashRequest {
         return figures
     }
 
-    /// Nil: it takes no messages.
+    /// Returns nil if the queue does not exist or does not accept QStash messages.
     private func figures(of queue: String) async throws -> QueueFigures? {
         let reply = await call.askEach(.queue(queue), of: [call.jobs.partition(of: queue)])[0]
         if case .answer(.refused(.notFound)) = reply { return nil }
@@ -60,7 +61,7 @@ extension QStashRequest {
         Self.list(try await allQueues().filter { $0.name != QStashName.commonQueue }) { $0.writeForQStash(to: &$1) }
     }
 
-    /// Tribe keeps the queue's name. Without its rules it is hidden here, and nothing is pushed any more.
+    /// Tribe keeps the queue itself. Removing its rules hides it from the QStash API and stops its pushes.
     func deleteQueue(_ name: String) async throws -> Answer {
         let queue = try await queue(name).name
         let partition = call.jobs.partition(of: queue)
@@ -73,7 +74,7 @@ extension QStashRequest {
         return Self.done
     }
 
-    /// A key belongs to a queue. An idle one is forgotten, and reads as zeros.
+    /// Keys are per queue, so this sums over the caller's queues. An idle key is forgotten, and reports zeros.
     func flowControl(_ key: String) async throws -> Answer {
         let questions = try await allQueues().map {
             (JobQuery.key(key, queue: $0.name), call.jobs.partition(of: $0.name))

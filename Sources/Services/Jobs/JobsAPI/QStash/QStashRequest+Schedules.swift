@@ -2,8 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-// QStash's schedules have one name in the whole cluster, and Tribe's belong to a queue. So an id is looked for in all
-// partitions.
+// QStash's schedule ids are cluster-wide, while Tribe's are per queue. So finding an id means asking every partition.
 extension QStashRequest {
     func putSchedule(to destination: String) async throws -> Answer {
         let options = QStashOptions(headers)
@@ -11,7 +10,8 @@ extension QStashRequest {
         guard draft.job.payload.count <= JobLimits.planBytesMax else {
             throw Problem(.payloadTooLarge, "As JSON text, the body of a schedule may have 64 KiB.")
         }
-        // Either would let only the first tick through.
+
+        // Drop the unique key and any fixed start time: either would let only the first tick through.
         draft.job.unique = nil
         if case .at = draft.job.start { draft.job.start = .now }
         let schedule = try Self.schedule(options["Cron"] ?? "", draft.job)
@@ -19,6 +19,7 @@ extension QStashRequest {
         let id = try options["Schedule-Id"].map { try QStashName.checked($0, "schedule") } ?? "scd_\(random.next())"
         try await call.requireZone(schedule.zone, member: "Upstash-Cron")
         try await vet([draft])
+
         let former = try await schedules(id: id).filter { $0.name.queue != draft.queue }
         let change = ScheduleRequest.Change.put(schedule, isPaused: nil, rules: QStashName.rules(of: draft.queue))
         _ = try await call.change(ScheduleName(queue: draft.queue, id: id), change)
@@ -37,7 +38,7 @@ extension QStashRequest {
         }
     }
 
-    /// The caller's schedules of messages: all, or those with this id.
+    /// Returns the QStash schedules that the caller may see, filtered by `id` if it is given.
     private func schedules(id: String?) async throws -> [ScheduleDetails] {
         var all: [ScheduleDetails] = []
         var filter = ScheduleFilter(id: id)

@@ -2,7 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// One request to the QStash front, and the way to its handler.
+/// One request to the QStash front, and the routing to its handler.
 struct QStashRequest: Sendable {
     typealias Answer = (status: HTTPStatus, json: [UInt8])
 
@@ -10,9 +10,9 @@ struct QStashRequest: Sendable {
     let method: HTTPMethod
     let headers: [PushTarget.Header]
     let body: [UInt8]
-    /// Decoded; a name may come more than once.
+    /// The decoded query parameters. A name may appear more than once.
     let query: [(name: String, value: String)]
-    /// The path behind `/v2/`, split at each slash and not decoded.
+    /// The path after `/v2/`, split at each slash and not decoded.
     private let segments: [String]
     private let rawQuery: String
 
@@ -39,7 +39,7 @@ struct QStashRequest: Sendable {
         return isValid ? String(decoding: bytes, as: UTF8.self) : String(text)
     }
 
-    /// The rest of the target, exactly as it came: the signature covers it.
+    /// The rest of the path and the query, exactly as received, because the signature covers them.
     private func destination(from segment: Int) -> String {
         segments.dropFirst(segment).joined(separator: "/") + (rawQuery.isEmpty ? "" : "?" + rawQuery)
     }

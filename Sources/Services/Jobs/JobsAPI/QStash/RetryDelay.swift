@@ -8,7 +8,7 @@ struct RetryDelay {
     /// Also bounds the depth of the recursion.
     private static let lengthMax = 256
 
-    /// At least 0 and at most a day. Nil: it is no such expression.
+    /// Returns the delay, clamped to between 0 and one day, or nil if the expression is invalid.
     static func milliseconds(_ text: String, retried: Int) -> UInt64? {
         var parser = RetryDelay(text: text.filter { $0 != " " }[...], retried: Double(retried))
         guard text.utf8.count <= lengthMax, let value = parser.sum(), parser.text.isEmpty else { return nil }

@@ -6,7 +6,7 @@ import Web
 
 /// Routes about schedules.
 enum ScheduleHandlers {
-    /// Ticks that an answer lists.
+    /// The number of upcoming ticks that a response lists.
     private static let nextCount = 5
 
     static let put: APIRoute.Handler = { service, exchange, body in
@@ -66,6 +66,7 @@ enum ScheduleHandlers {
         guard cursor == nil || asked.after != nil else {
             return exchange.respond(.badCursor, "This cursor is not from a list of schedules.")
         }
+
         let filter = asked
         call.perform {
             let (page, missing) = try await call.permittedSchedules(filter)
@@ -91,6 +92,7 @@ enum ScheduleHandlers {
         let parsed = Result { () throws(CronSpelling.Fault) in try CronSpelling(text, zone: name) }
         if case .failure(let fault) = parsed { query.fault("cron", "\(fault)") }
         guard query.finish(exchange), case .success(let spelling) = parsed else { return }
+
         call.perform {
             guard let zone = await call.jobs.zones([spelling.zone])[spelling.zone] else {
                 let fault = Problem.Fault(parameter: "timeZone", ZoneRules.unknown)
@@ -125,6 +127,7 @@ enum ScheduleHandlers {
         let misfire = fields.optional("misfire", .word as JSONShape<Misfire>)
         let isPaused = fields.optional("paused", .boolean)
         guard let cron else { return nil }
+
         var spelling: CronSpelling?
         do throws(CronSpelling.Fault) {
             spelling = try CronSpelling(cron, zone: zone)
@@ -164,7 +167,7 @@ enum ScheduleHandlers {
 }
 
 extension ScheduleDetails {
-    /// None while it is paused.
+    /// Returns the next `count` ticks, or none while the schedule is paused.
     func ticks(_ count: Int, after now: UInt64, _ zones: [String: ZoneRules]) -> [UInt64] {
         guard !isPaused, let zone = zones[schedule.zone], let cron = try? Cron(schedule.cron) else { return [] }
         return cron.ticks(count, after: now, in: zone)
@@ -172,10 +175,10 @@ extension ScheduleDetails {
 }
 
 extension ScheduleName {
-    /// The tag `schedule:ID` has to fit too.
+    /// Short enough for `schedule:ID` to be a valid tag.
     static let idBytesMax = 256
 
-    /// Names have no control characters, so a line feed can part them.
+    /// Names have no control characters, so a line feed is a safe separator.
     fileprivate var cursor: String { String(decoding: Hex.encode("\(id)\n\(queue)".utf8.span), as: UTF8.self) }
 
     fileprivate init?(cursor: [UInt8]) {
@@ -198,7 +201,7 @@ extension Problem {
 }
 
 extension JobExchange {
-    /// Nil after having answered that the path names none, or not one of the caller's.
+    /// Returns the schedule named in the path. If it is invalid or forbidden, responds with an error and returns nil.
     fileprivate func scheduleInPath() -> ScheduleName? {
         guard let queue = queueInPath(), let match = exchange.match else { return nil }
         let head = exchange.head
@@ -221,11 +224,12 @@ extension JobExchange {
         let reply = await jobs.run([(command, partition)], time: time)[0]
         if case .answer(.refused(.notFound)) = reply { throw Problem.noSuchSchedule }
         let answer = try reply.answer
+
         let key = "queues/\(name.queue)/schedules/\(name.id)"
         if change == .delete {
             node.audit(key, by: author)
         } else if case .schedules(let old) = former, case .schedules(let all) = answer, let new = all.first,
-            // Applications repeat their schedules at every start, which would crowd all else out of the list.
+            // Audit only real changes: applications resend their schedules at every start, which would flood the list.
             old.first?.schedule != new.schedule || old.first?.isPaused != new.isPaused
         {
             node.audit(key, by: author) { json in
@@ -242,7 +246,7 @@ extension JobExchange {
         if await jobs.zones([name]).isEmpty { throw Problem(member: member, ZoneRules.unknown) }
     }
 
-    /// Reads on until the page is full, because a cursor spells the name of the page's last schedule.
+    /// Keeps reading until the page is full of permitted schedules, because the cursor reveals the last one's name.
     fileprivate func permittedSchedules(_ asked: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions)
     {
         var found: [ScheduleDetails] = []
@@ -261,7 +265,7 @@ extension JobExchange {
         throw Problem(.deadline, "The request timed out.")
     }
 
-    /// One page from all partitions that may have such schedules, and those that did not answer.
+    /// Returns one page, merged from all partitions that could match, and the partitions that did not answer.
     func schedules(_ filter: ScheduleFilter) async throws -> ([ScheduleDetails], MissingPartitions) {
         let partitions = filter.queue.map { [jobs.partition(of: $0)] } ?? jobs.partitions
         var found: [ScheduleDetails] = []
@@ -269,7 +273,7 @@ extension JobExchange {
         for (partition, reply) in zip(partitions, await askEach(.schedules(filter), of: partitions)) {
             switch reply {
             case .answer(.schedules(let more)): found += more
-            // A leader of the previous release has none.
+            // A leader that runs the previous release has no schedules.
             case .answer(.refused(.upgradePending)): break
             default: missing.add(partition, reply)
             }

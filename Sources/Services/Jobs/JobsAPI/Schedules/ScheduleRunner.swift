@@ -6,14 +6,14 @@ import Reactor
 
 /// Fires the schedules of the partitions that this node leads. Used on the first loop; `Scheduler` decides.
 final class ScheduleRunner {
-    /// One partition in one term. It has one request under way at most, so answers cannot overtake each other.
+    /// One partition's schedules during one term. At most one request is in flight, so answers cannot be reordered.
     private final class Timetable {
         let partition: QueuePartition
         let opening: UInt64
         let term: Term
         var scheduler = Scheduler()
         var isBusy = false
-        /// Monotonic. After a refusal, such as a full disk, nothing is tried before this.
+        /// After a refusal, such as for a full disk, nothing is retried before this monotonic time.
         var pauseUntil: UInt64 = 0
 
         init(_ partition: QueuePartition, _ copy: QueuePartition.OpenCopy) {
@@ -23,14 +23,14 @@ final class ScheduleRunner {
         }
     }
 
-    /// Ticks that got a job from this node since it started.
+    /// The number of ticks for which this node has enqueued a job since it started.
     private(set) var ticks = 0
 
     private let held: HeldPartitions
     private var timetables: [JobPartitionID: Timetable] = [:]
     private var timer: LoopTimer?
 
-    /// Milliseconds. The wall clock may be set at any time, so no wait is longer.
+    /// The longest sleep, in milliseconds. It is short because the wall clock may be changed at any time.
     private static let sleepMax: UInt64 = 1_000
 
     init(_ held: HeldPartitions) {
@@ -38,7 +38,7 @@ final class ScheduleRunner {
         timer = LoopTimer(loop: held.loop) { [unowned self] in step() }
     }
 
-    /// Schedules in these zones cannot fire.
+    /// Time zones that this node lacks. Their schedules cannot fire.
     var missingZones: [String] { Set(timetables.values.flatMap(\.scheduler.missingZones)).sorted() }
 
     func forgetZones() {
@@ -46,7 +46,7 @@ final class ScheduleRunner {
         held.reviewSoon()
     }
 
-    /// Leaders or schedules may have changed.
+    /// Called when leaders or schedules may have changed.
     func review() {
         for (partition, status) in zip(held.all, held.statuses) {
             guard status.isLeader, let copy = status.copy, copy.automation.scheduleRevision > 0 else {
@@ -66,6 +66,7 @@ final class ScheduleRunner {
         guard !held.isStopping, !timetables.isEmpty, held.clock.trust != .unknown, held.clock.trust != .unchecked else {
             return
         }
+
         let now = held.clusterTime
         var sleep = Self.sleepMax
         for timetable in timetables.values where !timetable.isBusy && timetable.pauseUntil <= held.loop.monotonicNow {

@@ -52,7 +52,7 @@ enum StepHandlers {
         return events
     }
 
-    /// Null is a result too.
+    /// Keeps an explicit JSON null, which is a valid result.
     private static func readResult(_ fields: inout JSONFields) -> [UInt8]? {
         let faults = fields.faults
         guard let value = fields.value("result") else { return nil }
@@ -71,6 +71,7 @@ enum StepHandlers {
             return StepRequest(id: id, name: name, action, events: events)
         }
         guard let request else { return }
+
         call.admit(id) {
             call.perform {
                 if !call.isGateOpen { try await passGate(request, call) }
@@ -81,8 +82,8 @@ enum StepHandlers {
         }
     }
 
-    /// Only a wait for several events needs the gate, but a node without peers opens it for any step. The gate never
-    /// shuts again, so a request for a job that does not exist must not open it.
+    /// Only a wait for several events needs the protocol gate, but a node without peers opens it for any step. The gate
+    /// never shuts again, so a request for a job that does not exist must not open it.
     private static func passGate(_ request: StepRequest, _ call: JobExchange) async throws {
         if let refusal = await call.jobs.gateRefusal {
             guard request.events.isEmpty else { throw refusal }
