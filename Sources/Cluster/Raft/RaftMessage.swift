@@ -11,7 +11,7 @@ package struct RaftMessage: Hashable, Sendable {
         case vote(RequestVoteResponse)
         case append(AppendEntries)
         case appended(AppendEntriesResponse)
-        /// "Hold an election now, you have all that I have." TimeoutNow in Raft thesis §3.10.
+        /// Tells a follower that has caught up to start an election at once (Raft thesis §3.10).
         case timeoutNow
     }
 
@@ -22,7 +22,7 @@ package struct RaftMessage: Hashable, Sendable {
     }
 }
 
-/// RequestVote in Raft, figure 2.
+/// A candidate's request for a vote (Raft, figure 2).
 package struct RequestVote: Hashable, Sendable {
     package enum Purpose: UInt8, Sendable {
         /// "Would you vote for me?" Nobody's term rises for it (Raft thesis §9.6).
@@ -53,7 +53,7 @@ package struct RequestVoteResponse: Hashable, Sendable {
     }
 }
 
-/// AppendEntries in Raft, figure 2. Without entries it is a heartbeat, or asks where the two logs part.
+/// Replicates entries (Raft, figure 2). With none, it is a heartbeat or probes for where the two logs diverge.
 package struct AppendEntries: Hashable, Sendable {
     /// Rises with each message of a leader. The answer repeats it, so the leader knows what it is an answer to.
     package let number: UInt64
@@ -75,7 +75,7 @@ package struct AppendEntries: Hashable, Sendable {
     }
 }
 
-/// The answer to a `AppendEntries`.
+/// The answer to an `AppendEntries`.
 package struct AppendEntriesResponse: Hashable, Sendable {
     package enum Outcome: Hashable, Sendable {
         /// The sender has the leader's log up to here on its disk.

@@ -38,7 +38,7 @@ struct RaftWrites: Hashable, Sendable {
 
     init(synced: LogIndex) { self.synced = synced }
 
-    /// Nobody would hear another promise from this member after a crash.
+    /// Whether a crash would leave this member's hard state unchanged.
     var isHardStateWritten: Bool { hardState == nil && !underWay.contains { $0.hasHardState } }
 
     var isIdle: Bool { hardState == nil && entries.isEmpty && underWay.isEmpty }

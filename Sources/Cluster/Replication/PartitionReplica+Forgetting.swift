@@ -40,7 +40,7 @@ extension PartitionReplica {
             return
         }
         dropAll(&store)
-        // These write marks belong to the dropped contents. The primary sends them again if this node follows again.
+        // These write receipts belong to the dropped contents. The primary sends them again if this node follows again.
         receiptsAhead = [:]
     }
 

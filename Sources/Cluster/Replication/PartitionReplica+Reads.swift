@@ -13,7 +13,7 @@ extension PartitionReplica {
     /// Whether this copy has received changes that it has not applied, or applied only in part.
     var isBehind: Bool { !backlogs.isEmpty || now < tornUntil }
 
-    /// A write that is too large for one record arrives in pieces, and only the last piece has a mark.
+    /// A write that is too large for one record arrives in pieces, and only the last piece has a receipt.
     mutating func noteTear(after record: ReplicaRecord) {
         if record.receipt != nil {
             tornUntil = 0

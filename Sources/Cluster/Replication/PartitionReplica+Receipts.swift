@@ -1,11 +1,11 @@
 import Cluster
 
-/// Write marks from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
+/// Write receipts from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
 ///
-/// A mark that arrives with its write counts immediately. Other marks are sent separately, to followers and to new
-/// primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of
+/// A receipt that arrives with its write counts immediately. Other receipts are sent separately, to followers and to
+/// new primaries, and wait in `receiptsAhead` until their writes have arrived too. Otherwise a retry would be told of
 /// copies that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one
-/// key that the mark names.
+/// key that the receipt names.
 extension PartitionReplica {
     mutating func heard(_ receipts: [WriteReceipt], of copy: CopyID) {
         receiptsAhead[copy.node, default: []].append(contentsOf: receipts)
@@ -14,12 +14,12 @@ extension PartitionReplica {
         countReceiptsOfPrimary()
     }
 
-    /// Accepts all marks from a node. Call this once all of that node's contents are here.
+    /// Accepts all receipts from a node. Call this once all of that node's contents are here.
     mutating func countReceipts(of id: NodeID) {
         if let receipts = receiptsAhead.removeValue(forKey: id) { count(receipts) }
     }
 
-    /// Accepts a node's marks for the keys of `entries`, which are now at least as new here as on that node.
+    /// Accepts a node's receipts for the keys of `entries`, which are now at least as new here as on that node.
     mutating func countReceipts(of id: NodeID, touching entries: [ReplicaEntry]) {
         guard let receipts = receiptsAhead[id], !receipts.isEmpty else { return }
         let keys = Set(entries.map(\.keyHash))
@@ -27,8 +27,8 @@ extension PartitionReplica {
         receiptsAhead[id] = receipts.filter { !keys.contains($0.touched.rawValue) }
     }
 
-    /// Remembers new marks and passes them on. Followers get the entries through the stream, but also need the marks in
-    /// case one of them takes over.
+    /// Remembers new receipts and passes them on. Followers get the entries through the stream, but also need the
+    /// receipts in case one of them takes over.
     private mutating func count(_ receipts: [WriteReceipt]) {
         let news = receipts.filter { recent.touched(by: $0.id) == nil }
         guard !news.isEmpty else { return }
@@ -39,27 +39,27 @@ extension PartitionReplica {
         for follower in followers { send(news, to: follower.copy.node, over: .control) }
     }
 
-    /// Sends a follower the recent marks, once per stream; it needs them before it becomes complete. They do not go
-    /// with the first record, because a returning node would then get the marks of all partitions at once.
+    /// Sends a follower the recent receipts, once per stream; it needs them before it becomes complete. They do not go
+    /// with the first record, because a returning node would then get the receipts of all partitions at once.
     mutating func tellReceipts(to id: NodeID) {
         guard let index = writes.follower(id), !writes.followers[index].knowsReceipts else { return }
         writes.followers[index].knowsReceipts = true
         sendReceipts(to: id, over: .control)
     }
 
-    /// A complete copy has all of its primary's contents, so the primary's marks count.
+    /// A complete copy has all of its primary's contents, so the primary's receipts count.
     mutating func countReceiptsOfPrimary() {
         if let record, reigning == nil, record.isComplete(own) { countReceipts(of: record.primary.node) }
     }
 
-    /// Drops the waiting marks of nodes that are no longer linked. They are sent again if they are needed.
+    /// Drops the waiting receipts of nodes that are no longer linked. They are sent again if they are needed.
     mutating func forgetReceiptsAhead() {
         guard !receiptsAhead.isEmpty else { return }
         receiptsAhead = receiptsAhead.filter { view.peer($0.key)?.isLinked ?? false }
     }
 
-    /// Whether this node may have marks that the primary lacks. Only marks from before the last change of primary can
-    /// be such, and they expire after `memoryTime`.
+    /// Whether this node may have receipts that the primary lacks. Only receipts from before the last change of primary
+    /// can be such, and they expire after `memoryTime`.
     var mayKnowMore: Bool { now < ruledSince + settings.memoryTime }
 
     mutating func sendReceipts(to id: NodeID, over lane: LinkKind) { send(recent.all, to: id, over: lane) }

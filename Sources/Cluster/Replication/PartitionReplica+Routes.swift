@@ -12,7 +12,7 @@ extension PartitionReplica {
     package var isPrimary: Bool { if case .some = reigning { true } else { false } }
     var isInServingPhase: Bool { if case .serving? = reigning?.phase { true } else { false } }
 
-    /// Whether this node serves without any peers, so that writes need neither a record nor a mark.
+    /// Whether this node serves without any peers, so that writes need neither a record nor a receipt.
     package var isSolo: Bool {
         isServing && view.peers.isEmpty && writes.followers.isEmpty && record?.complete.count == 1
     }

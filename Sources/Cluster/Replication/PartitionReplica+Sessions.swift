@@ -93,7 +93,7 @@ extension PartitionReplica {
         lastNumber += 1
         reigning?.volunteers.remove(peer.id)
         if writes.follower(peer.id) == nil { send(.record(record), to: peer.id) }
-        // A complete copy got all of its write marks from this primary, so only a takeover needs to ask for them.
+        // A complete copy got all of its write receipts from this primary, so only a takeover needs to ask for them.
         let isComplete = record.complete.contains { $0.node == peer.id }
         let session = SyncSession(
             number: lastNumber, peer: peer.id, link: link, mode: mode,

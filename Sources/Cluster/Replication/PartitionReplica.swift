@@ -18,7 +18,7 @@ package import Cluster
 ///
 /// A step returns its directives only when it has finished, and cuts the stream into batches at that point. Rejected:
 /// copies that start sessions (two sides would decide), and acknowledging each write (cumulative acknowledgements say
-/// the same for less). In identifiers, a *mark* is either a tombstone or a `WriteReceipt`, the outcome of a write.
+/// the same for less).
 package struct PartitionReplica: Sendable {
     package let partition: PartitionID
     let own: CopyID
@@ -54,7 +54,7 @@ package struct PartitionReplica: Sendable {
     var informedAt = UInt64.max
     /// The outcomes of recent writes, for answering retries (Cache rule 16).
     package internal(set) var recent = RecentWrites()
-    /// Write marks whose writes may not have arrived yet, by sender; see `+Marks`.
+    /// Write receipts whose writes may not have arrived yet, by sender; see `+Receipts`.
     var receiptsAhead: [NodeID: [WriteReceipt]] = [:]
     /// This follower's position in the primary's stream. Nil if no stream has started, or it has broken.
     var source: Source?

@@ -2,17 +2,18 @@ package import Cluster
 import DequeModule
 
 /// The outcomes of a partition's writes in the last few seconds, so that a retry gets the first answer and does not run
-/// again (Cache rule 16). Followers know the same outcomes as the primary, because a write mark travels with its
+/// again (Cache rule 16). Followers know the same outcomes as the primary, because a write receipt travels with its
 /// record.
 ///
-/// The marks have a table of their own. If they were kept with the entries, overwriting, evicting or deleting an entry
-/// would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at 100,000
-/// writes a second. So they are packed: each takes a 48-byte head, its outcome, and a four-byte slot in a hash index.
+/// The receipts have a table of their own. If they were kept with the entries, overwriting, evicting or deleting an
+/// entry would lose them. A node keeps up to one per write in `ReplicationSettings.memoryTime`, which is 600,000 at
+/// 100,000 writes a second. So they are packed: each takes a 48-byte head, its outcome, and a four-byte slot in a hash
+/// index.
 package struct RecentWrites: Sendable {
     package enum Answer: Equatable, Sendable {
         case unknown
         case done(outcome: [UInt8])
-        /// The write may have run, but the table has overflowed since and dropped marks early.
+        /// The write may have run, but the table has overflowed since and dropped receipts early.
         case forgotten
     }
 
@@ -20,14 +21,14 @@ package struct RecentWrites: Sendable {
         let id: WriteID
         /// Milliseconds since 1970, by the clock of the primary that ran the write.
         let executedAt: UInt64
-        /// When the mark was inserted here, in monotonic milliseconds.
+        /// When the receipt was inserted here, in monotonic milliseconds.
         let arrivedAt: UInt64
         /// The end offset of its outcome among all outcome bytes ever stored. It starts at the previous head's `end`.
         let end: UInt64
         let touched: TouchedKey
     }
 
-    /// Beyond this many marks, those older than `ReplicationLimits.receiptTimeMin` are dropped early.
+    /// Beyond this many receipts, those older than `ReplicationLimits.receiptTimeMin` are dropped early.
     private let countUsual: Int
     /// The hard limit: `heads.count <= countMax`.
     private let countMax: Int
@@ -50,7 +51,7 @@ package struct RecentWrites: Sendable {
     /// A hash index with linear probing. A slot holds the number of a head, starting at 1, or zero if it is free. The
     /// size is a power of two, and `heads.count * 4 <= slots.count * 3`.
     private var slots: [UInt32] = []
-    /// The latest `executedAt` of any mark that was dropped early, or zero if none was.
+    /// The latest `executedAt` of any receipt that was dropped early, or zero if none was.
     private var forgottenThrough: UInt64 = 0
 
     package init(countUsual: Int = ReplicationLimits.receiptsUsual, countMax: Int = ReplicationLimits.receiptsMax) {
@@ -77,7 +78,7 @@ package struct RecentWrites: Sendable {
         return heads[place(slots[slot])].touched
     }
 
-    /// Remembers a mark, unless its id is already known. `now` is in monotonic milliseconds.
+    /// Remembers a receipt, unless its id is already known. `now` is in monotonic milliseconds.
     package mutating func insert(_ receipt: WriteReceipt, now: UInt64) {
         if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
         while heads.count == countMax
@@ -111,14 +112,14 @@ package struct RecentWrites: Sendable {
         slots[slot] = number(heads.count - 1)
     }
 
-    /// Drops the marks that arrived before `time`, in monotonic milliseconds.
+    /// Drops the receipts that arrived before `time`, in monotonic milliseconds.
     package mutating func forget(before time: UInt64) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }
         if heads.count * 8 < slots.count { shrink() }
     }
 
-    /// All marks, oldest first.
+    /// All receipts, oldest first.
     var all: [WriteReceipt] {
         heads.indices.map { place in
             WriteReceipt(
@@ -184,7 +185,7 @@ package struct RecentWrites: Sendable {
         slots[free] = 0
     }
 
-    /// Gives back the memory that the remaining marks don't need.
+    /// Gives back the memory that the remaining receipts don't need.
     private mutating func shrink() {
         heads = Deque(heads.lazy.map { $0 })
         outcomes = Deque(outcomes.lazy.map { $0 })

@@ -81,7 +81,7 @@ struct SyncSession: Hashable, Sendable {
     var floor: UInt64 = 0
     /// The root digests differed, so further rounds compare buckets.
     var isDetailed = false
-    /// Whether to ask the peer for its write marks. Only the first `compare` does.
+    /// Whether to ask the peer for its write receipts. Only the first `compare` does.
     var wantsReceipts: Bool
     /// The key hash at which the current page of a `pull` starts.
     var cursor: UInt64 = 0

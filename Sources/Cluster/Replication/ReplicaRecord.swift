@@ -22,8 +22,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
     }
 }
 
-/// The remembered outcome of a write, with which a retry is answered (Cache rule 16). The code also says "mark" for a
-/// tombstone, which is unrelated.
+/// The remembered outcome of a write, with which a retry is answered (Cache rule 16).
 package struct WriteReceipt: Hashable, Sendable {
     package let id: WriteID
     /// Milliseconds since 1970 by the clock of the primary that executed it.

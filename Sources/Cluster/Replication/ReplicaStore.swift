@@ -1,6 +1,6 @@
 package import Cluster
 
-/// A node's contents for one partition: entries, and tombstones (*marks*) for entries that were removed.
+/// A node's contents for one partition: entries, and tombstones for entries that were removed.
 ///
 /// **Each key hash has at most one item**, the newest entry or tombstone. So two stores that receive the same changes,
 /// in any order, end up equal. If two keys share a hash, the one written later replaces the other. With ten million

@@ -42,7 +42,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case versions(Versions)
         case exchange(Exchange)
         case exchanged(session: UInt64, [ReplicaEntry])
-        /// Marks of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
+        /// Receipts of recent writes, which the receiver must know before a retry can reach it (Cache rule 16).
         case receipts([WriteReceipt])
         /// The sender holds entries of a partition that it does not own (Cache rule 18).
         case holding
@@ -133,7 +133,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         package var buckets: [UInt64]
         /// The key hash at which a `pull` continues.
         package var cursor: UInt64
-        /// Asks the receiver to send its recent write marks before its answer.
+        /// Asks the receiver to send its recent write receipts before its answer.
         package var wantsReceipts: Bool
         /// Whether entries that expire for this comparison leave tombstones, as they did at the primary.
         package var leavesTombstones: Bool

@@ -1,4 +1,4 @@
-/// Why the gate refuses a request. Each is answered with `status` and a problem of `code` and `detail`, and the
+/// Why the validator refuses a request. Each is answered with `status` and a problem of `code` and `detail`, and the
 /// connection is closed, because the start of the next request is unknown after a framing fault.
 package enum HTTPFault: String, Error, CaseIterable, Sendable {
     // The client speaks another protocol.
@@ -49,7 +49,7 @@ package enum HTTPFault: String, Error, CaseIterable, Sendable {
     case trailerForbidden = "trailer_forbidden"
     case trailersTooLarge = "trailers_too_large"
 
-    // The gate and the parser behind it read the same bytes differently.
+    // The validator and the parser behind it read the same bytes differently.
     case readingsDiffer = "readings_differ"
 
     /// The stable identifier used as the problem's `code` and for its page under /v1/errors/.

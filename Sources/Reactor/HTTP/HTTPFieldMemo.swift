@@ -1,7 +1,7 @@
 /// The field lines of a connection's last request without a body, and their parsed form.
 ///
 /// Most clients repeat their fields byte for byte, and then only the request line has to be read. A memo holds only
-/// bytes that the gate and http_parser have both passed, and no field that frames a body.
+/// bytes that the validator and http_parser have both passed, and no field that frames a body.
 final class HTTPFieldMemo {
     /// From the first field through the empty line, so that a match is the whole rest of a head.
     let lines: [UInt8]

@@ -1,13 +1,13 @@
-/// The gate checks, byte by byte, that a head or trailer section is one that all HTTP implementations parse alike.
+/// The validator checks, byte by byte, that a head or trailer section is one that all HTTP implementations parse alike.
 ///
 /// Request smuggling exploits differences between parsers: a proxy sees one request where the server behind it sees
 /// two. http_parser, which does the parsing, is lenient (bare LF, folded lines, `gzip, chunked`, two Hosts), so it only
-/// gets input that has passed this gate. The gate reports just a verdict and its view of the framing, and the decoder
-/// refuses the request if http_parser disagrees.
+/// gets input that has passed this validator. The validator reports just a verdict and its view of the framing, and the
+/// decoder refuses the request if http_parser disagrees.
 ///
-/// The gate is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by byte or
-/// all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends on how
-/// the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and
+/// The validator is a state machine that resumes where it stopped. A head costs the same whether it arrives byte by
+/// byte or all at once, a fault is thrown at the first byte that makes the head invalid, and the outcome never depends
+/// on how the input was split. Each state runs its own inner loop. `HTTPHeadValidator+RequestLine` and
 /// `HTTPHeadValidator+Field` hold the states of a line and the rules that apply at its end.
 struct HTTPHeadValidator {
     enum State: UInt8 {

@@ -1,10 +1,10 @@
 import CHTTPParser
 
-// The only file that uses http_parser. Its results are compared with the gate's, so a smuggled request would have to
-// fool both in the same way.
+// The only file that uses http_parser. Its results are compared with the validator's, so a smuggled request would have
+// to fool both in the same way.
 
 extension HTTPRequestDecoder {
-    /// http_parser, reset for each request and given only whole sections that the gate has passed.
+    /// http_parser, reset for each request and given only whole sections that the validator has passed.
     @safe
     struct Parser {
         private var raw = unsafe http_parser()
@@ -53,20 +53,20 @@ extension HTTPRequestDecoder {
             }
         }
 
-        /// Parses the bytes in `head`, which the gate has passed, and fills in its fields. Returns false if the parser
-        /// and the gate disagree.
+        /// Parses the bytes in `head`, which the validator has passed, and fills in its fields. Returns false if the
+        /// parser and the validator disagree.
         mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Bool {
             guard let report = read(head, passedBy: gate) else { return false }
             return isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
                 && report.isComplete == (gate.body == .none)
         }
 
-        /// The same for a gate that has read only the request line.
+        /// The same for a validator that has read only the request line.
         mutating func readRequestLine(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Bool {
             read(head, passedBy: gate) != nil
         }
 
-        /// Reads as far as the gate has. Nil if the two disagree about the request line.
+        /// Reads as far as the validator has. Nil if the two disagree about the request line.
         @inline(__always)
         private mutating func read(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Report? {
             unsafe http_parser_init(&raw, HTTP_REQUEST)

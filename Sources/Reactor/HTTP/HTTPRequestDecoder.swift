@@ -1,9 +1,9 @@
 /// The HTTP/1.1 request decoder of one connection: bytes in, events out, one per call.
 ///
-/// Each section of a request (head, chunk-size line, trailers) is passed by the gate before http_parser sees its first
-/// byte, and refused if the two understand it differently. Sections are read whole: an incomplete one stays in the
-/// caller's buffer, which the limits bound, and costs nothing when it is presented again. Body bytes are never buffered
-/// or copied; the decoder only says where they are.
+/// Each section of a request (head, chunk-size line, trailers) is passed by the validator before http_parser sees its
+/// first byte, and refused if the two understand it differently. Sections are read whole: an incomplete one stays in
+/// the caller's buffer, which the limits bound, and costs nothing when it is presented again. Body bytes are never
+/// buffered or copied; the decoder only says where they are.
 ///
 /// Faults are final: every later call throws the same one.
 package struct HTTPRequestDecoder: ~Copyable {

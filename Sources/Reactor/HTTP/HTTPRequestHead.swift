@@ -217,7 +217,7 @@ extension HTTPRequestHead {
         self.counts = counts
     }
 
-    /// Copies the gate's results for the request line and the framing, and splits the target.
+    /// Copies the validator's results for the request line and the framing, and splits the target.
     func place(_ gate: HTTPHeadValidator) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
 
     /// The fields of this head, whose field lines begin at `start`.

@@ -11,7 +11,7 @@ package protocol HTTPService: AnyObject {
     /// Answers a kept request whose deadline has passed.
     func expire(_ exchange: HTTPExchange)
 
-    /// Answers a request that the gate or a limit refused; the connection closes afterwards.
+    /// Answers a request that the validator or a limit refused; the connection closes afterwards.
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal)
 
     /// Called when an answer is complete, to update counters and histograms.
@@ -28,7 +28,7 @@ package enum HTTPBodyPlan {
 
 /// Why the server itself refuses a request, before any handler sees it.
 package enum HTTPRefusal: Error {
-    /// The gate or the parser found it malformed or over a limit.
+    /// The validator or the parser found it malformed or over a limit.
     case fault(HTTPFault)
     case bodyTooLarge(max: Int)
     /// The body alone is larger than the whole memory budget.

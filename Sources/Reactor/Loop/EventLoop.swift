@@ -265,7 +265,7 @@ extension EventLoop {
         submit(.call(call))
     }
 
-    /// Runs `call` at once if the caller is on this loop, and queues it otherwise. During a meeting it is always
+    /// Runs `call` at once if the caller is on this loop, and queues it otherwise. During a barrier it is always
     /// queued, so that it does not overtake the calls in the inbox.
     package func executeHereOrThere(_ call: @escaping @Sendable () -> Void) {
         if isOwnThread, deputy.load(ordering: .relaxed) == 0 { call() } else { execute(call) }

@@ -6,7 +6,7 @@ import Synchronization
 /// Stops all loops of a group between two inbox items, so that a job can use what each of them owns.
 ///
 /// This is for work that finds out only while it runs which loops it needs, and cannot wait in the middle: a Lua script
-/// that computes its keys. Asking another loop for each key would cost two wake-ups per key; a meeting costs two in
+/// that computes its keys. Asking another loop for each key would cost two wake-ups per key; a barrier costs two in
 /// all, and jobs that are waiting share them.
 ///
 /// Every loop is called. The last one to arrive runs the jobs while the others block, and counts as each of them for
@@ -27,7 +27,7 @@ package final class LoopBarrier: @unchecked Sendable {
     /// Nanoseconds that a loop waits for the others before it takes a turn and comes back. One busy or stopped loop
     /// must not silence the rest.
     private static let patience: UInt64 = 20_000_000
-    /// Nanoseconds after which a meeting starts no further job.
+    /// Nanoseconds after which a barrier starts no further job.
     private static let timeMax: UInt64 = 1_000_000
 
     init(_ loops: [EventLoop]) {

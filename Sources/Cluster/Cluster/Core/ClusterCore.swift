@@ -179,7 +179,7 @@ package struct ClusterCore: Sendable {
         }
     }
 
-    /// Sets the cargo for heartbeats sent in this step.
+    /// Sets the payload for heartbeats sent in this step.
     private mutating func load(_ moment: Moment) {
         membership.payload = HeartbeatPayload(
             clock: clock.reading(now: moment.wall), roster: keeper.current.version, epoch: placement.epoch,

@@ -1,15 +1,15 @@
 /// Decides which roster is in force on this node.
 ///
-/// Rosters come from three sources: the operator's file, the data directory, and peers. The one whose mark supersedes
-/// the others wins. A roster takes effect only once it is saved, and is not announced before, so a restarted node is
-/// never behind what it has announced.
+/// Rosters come from three sources: the operator's file, the data directory, and peers. The one whose version
+/// supersedes the others wins. A roster takes effect only once it is saved, and is not announced before, so a restarted
+/// node is never behind what it has announced.
 ///
-/// Rosters are pulled, not pushed. Heartbeats carry marks, and a node that sees a better mark fetches that roster from
-/// the sender, part by part. So a large roster reaches each node once, and the sender keeps no state.
+/// Rosters are pulled, not pushed. Heartbeats carry versions, and a node that sees a better version fetches that roster
+/// from the sender, part by part. So a large roster reaches each node once, and the sender keeps no state.
 ///
-/// A mark is only a claim. A peer that announces a roster and fails to deliver it is doubted until it delivers one: it
-/// is not asked for a while, and fetches from other peers take priority. A generation that was only announced counts as
-/// used if it is at most `generationLeap` above the current one.
+/// A version is only a claim. A peer that announces a roster and fails to deliver it is doubted until it delivers one:
+/// it is not asked for a while, and fetches from other peers take priority. A generation that was only announced counts
+/// as used if it is at most `generationLeap` above the current one.
 package struct RosterKeeper: Sendable {
     /// The roster in force. It is on disk once the node has started.
     package private(set) var current: Roster

@@ -2,7 +2,7 @@ import Cluster
 
 /// A table's part in replication.
 ///
-/// Entries have a second index, by the hash that all nodes share (`PartitionCopy`). Deletes leave tombstones (*marks*),
+/// Entries have a second index, by the hash that all nodes share (`PartitionCopy`). Deletes leave tombstones,
 /// and changes stay in `changes` until they are taken. If another node is a partition's primary, only that node removes
 /// entries. Such entries are *foreign*, and eviction keeps requeuing them in the main queue.
 ///

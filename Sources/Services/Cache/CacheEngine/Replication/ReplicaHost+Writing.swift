@@ -23,7 +23,7 @@ extension ReplicaHost: ReplicaService {
         if reviews[place].isServing {
             replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
         } else {
-            // The loop stalled between `route` and this call. The mark keeps a retry from running it again.
+            // The loop stalled between `route` and this call. The receipt keeps a retry from running it again.
             replicas[place].executed(record, behind: before)
             ended.append((token, .refused(.reignLost)))
         }
