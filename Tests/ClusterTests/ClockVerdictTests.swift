@@ -14,7 +14,7 @@ struct ClockVerdictTests {
             ([0, 0, 0, -5, 5], [3, 4]),
             ([0], []),
         ] as [([Int], [Int])])
-    func whoIsNotWithMostIsAstray(errors: [Int], astray: [Int]) {
+    func aClockThatDisagreesWithTheMajorityIsAstray(errors: [Int], astray: [Int]) {
         let nodes = errors.indices.map { NodeID("n\($0)")! }
         var ahead: [NodeID: [NodeID]] = [:]
         for (node, error) in zip(nodes, errors) {

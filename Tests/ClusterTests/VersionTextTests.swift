@@ -40,7 +40,7 @@ struct VersionTextTests {
         #""v0123456789abcdef00f7" "#, #"W/"v0123456789abcdef00f7""#, #""v+123456789abcdef00f7""#,
         #""v0123456789abcdef00f7'"#,
     ])
-    func whatIsNoTagOfOursIsNoVersion(text: String) {
+    func aForeignEntityTagIsNotAVersion(text: String) {
         #expect(Version(entityTag: text.utf8.span) == nil)
     }
 

@@ -33,7 +33,7 @@ struct JobRequestTableTests {
         #expect(table.changed([.awaited, .leader(b)]) == [.send(1, to: b)])
     }
 
-    @Test func whatABrokenLinkMayHaveLostIsSentAgain() {
+    @Test func requestsAreResentAfterALinkBreaks() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
         table.lost(b, at: 10)

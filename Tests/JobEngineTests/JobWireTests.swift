@@ -27,7 +27,7 @@ struct JobWireTests {
         }
     }
 
-    @Test func whatFollowsIsRefused() {
+    @Test func trailingBytesAreRejected() {
         for (name, bytes) in JobSamples.all {
             #expect(throws: WireFault.trailing, "\(name)") { try JobSamples.read(name, (bytes + [0]).span) }
         }

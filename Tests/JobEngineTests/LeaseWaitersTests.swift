@@ -86,7 +86,7 @@ struct LeaseWaitersTests {
         #expect(woken == [[1], [4], [7]])
     }
 
-    @Test func whoHasGoneIsNotWoken() {
+    @Test func aWorkerThatHasLeftIsNotWoken() {
         var waiters = waiters(2)
         waiters.leave(1)
         #expect(waiters.wake(ready(2)) == [2])

@@ -23,7 +23,7 @@ struct AlertMessageTests {
         return document.root.member(name)?.string
     }
 
-    @Test func whatUsersNamedStaysTextInSlack() throws {
+    @Test func namesFromUsersAreEscapedForSlack() throws {
         let bytes = message(.firing, queue: "<!channel> & <https://x|*y*>").slack(from: sender)
         #expect(
             try text(bytes, "text")

@@ -6,7 +6,7 @@ import Web
 @testable import MetricsEngine
 
 struct MetricFamilyMergingTests {
-    @Test func whateverNodesSayCanBeAddedUp() throws {
+    @Test func reportedCountersCannotOverflowWhenSummed() throws {
         var report = NodeReport()
         (report.vitals.cacheHits, report.vitals.cacheMisses) = (.max, .max)
         let read = try NodeReport(reading: report.bytes(.everything)).vitals

@@ -13,7 +13,7 @@ struct HyperLogLogTests {
         #expect(abs(sketch.estimate - Double(number)) <= 0.03 * Double(number))
     }
 
-    @Test func whoIsSeenTwiceOrAtTwoNodesCountsOnce() {
+    @Test func aValueSeenTwiceOrOnTwoNodesCountsOnce() {
         var random = SeededRandom(seed: 1)
         let hashes = (0..<5_000).map { _ in random.next() }
         var (left, right, all) = (HyperLogLog(), HyperLogLog(), HyperLogLog())

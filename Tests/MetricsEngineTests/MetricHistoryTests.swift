@@ -21,7 +21,7 @@ struct MetricHistoryTests {
         #expect(merged.allSatisfy { $0.time.isMultiple(of: 10_000) })
     }
 
-    @Test func whatIsOlderThanAnHourIsGone() {
+    @Test func historyIsDroppedAfterAnHour() {
         var metrics = ApplicationMetrics(seriesMax: 1)
         metrics.record(.query(duration: 1), at: Moment(monotonic: 10_000, wall: Self.wall))
         func count(after time: UInt64) -> Int {

@@ -40,7 +40,7 @@ struct TimelineTests {
             ])
     }
 
-    @Test func whatWasKeptIsThereAfterARestart() {
+    @Test func savedMinutesAreRestoredAfterARestart() {
         let now = Self.start + 3_600_000
         let minutes = [0, 30, 59].map { age in
             Timeline.Minute(number: now / 60_000 - age, values: [.init(line: "requests", value: Double(age))])

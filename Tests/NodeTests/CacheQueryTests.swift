@@ -28,7 +28,7 @@ import Testing
         #expect(query.all)
     }
 
-    @Test func whatIsNotGivenHasItsDefault() {
+    @Test func omittedParametersGetTheirDefaults() {
         let query = read("")
         #expect(query.faults.isEmpty)
         #expect(query.ttl == nil && query.stale == nil && query.acks == nil && query.refresh == nil)
@@ -44,7 +44,7 @@ import Testing
         ("consistency=strong", "consistency"), ("tag=", "tag"), ("ttl=1s&ttl=1s", "ttl"), ("tll=1s", "tll"),
         ("a%zz=1", "?"), ("ttl=%", "?"),
     ])
-    func whatCannotBeIsAFaultOfItsParameter(text: String, parameter: String) {
+    func anInvalidValueIsReportedUnderItsParameter(text: String, parameter: String) {
         let faults = read(text).faults
         #expect(faults.map(\.place) == [.parameter(parameter)], "\(text): \(faults)")
     }

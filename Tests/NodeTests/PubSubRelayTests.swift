@@ -71,7 +71,7 @@ import Testing
         #expect(try subscriber.lines(7).last == "ordinary")
     }
 
-    @Test func whatIsNoFrameIsPassedOver() throws {
+    @Test func truncatedFramesAreRejected() throws {
         var frame = PublishedFrame(number: 1)
         frame.append(message("text"))
         for count in frame.bytes.indices where count != 8 {

@@ -7,7 +7,7 @@ import Testing
 @testable import Web
 
 @Suite struct RouteMetricsTests {
-    @Test func whatTwoLoopsCountedIsWhatOneWouldHave() {
+    @Test func mergedMetricsOfTwoLoopsEqualThoseOfOne() {
         var (left, right, both) = (RouteMetrics(), RouteMetrics(), RouteMetrics())
         for number in 0..<1_000 {
             let (status, time): (UInt16, UInt64) = ([200, 304, 404, 503][number % 4], UInt64(number * number * 1_000))

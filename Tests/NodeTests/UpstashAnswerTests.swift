@@ -52,7 +52,7 @@ import Testing
         #expect(Self.text(.bytes(bytes)) == "{\"result\":\"\(text)\"}")
     }
 
-    @Test func whatNeedsAConnectionIsNotOffered() {
+    @Test func commandsThatNeedAConnectionAreNotOffered() {
         let offered = CommandTable.shared.commands.filter(UpstashFront.isOffered).map(\.name)
         #expect(Set(offered).isSuperset(of: ["get", "set", "mget", "ping", "echo", "dbsize", "flushall"]))
         let refused = ["multi", "exec", "discard", "watch", "unwatch", "quit", "auth", "hello", "select", "client"]

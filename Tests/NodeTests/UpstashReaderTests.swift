@@ -45,7 +45,7 @@ import Testing
         (#"["GET","k"] x"#, "ERR failed to parse command"), (#"["GET","\ud80"]"#, "ERR failed to parse command"),
         (#"[["GET","k"]]"#, "ERR failed to parse command"), (#"["GET",01]"#, "ERR failed to parse command"),
     ])
-    func whatIsNoCommandIsToldInUpstashsWords(body: String, text: String) {
+    func aMalformedCommandGetsTheUpstashErrorText(body: String, text: String) {
         #expect(throws: CommandError(text)) { try Self.words { try $0.readCommand(body.utf8.span) } }
     }
 
@@ -82,7 +82,7 @@ import Testing
         (#"["GET","k"]"#, "ERR failed to parse pipeline request"), ("{}", "ERR failed to parse pipeline request"),
         (#"[["GET",null]]"#, "ERR failed to parse pipeline request"), ("[[", "ERR failed to parse pipeline request"),
     ])
-    func whatIsNoBatchIsToldInUpstashsWords(body: String, text: String) {
+    func aMalformedBatchGetsTheUpstashErrorText(body: String, text: String) {
         var reader = Self.makeReader()
         #expect(throws: CommandError(text)) { try reader.readBatch(body.utf8.span) }
     }

@@ -5,7 +5,7 @@ import Testing
 
 /// Tests leader election (Raft §5.2 and §5.4, thesis §3.10, §4.2.3, §6.2 and §9.6).
 struct RaftElectionTests {
-    @Test func whoHearsNoLeaderIsElectedByAMajority() {
+    @Test func aMemberThatHearsNoLeaderIsElectedByAMajority() {
         let bench = RaftBench.led(by: "n1")
         #expect(bench.leaders == ["n1"])
         #expect(bench["n2"].core?.standing.leader == bench["n1"].identity)
@@ -91,7 +91,7 @@ struct RaftElectionTests {
     }
 
     /// Raft thesis §9.6.
-    @Test func whoWasCutOffDisturbsNobodyWhenItIsBack() {
+    @Test func anIsolatedMemberDoesNotDisruptTheLeaderWhenItReturns() {
         var bench = RaftBench.led(by: "n1")
         bench.run(5_000, without: ["n3"])
         #expect(bench["n3"].core?.hardState.term == Term(rawValue: 1), "it only asked whether it would be elected")
@@ -164,7 +164,7 @@ struct RaftElectionTests {
     }
 
     /// A process that stood still finds its timers first, and the leader's messages behind them.
-    @Test func whoWakesLateReadsItsMessagesBeforeItActs() {
+    @Test func aMemberThatWakesLateReadsItsMessagesBeforeCampaigning() {
         var bench = RaftBench.led(by: "n1")
         bench.now += 5_000
         bench.with("n2") { $0.tick(at: $1) }

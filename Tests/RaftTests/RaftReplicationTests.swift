@@ -47,7 +47,7 @@ struct RaftReplicationTests {
         #expect(bench["n1"].core?.committed == index(2))
     }
 
-    @Test func whatWasAcknowledgedSurvivesAnyOneCrash() {
+    @Test func anAcknowledgedEntrySurvivesAnySingleCrash() {
         for victim in ["n1", "n2", "n3"] {
             var bench = RaftBench.led(by: "n1")
             _ = bench.propose("x", to: "n1")
@@ -99,7 +99,7 @@ struct RaftReplicationTests {
         #expect(bench["n3"].store.last == bench["n1"].store.last)
     }
 
-    @Test func whoNeedsEntriesThatAreGoneGetsASnapshot() {
+    @Test func aFollowerThatNeedsCompactedEntriesGetsASnapshot() {
         var bench = RaftBench.led(by: "n1")
         bench.crash("n3")
         for _ in 0..<20 {
@@ -184,7 +184,7 @@ struct RaftReplicationTests {
     }
 
     /// The node's disk has lost data that it had synced, so it may have lost a vote too.
-    @Test func whoReturnsWithLessThanItAcknowledgedVotesOnlyOnceItHasAllAgain() {
+    @Test func aMemberThatLostAcknowledgedEntriesIsDemotedUntilItCatchesUp() {
         var bench = RaftBench.led(by: "n1")
         bench.run(200)
         let before = bench["n3"].store

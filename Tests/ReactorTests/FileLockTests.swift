@@ -16,7 +16,7 @@ import Testing
     }
 
     /// A descriptor that is closed twice may be another thread's by the second time.
-    @Test func whoDoesNotGetItClosesNoDescriptorOfOthers() async throws {
+    @Test func aFailedLockClosesNoUnrelatedDescriptor() async throws {
         defer { try? FileManager.default.removeItem(atPath: path) }
         let held = try FileLock(path: path)
         let path = path

@@ -209,7 +209,7 @@ import Testing
         #expect(left.now == 0)
     }
 
-    @Test func whatIsPassedIsBoundedOnlyWhileItHasToWait() throws {
+    @Test func passedDataIsLimitedOnlyBehindAnUnansweredRequest() throws {
         let streams = Streams()
         let server = try HTTPTestServer { exchange, _ in
             guard exchange.pathText == "/stream" else { return }

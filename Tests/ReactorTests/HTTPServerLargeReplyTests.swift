@@ -3,7 +3,7 @@ import Testing
 
 @testable import Reactor
 
-/// Replies about and above the mark over which a connection takes no further request.
+/// Replies about and above the threshold over which a connection takes no further request.
 @Suite struct HTTPServerLargeReplyTests {
     /// `count` bytes that no shift or repetition leaves as they are.
     private static func pattern(_ count: Int) -> Blob {
@@ -84,7 +84,7 @@ import Testing
     }
 
     /// An unsafe request holds the line until it is answered, so the connection does not read when its answer comes;
-    /// that answer is over the mark, and nothing behind it has arrived yet.
+    /// that answer is over the threshold, and nothing behind it has arrived yet.
     @Test(.optimisedOnly) func aLargeAnswerToARequestThatHeldTheLineDoesNotEndTheReading() throws {
         let size = 16 * TCPConnection.congestedMin
         let parked = Monitor<[HTTPExchange]>([])

@@ -76,7 +76,7 @@ private struct Parked: Sendable {
         }
         let client = try server.client()
         try client.send(get("/keep") + String(repeating: get("/large"), count: count))
-        // One answer after another up to the mark, and the one that passes it.
+        // One answer after another up to the threshold, and the one that passes it.
         let begunMax = 1 + TCPConnection.congestedMin / large.utf8.count + 1
         #expect(parked.wait { $0.begun.count >= begunMax })
         // The loop has then done all it will: whatever it runs next finds no more begun.

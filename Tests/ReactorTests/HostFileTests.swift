@@ -36,7 +36,7 @@ import Testing
         if count > 0 { #expect(fault(path, bytesMax: count - 1)?.hasPrefix("it has more than ") == true) }
     }
 
-    @Test func whatHasNoEndIsNotWaitedFor() {
+    @Test func pipesDevicesAndFoldersAreRejectedWithoutBlocking() {
         defer { try? FileManager.default.removeItem(at: folder) }
         let pipe = folder.appending(path: "pipe").path
         let made = unsafe mkfifo(pipe, 0o600)

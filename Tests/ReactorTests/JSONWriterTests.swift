@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test func whatIsWrittenHasNoByteThatABrowserActsOn() {
+    @Test func charactersThatBrowsersInterpretAreEscaped() {
         let written = text { $0.string(utf8: Array(0...255).span) }.unicodeScalars
         #expect(!written.contains { "<>&\u{2028}\u{2029}".unicodeScalars.contains($0) || $0.value < 0x20 })
     }
@@ -99,7 +99,7 @@ import Testing
     }
 
     @Test(arguments: [Double.nan, .infinity, -.infinity])
-    func whatIsNoNumberIsNull(_ value: Double) {
+    func nonFiniteNumbersAreWrittenAsNull(_ value: Double) {
         #expect(text { $0.double(value) } == "null")
     }
 

@@ -129,7 +129,7 @@ struct LuaStateTests {
         "local a = {} a[1] = a return cjson.encode(a)",
         "return cjson.decode(string.rep('[', 1e5))",
     ])
-    func whatIsDangerousIsAnError(text: String) {
+    func dangerousScriptsFailWithAnError(text: String) {
         #expect(error(text).hasPrefix("ERR user_script:1: "), "\(text): \(run(text))")
     }
 

@@ -52,7 +52,7 @@ private struct Peer {
         #expect(peer.read(seconds: 3_600) { $0 % 64_000 == 0 ? 64 << 10 : 0 } == nil)
     }
 
-    @Test func whatWasTakenBeyondTheMinimumCountsForLaterUpToALimit() {
+    @Test func readingAboveTheMinimumRateEarnsLimitedCredit() {
         var peer = Peer(rateMin: 64 << 10)
         let limit = OutputPace.aheadMax / (64 << 10) * 1_000
         let found = peer.read(seconds: 60) { $0 == 0 ? 1 << 30 : 0 }

@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test(arguments: ["", "az-AZ_09.~", "a b/c?d#e%f+g", "ä€", "\0\n\u{7F}"])
-    func whatIsEncodedHasUnreservedCharactersAloneAndReadsBack(plain: String) throws {
+    func encodingEscapesReservedCharactersAndRoundTrips(plain: String) throws {
         let raw = PercentCoding.encode(plain.utf8.span)
         #expect(raw.wholeMatch(of: /([A-Za-z0-9\-._~]|%[0-9A-F]{2})*/) != nil, "\(raw)")
         var bytes: [UInt8] = []

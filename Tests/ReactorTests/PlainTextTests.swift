@@ -20,7 +20,7 @@ import Testing
     }
 
     @Test(arguments: [[], [0xFF], [0xFF, 0xFE, 0x41], [0xEF, 0xBB], [0x00, 0x41]] as [[UInt8]])
-    func whatIsNoMarkedTextIsLeftAsItIs(bytes: [UInt8]) {
+    func bytesThatAreNotMarkedTextAreUnchanged(bytes: [UInt8]) {
         #expect(PlainText.utf8(bytes) == bytes)
     }
 }

@@ -44,7 +44,7 @@ import Testing
         ("*2\r\n$6\r\nabcdef\r\n$6\r\nabcdef\r\n", .commandTooLarge(max: 10)),
         ("*1\r\n$9\r\nabcdefghi\r\n", .bulkLengthInvalid),
     ])
-    func whatArrivesAsAWholeKeepsTheLimits(text: String, fault: RESPFault) {
+    func limitsAlsoApplyToACommandThatArrivesInOnePiece(text: String, fault: RESPFault) {
         var limits = RESPLimits()
         limits.argumentsMax = 2
         limits.bulkMax = 8
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test(arguments: ["\r\n", "\n", " \t\r\n", "*0\r\n", "*-1\r\n"])
-    func whatIsNoCommandIsDoneWith(text: String) throws {
+    func emptyCommandsAreConsumed(text: String) throws {
         let bytes = Array((text + text + "*1").utf8)
         var decoder = RESPDecoder(limits: RESPLimits())
         let account = Budget(bytesMax: .max)

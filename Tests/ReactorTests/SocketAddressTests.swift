@@ -51,7 +51,7 @@ import Testing
         ("LOCALHOST:80", .badHost("LOCALHOST")),
         ("[::g]:80", .badHost("::g")),
     ])
-    func whatIsNoAddressIsRefusedWithItsPart(_ text: String, _ fault: SocketAddress.Fault) {
+    func aMalformedAddressIsRejectedWithTheFaultyPart(_ text: String, _ fault: SocketAddress.Fault) {
         #expect(throws: fault) { try SocketAddress(parsing: text) }
         #expect(!fault.description.isEmpty)
     }

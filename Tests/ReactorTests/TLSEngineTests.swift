@@ -72,7 +72,7 @@ import Testing
         }
     }
 
-    @Test(.optimisedOnly, arguments: Seeds.upTo(30)) func whatIsSentIsReceivedHoweverItIsMadeUp(seed: UInt64) {
+    @Test(.optimisedOnly, arguments: Seeds.upTo(30)) func dataArrivesIntactHoweverItIsSplit(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let pair = makePair()
         pair.exchange()
@@ -186,7 +186,7 @@ extension TLSEngineTests {
         #expect(pair.client.text == "answer")
     }
 
-    @Test func whatComesAfterCloseNotifyIsNothing() {
+    @Test func bytesAfterCloseNotifyAreIgnored() {
         let pair = makePair()
         pair.exchange()
         pair.client.engine.close(into: pair.client.output)
@@ -222,7 +222,7 @@ extension TLSEngineTests {
         #expect(pair.server.output.isEmpty)
     }
 
-    @Test func whatIsNoTLSIsRefused() {
+    @Test func aMalformedHandshakeIsRejected() {
         let pair = makePair()
         pair.server.take([0x16, 0x03, 0x01, 0x00, 0x05, 1, 2, 3, 4, 5])
         guard case .failed(.connection) = pair.server.engine.state else {

@@ -34,7 +34,7 @@ import Testing
         return pair.server.takeOutput()
     }
 
-    @Test func whatIsSentWhileHalfAMessageOfThePeerIsHereLeavesWhenTheRestHasCome() throws {
+    @Test func outputWaitsUntilAPartialMessageFromThePeerIsComplete() throws {
         let ticket = makeLongTicket()
         let half = Array(ticket.prefix(5 + Int(ticket[3]) << 8 + Int(ticket[4])))
         let other = Array(ticket.dropFirst(half.count))

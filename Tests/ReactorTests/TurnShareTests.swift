@@ -55,7 +55,7 @@ import Testing
         #expect(received == rounds * size)
         #expect(turns.now.values.reduce(0, +) == rounds)
         // A second piece, where the kernel took only a part of the first: what is left of that and a whole one are over
-        // the mark of congestion.
+        // the congestion threshold.
         #expect(turns.now.values.allSatisfy { $0 <= 2 })
     }
 

@@ -43,7 +43,7 @@ struct UnitsDurationTests {
         #expect(try DurationText.parse(text.utf8.span) == .milliseconds(milliseconds))
     }
 
-    @Test func whatIsNoDurationForAClientIsRenderedAsTheNearestThatIs() {
+    @Test func outOfRangeDurationsAreClampedWhenRendered() {
         #expect(DurationText.render(.milliseconds(-1)) == "0s")
         #expect(DurationText.render(DurationText.longest + .milliseconds(1)) == "36500d")
         #expect(DurationText.render(.milliseconds(Int64.max)) == "36500d")

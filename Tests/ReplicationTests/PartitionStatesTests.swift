@@ -53,13 +53,13 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
         #expect(state.isMoving && state.copies == order)
     }
 
-    @Test func whoIsNotThereHoldsNothingAndOthersAreToHaveIt() {
+    @Test func anAbsentNodeIsNeitherACopyNorAnOwner() {
         let state = state(makeView(absent: [order[0]]), complete: [0, 1])
         #expect(state.primary == nil && state.complete == [order[1]] && state.owners == Array(order[1...]))
     }
 
     /// It is linked until nobody needs it.
-    @Test func whoIsOutOfTheRosterHoldsItUntilOthersHaveIt() {
+    @Test func aRemovedNodeKeepsItsPartitionUntilOthersHaveIt() {
         let removed = CopyID(node: NodeID("n0")!, boot: boot)
         let full = makeView()
         let peer = ReplicaView.Peer(id: removed.node, boot: boot, isPresent: true, link: 1, isLeaving: true)
@@ -73,7 +73,7 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
         #expect(state.primary == removed.node && state.complete == [order[1], removed.node] && state.isMoving)
     }
 
-    @Test func whoLeavesHoldsItUntilOthersHaveIt() {
+    @Test func aLeavingNodeKeepsItsPartitionUntilOthersHaveIt() {
         let state = state(makeView(leaving: [order[1]]), complete: [0, 1])
         #expect(state.isMoving && state.owners == [order[0], order[2]])
         #expect(state.copies == [order[0], order[2], order[1]])

@@ -13,7 +13,7 @@ struct RecordTableTests {
         table.learn(told, order: { _ in order }, isAlive: { _ in true })
     }
 
-    @Test func whatIsNewIsTakenAndToldOnce() throws {
+    @Test func aNewRecordIsAdoptedAndAnnouncedOnce() throws {
         var table = RecordTable()
         let record = PartitionRecordTests.record(2, by: 0)
         #expect(learn([told(5, record)], &table) == [PartitionID(rawValue: 5)])
@@ -23,7 +23,7 @@ struct RecordTableTests {
     }
 
     /// Cache rule 2.
-    @Test func whatLosesIsNotTakenOver() {
+    @Test func anOlderRecordIsIgnored() {
         var table = RecordTable()
         let newer = PartitionRecordTests.record(3, by: 1)
         _ = learn([told(5, newer)], &table)

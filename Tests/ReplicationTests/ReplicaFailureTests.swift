@@ -51,7 +51,7 @@ struct ReplicaFailureTests {
     }
 
     /// Olric has no tombstones: deleted keys come back.
-    @Test func whatEndedOnOneSideOfASplitDoesNotReturn() throws {
+    @Test func keysRemovedOnOneSideOfASplitDoNotReturn() throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...4 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
         network.cut(0, 1)

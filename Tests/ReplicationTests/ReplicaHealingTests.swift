@@ -95,7 +95,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19 ◆: with owners only, a value written at an isolated non-owner came back.
-    @Test func whatAnIsolatedNodeWroteDoesNotOutliveItsDeletion() throws {
+    @Test func aLaterDeleteBeatsAWriteOnAnIsolatedNode() throws {
         let network = try ReplicaNetwork.settled {
             $0.settlingTime = 2_000
             $0.compareInterval = 1_000
@@ -111,8 +111,9 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0)
     }
 
-    /// Cache rule 24: one mark for everything, also against a copy that reigned by itself and a node that is no owner.
-    @Test(arguments: [1, 2]) func whatWasClearedDoesNotComeBackFromANodeThatWasAway(_ away: Int) throws {
+    /// Cache rule 24: one tombstone for everything, also against a copy that reigned by itself and a node that is no
+    /// owner.
+    @Test(arguments: [1, 2]) func clearedKeysDoNotReturnFromANodeThatWasAway(_ away: Int) throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         for key in 1...40 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
         network.cut(away, 0)
@@ -227,9 +228,9 @@ struct ReplicaHealingTests {
         #expect(network[0].store.value(1) == 1 && network[1].store.value(1) == 1)
     }
 
-    /// Cache rule 19: the primary ends what has expired before it asks a third node what it holds, and leaves marks. A
-    /// copy that did not hear of that differed.
-    @Test func whatEndsBeforeAComparisonEndsAtAllCopies() throws {
+    /// Cache rule 19: the primary ends what has expired before it asks a third node what it holds, and leaves
+    /// tombstones. A copy that did not hear of that differed.
+    @Test func anExpiryBeforeAComparisonLeavesATombstoneOnAllCopies() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.pause(2, for: 5_000)
         network.run(for: 3_000)
@@ -242,7 +243,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 19: an owner that was away does not bring back what expired without it.
-    @Test func whatExpiresWhileAnOwnerIsMissingStaysAway() throws {
+    @Test func aKeyThatExpiresWhileAnOwnerIsAwayDoesNotReturn() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
         network.pause(1, for: 8_000)
@@ -260,7 +261,7 @@ struct ReplicaHealingTests {
 
     /// Cache rules 18, 19: what a node holds that is to keep nothing, and that has expired here in the meantime, is no
     /// news from it. Asked for ever, it would never be dismissed.
-    @Test func whatAHolderHasOfAnEntryThatEndedIsPassedOver() throws {
+    @Test func aFormerOwnersCopyOfAnExpiredEntryIsIgnored() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         network.kill(1)
         network.run(for: 30)
@@ -277,7 +278,7 @@ struct ReplicaHealingTests {
         #expect(network[0].store.entryCount == 0)
     }
 
-    /// Cache rule 19: a mark that comes late is older than those that all know of already.
+    /// Cache rule 19: a tombstone that comes late is older than those that all know of already.
     @Test(.optimisedOnly) func aTombstoneThatCameLateIsKeptForThoseWhoAreAway() throws {
         let network = try ReplicaNetwork.settled(nodes: 4) {
             $0.compareInterval = 1_000
@@ -297,7 +298,7 @@ struct ReplicaHealingTests {
         #expect(network[1].store.value(1) == nil)
     }
 
-    /// Cache rule 19: an answer to a comparison names marks that are forgotten while it is on its way.
+    /// Cache rule 19: an answer to a comparison names tombstones that are forgotten while it is on its way.
     @Test(.optimisedOnly) func tombstonesThatAreForgottenDuringAComparisonDoNotComeBack() throws {
         let network = try ReplicaNetwork.settled {
             $0.settlingTime = 1_000
@@ -308,7 +309,7 @@ struct ReplicaHealingTests {
             _ = try network.write(.put(key), key: key)
             _ = try network.write(.delete, key: key)
         }
-        // The first mark began a round; the others go together in the next one.
+        // The first tombstone began a round; the others go together in the next one.
         #expect(network.run(atMost: 2_000) { network[0].store.tombstoneCount == 19 })
         network.run(for: 500)
         // A node that is to keep nothing has them too: it has stood in, say.
@@ -325,7 +326,7 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rule 20: both sides expire up to one time before they compare.
-    @Test func whatExpiresIsNoDifference() throws {
+    @Test func expiryCausesNoRepairsBetweenCopies() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 100 }
         for key in 1...20 as ClosedRange<UInt64> { network.put(key, key: key, expiresIn: 100 * key) }
         network.run(for: 50)

@@ -7,7 +7,7 @@ import Testing
 /// Tests expiry, eviction, and copies for which there is no room: cache rules 19 and 22. In each scenario n0 and n1 are
 /// the home owners, n0 the first.
 struct ReplicaMemoryTests {
-    @Test func whatThePrimaryEvictsGoesFromTheCopiesAndLeavesNoTombstone() throws {
+    @Test func anEvictionOnThePrimaryReachesTheCopiesWithoutATombstone() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
         #expect(!network[0].replica.dropsLeaveTombstones)

@@ -85,7 +85,7 @@ struct ReplicaRestartTests {
     }
 
     /// They are not stopped in the same moment: who goes on for longer knows better.
-    @Test(arguments: [0, 1]) func whatWasDoneWhileANodeWasAwayStandsWhenAllComeBack(away: Int) throws {
+    @Test(arguments: [0, 1]) func writesThatANodeMissedSurviveAFullRestart(away: Int) throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...3 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
         var kept = (0..<3).map { network.kept($0) }

@@ -116,7 +116,7 @@ struct ReplicaRouteTests {
     }
 
     /// Cache rule 11 ◆: a coordinator's woken PUT beat a newer one.
-    @Test func whatLayInTheSocketsOfASleeperIsNotExecuted() throws {
+    @Test func requestsQueuedDuringANodesPauseAreNotExecuted() throws {
         let network = try ReplicaNetwork.settled()
         network.pause(2, for: 900)
         let old = network.clients.issue(.put(1), key: 1, at: 2, network)

@@ -169,7 +169,7 @@ struct ReplicaWriteTests {
     }
 
     /// Cache rules 14, 16: a node that was cut off has done a write, and its client asks again, now at the old primary.
-    /// There it is not done again, nor answered before what it has written is held: at once where the mark names the
+    /// There it is not done again, nor answered before what it has written is held: at once where the receipt names the
     /// key, and otherwise when all is there. Nor is it done again by who takes over next.
     @Test(arguments: [nil, TouchedKey.several]) func aWriteElsewhereIsKnownOnceItIsHere(touched: TouchedKey?) throws {
         let network = try ReplicaNetwork.settled()

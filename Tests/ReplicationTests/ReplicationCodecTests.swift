@@ -81,7 +81,7 @@ struct ReplicationCodecTests {
         }
     }
 
-    @Test(arguments: messages) func whatIsReadFromAlteredBytesIsWrittenAsThoseBytes(_ message: ReplicationMessage) {
+    @Test(arguments: messages) func alteredBytesThatDecodeAreEncodedIdentically(_ message: ReplicationMessage) {
         let bytes = ReplicationCodec.encode(message)
         var random = SeededRandom(seed: UInt64(bytes.count))
         for place in places(in: bytes) {

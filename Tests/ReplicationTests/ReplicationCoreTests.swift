@@ -51,14 +51,14 @@ struct ReplicationCoreTests {
         times.flatMap { time in words(core.look(at: Self.moment(time)) + core.tick()) }
     }
 
-    @Test func whoHearsNobodyTrustsItselfAfterAWhile() {
+    @Test func aNodeThatHearsNoPeersEventuallyTrustsItself() {
         var core = makeCore()
         #expect(words(core.adopt(Self.snapshot(linked: []))) == [])
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
     }
 
     /// Otherwise, the data that it served alone would replace the data of all other nodes.
-    @Test func whoIsRefusedByOthersTrustsNothingUntilOneTakesIt() {
+    @Test func aRefusedNodeMistrustsItselfUntilAPeerAcceptsIt() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [], .rosterWithoutNode))
         #expect(run(&core, stride(from: 100, to: 20_000, by: 100)) == [])
@@ -101,7 +101,7 @@ struct ReplicationCoreTests {
         #expect(view.isLeaving && view.isStopping == !wasDrained)
     }
 
-    @Test func whoIsNoLongerTakenTrustsNothing() {
+    @Test func aNodeMistrustsItselfOnceItsPeersRefuseIt() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
@@ -110,7 +110,7 @@ struct ReplicationCoreTests {
     }
 
     /// Cache rule 11.
-    @Test func whoStoodStillTrustsNothingUntilItIsTold() {
+    @Test func aStalledNodeMistrustsItselfUntilAPeerUpdatesIt() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1]))
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
@@ -124,7 +124,7 @@ struct ReplicationCoreTests {
     }
 
     /// A version from a clock that is far ahead would beat every later write to its key.
-    @Test func whoseClockIsSetAnHourAheadStampsNothing() {
+    @Test func aNodeMistrustsItselfWhileItsClockIsAnHourAhead() {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
@@ -155,7 +155,7 @@ struct ReplicationCoreTests {
     }
 
     /// Cache rule 15: others take its partitions over.
-    @Test func whoseClockIsAstrayIsAbsentToOthersAndRefusedToItself() {
+    @Test func aNodeWithAWrongClockIsAbsentToOthersAndSeesItselfAsRefused() {
         func view(astray: Int) -> ReplicationView {
             let snapshot = Self.snapshot(linked: [1, 2], astray: [Self.identities[astray].id])
             return ReplicationView(snapshot, suspectSince: [:], leaving: [], isLeaving: false, now: 0)

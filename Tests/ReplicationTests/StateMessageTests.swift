@@ -21,7 +21,7 @@ struct StateMessageTests {
         #expect(throws: WireFault.trailing) { try StateMessage(decoding: longer.span) }
     }
 
-    @Test func whatStandsForNothingIsRefused() {
+    @Test func unknownKindsAndFlagsAreRejected() {
         #expect(throws: WireFault.invalid) { try StateMessage(decoding: ([3] as [UInt8]).span) }
         #expect(throws: WireFault.invalid) { try StateMessage(decoding: ([2, 2] as [UInt8]).span) }
     }

@@ -17,7 +17,7 @@ struct VersionDifferenceTests {
         return [difference.newerHere, difference.newerThere]
     }
 
-    @Test func whatIsEqualIsNoDifference() {
+    @Test func equalVersionsGiveNoDifference() {
         #expect(difference([held(1, 5), held(2, 6)], [held(1, 5), held(2, 6)]) == [[], []])
         #expect(difference([], []) == [[], []])
     }
@@ -26,7 +26,7 @@ struct VersionDifferenceTests {
         #expect(difference([held(1, 5), held(3, 9)], [held(1, 6), held(2, 1), held(3, 8)]) == [[3], [1, 2]])
     }
 
-    /// An entry and the mark of its end have one version. Whoever asked for the entry would be sent it for ever.
+    /// An entry and its tombstone have one version. Whoever asked for the entry would be sent it for ever.
     @Test func aTombstoneIsNewerThanTheEntryThatItEnded() {
         #expect(difference([held(1, 5)], [held(1, 5, isTombstone: true)]) == [[], [1]])
         #expect(difference([held(1, 5, isTombstone: true)], [held(1, 5)]) == [[1], []])
@@ -34,7 +34,7 @@ struct VersionDifferenceTests {
     }
 
     /// Cache rule 24: after FLUSHALL the others hold much that is not to come back.
-    @Test func whatIsVoidHereIsNotMissed() {
+    @Test func entriesThatAreVoidHereAreNotRequested() {
         let mine = [held(0, 5, isTombstone: true), held(3, 6)]
         #expect(difference(mine, [held(1, 4), held(2, 5), held(3, 6), held(4, 7)], voidThrough: 5) == [[0], [4]])
         #expect(difference(mine, [held(0, 3, isTombstone: true), held(3, 6)], voidThrough: 5) == [[0], []])
@@ -74,7 +74,7 @@ struct ChunksTests {
         #expect(chunks([5, 5, 1]) == [[5, 5], [1]])
     }
 
-    @Test func whatIsTooLongGoesAlone() {
+    @Test func anOversizedItemGetsItsOwnChunk() {
         #expect(chunks([1, 99, 1, 99]) == [[1], [99], [1], [99]])
     }
 }

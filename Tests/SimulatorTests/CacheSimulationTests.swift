@@ -17,7 +17,8 @@ struct CacheSimulationTests {
         #expect(ClusterSimulation(seed: 112, plane: .structures).run().violation == nil)
     }
 
-    /// A stand-in got an entry from the log that had expired meanwhile, and was left with a mark that nobody else had.
+    /// A stand-in got an entry from the log that had expired meanwhile, and was left with a tombstone that nobody else
+    /// had.
     @Test(.optimisedOnly) func aLateFollowerIsToldOfTheExpiryOfWhatItIsSent() {
         #expect(ClusterSimulation(seed: 875, plane: .structures).run().violation == nil)
     }

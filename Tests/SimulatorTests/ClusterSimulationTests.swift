@@ -20,7 +20,7 @@ struct ClusterSimulationTests {
         #expect(simulation.shrunk(violation).faults.isEmpty)
     }
 
-    @Test(.optimisedOnly) func whoGoesOnAfterAPauseIsAliveAtOnce() {
+    @Test(.optimisedOnly) func aNodeIsAliveAsSoonAsItResumesFromAPause() {
         let pause = FaultSchedule([Fault(start: 30_000, duration: 8_000, kind: .pause(1))])
         #expect(ClusterSimulation(seed: 2, nodes: 3).with(pause).run().violation == nil)
         let slow = ClusterSimulation(seed: 2, nodes: 3, mutant: .returnSlowly).with(pause).run()

@@ -75,7 +75,7 @@ struct WorldTests {
         }
     }
 
-    @Test func whoWritesMoreThanTheKernelKeepsIsTold() throws {
+    @Test func overfillingTheSocketBufferReportsCongestion() throws {
         let world = run(
             [Fault(start: 2_000, duration: 5_000, kind: .pause(1))], machines: 2, bytesPerBeat: 20 << 10)
         let toy = try toy(world, 0)

@@ -89,7 +89,7 @@ import Testing
         #expect(harness.account.used == harness.table.use.total)
     }
 
-    @Test func whoStillReadsABlobSeesNoChange() throws {
+    @Test func overwritingAValueDoesNotChangeABlobThatIsBeingRead() throws {
         var harness = try TableHarness()
         try harness.put(key, [UInt8](repeating: 1, count: 50_000))
         var reader = harness.blob(key)

@@ -52,7 +52,7 @@ import Testing
 
     /// A reservation always covers the write that follows, for any data and however full the table is.
     @Test(.optimisedOnly, arguments: 1...6 as ClosedRange<UInt64>, [CacheTable.Policy.evict, .refuse])
-    func whatIsReservedIsEnough(_ seed: UInt64, _ policy: CacheTable.Policy) throws {
+    func reservedRoomCoversAllWritesOfABatch(_ seed: UInt64, _ policy: CacheTable.Policy) throws {
         var random = SeededRandom(seed: seed)
         var harness = try TableHarness(budget: 8 << 20, policy: policy)
         var refused = 0

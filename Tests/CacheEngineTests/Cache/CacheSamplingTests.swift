@@ -41,7 +41,7 @@ import Testing
         #expect(areEven)
     }
 
-    @Test func whatIsThereNoLongerIsNotDrawn() throws {
+    @Test func samplingSkipsExpiredKeys() throws {
         var harness = try TableHarness()
         for number in 0..<10 { try harness.put(bytes("short\(number)"), bytes("v"), ttl: 1_000) }
         for number in 0..<10 { try harness.put(bytes("long\(number)"), bytes("v")) }

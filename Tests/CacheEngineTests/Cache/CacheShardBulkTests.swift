@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(.optimisedOnly, arguments: [1, 4])
-    func whatIsBeingRemovedIsNotSeenAndNotBroughtBackByAChange(_ loops: Int) throws {
+    func keysBeingClearedAreHiddenAndCannotBeRevived(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         for number in 0..<20_000 { cache.later("n\(number)") { $0.put("n\(number)", "5") } }
         _ = cache.each { _ in }

@@ -38,7 +38,7 @@ import Testing
         #expect(callers.granted.count == 200)
     }
 
-    @Test func whoeverStoresEndsTheWait() throws {
+    @Test func aWriteFromAnyClientWakesTheWaiters() throws {
         let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         cache.on("key") { shard in for caller in 0..<3 { callers.ask(caller, "key", on: shard) } }
@@ -51,7 +51,7 @@ import Testing
     }
 
     /// The waiter's next request goes to the replica that applies the entry.
-    @Test func whoWaitsForWhatAnotherNodeSendsIsToldWhenThatIsApplied() throws {
+    @Test func aReplicatedValueWakesWaitersAfterItIsApplied() throws {
         let (source, cache) = (try TestCache(loops: 1), try TestCache(loops: 1))
         let callers = LeaseCallers()
         source.put("key", "copied")
@@ -136,7 +136,7 @@ import Testing
     }
 
     @Test(arguments: ["key", "prefix", "all"])
-    func whatIsDeletedDuringItsLoadIsNotStored(_ way: String) throws {
+    func aKeyDeletedDuringItsLoadIsNotStored(_ way: String) throws {
         let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         cache.on("key") { shard in for caller in 0..<3 { callers.ask(caller, "key", on: shard) } }
@@ -160,7 +160,7 @@ import Testing
     }
 
     @Test(arguments: [1, 4])
-    func whatHasATagThatWasInvalidatedDuringItsLoadIsNotStored(_ loops: Int) throws {
+    func aValueWhoseTagIsInvalidatedDuringItsLoadIsNotStored(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         let callers = LeaseCallers()
         cache.on("key") { callers.ask(0, "key", on: $0) }
@@ -177,8 +177,8 @@ import Testing
         #expect(cache.get("key") == "new")
     }
 
-    /// On the other side of a split, or at a former primary: the mark of it comes later.
-    @Test func whatWasDeletedElsewhereDuringItsLoadIsNotStored() throws {
+    /// On the other side of a split, or at a former primary: its tombstone comes later.
+    @Test func aKeyDeletedOnAnotherNodeDuringItsLoadIsNotStored() throws {
         let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         let keyHash = XXH3.hash("key".utf8.span, seed: cache.directory.seed.rawValue)
@@ -204,7 +204,7 @@ import Testing
         #expect(cache.get("key") == "new")
     }
 
-    @Test func whoWaitsForALoadIsToldWhenAnotherNodeHasTheKey() throws {
+    @Test func waitersAreToldWhenTheKeyMovesToAnotherNode() throws {
         let cache = try TestCache(loops: 1)
         let callers = LeaseCallers()
         for key in ["key", "other"] {
@@ -221,7 +221,7 @@ import Testing
         #expect(cache.on("key") { $0.giveUp(token, "key".utf8.span) } == false)
     }
 
-    @Test func whatReplacesAStaleValueWhoseTagWasInvalidatedIsNotStored() throws {
+    @Test func invalidatingAStaleValuesTagDiscardsItsRefresh() throws {
         let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         cache.put("key", "old", tags: ["mine"], ttl: 1, stale: 600_000)
@@ -293,7 +293,7 @@ import Testing
     }
 
     @Test(.optimisedOnly, arguments: [1, 4])
-    func whoLeavesWhileWaitingMakesRoomAtOnce(_ loops: Int) throws {
+    func aWaiterThatLeavesFreesItsSlotAtOnce(_ loops: Int) throws {
         let cache = try TestCache(loops: loops)
         let callers = LeaseCallers()
         let most = RefreshLeases.Limits().waitersPerKeyMax
@@ -324,7 +324,7 @@ import Testing
         #expect(cache.on("key") { $0.settle(second, "key", "in time") })
     }
 
-    @Test func whoWaitsInVainIsToldThatThereIsNothing() throws {
+    @Test func aWaiterThatTimesOutGetsAMiss() throws {
         let cache = try TestCache(loops: 4)
         let callers = LeaseCallers()
         cache.on("key") { shard in

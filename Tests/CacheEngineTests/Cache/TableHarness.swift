@@ -220,7 +220,7 @@ extension CacheTable {
         #expect(buckets.reduce(0, ^) == partitions[place].digest.root)
     }
 
-    /// The second index against the first, and the marks against the digest.
+    /// The second index against the first, and the tombstones against the digest.
     private func auditCopy(_ place: Int, _ buckets: inout [UInt64]) {
         var refs: [UInt32] = []
         var visits = Int.max

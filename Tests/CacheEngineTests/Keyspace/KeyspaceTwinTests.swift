@@ -160,7 +160,7 @@ extension ShardKeyspace {
         #expect(cache.account.used == used)
     }
 
-    @Test func whatEndsInThePastIsGoneAtOnce() throws {
+    @Test func aDeadlineInThePastRemovesTheKeyAtOnce() throws {
         let cache = try TestCache(loops: 1)
         let key = Array("key".utf8)
         let copies = GatheredKeyspace(now: 5_000, in: cache.directory, entries: [(key, nil)])

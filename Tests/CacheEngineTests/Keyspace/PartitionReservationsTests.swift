@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 @Suite struct PartitionReservationsTests {
-    @Test func whoComesFirstHoldsAndTheOthersWaitInTurn() {
+    @Test func conflictingReservationsWaitForTheFirstToEnd() {
         var reservations = PartitionReservations()
         let granted = [ids(1, 2), ids(2, 3), ids(1), ids(4)].enumerated().map { index, partitions in
             reservations.request(partitions, UInt64(index))
@@ -14,7 +14,7 @@ import Testing
         #expect(Set(next) == [1, 2])
     }
 
-    @Test func whatNobodyHoldsIsFree() {
+    @Test func aReleasedPartitionIsFreeAgain() {
         var reservations = PartitionReservations()
         #expect(reservations.isEmpty)
         let isGranted = reservations.request(ids(7), 1)

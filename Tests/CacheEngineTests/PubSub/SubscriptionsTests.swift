@@ -46,7 +46,7 @@ import Testing
         #expect(subscriptions.count == 1)
     }
 
-    @Test func whatNobodySubscribesIsForgotten() throws {
+    @Test func channelsWithoutSubscribersAreForgotten() throws {
         var subscriptions = Subscriptions()
         for kind in Subscriptions.Kind.allCases {
             _ = try subscriptions.subscribe(subscriber(1), to: name("a"), as: kind)

@@ -24,7 +24,7 @@ struct ComparisonQueueTests {
     }
 
     /// A node that lacks something is given a rest before its next partition, one that lacks nothing is not.
-    @Test func whoIsFilledRestsBetweenPartitions() {
+    @Test func aPeerBeingFilledGetsARestBetweenPartitions() {
         var queue = ComparisonQueue()
         let begun = PartitionReplica.Compared(Self.peers)
         let filled = PartitionReplica.Compared(Self.peers, filled: [Self.peers[0]])

@@ -5,7 +5,7 @@ import Testing
 
 @testable import CacheEngine
 
-/// The mark that FLUSHDB leaves in a replicated partition.
+/// The tombstone that FLUSHDB leaves in a replicated partition.
 struct DatabaseFlushTests {
     private static let name = Array("name".utf8)
     private static let place = Int(PartitionID(of: name.span, seed: PlacementSeed(rawValue: 1)).rawValue)

@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func whatIsWrittenIsRead() throws {
+    @Test func entriesSurviveARoundTrip() throws {
         for keyLength in [0, 1, 20, CacheKey.lengthMax] {
             for valueLength in [0, 1, 70_000] {
                 for deadlines in [Deadlines.none, Deadlines(expiresAt: 7), Deadlines(expiresAt: 7, staleUntil: 9)] {
@@ -74,7 +74,7 @@ import Testing
         #expect(entry.written == head + extras + bytes("kvalue"))
     }
 
-    @Test func whatIsNoEntryIsAFault() {
+    @Test func malformedEntriesAreRejected() {
         let zeros = [UInt8](repeating: 0, count: 300)
         #expect(Self.fault([]) == .truncated)
         #expect(Self.fault([0, 0, 2, 0, 1]) == .truncated)

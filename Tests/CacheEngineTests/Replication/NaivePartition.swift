@@ -5,7 +5,7 @@ import Replication
 struct NaivePartition {
     struct Held: Equatable {
         var version: Version
-        /// Nil: a mark.
+        /// Nil: a tombstone.
         var content: [UInt8]?
         var expiresAt: UInt64 = 0
     }

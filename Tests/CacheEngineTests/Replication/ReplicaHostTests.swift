@@ -104,7 +104,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test(.optimisedOnly) func whatIsEvictedGoesFromTheCopy() throws {
+    @Test(.optimisedOnly) func anEvictedEntryIsRemovedFromTheCopy() throws {
         let cluster = try settled(2)
         let partition = Self.partitions[0]
         #expect(cluster.put(7, [1], partition) == .held(copies: 2))
@@ -118,7 +118,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    /// Cache rule 19: a node that is away is waited for only while the marks have room.
+    /// Cache rule 19: a node that is away is waited for only while the tombstones have room.
     @Test(.optimisedOnly) func tombstonesGoWithoutAnAbsentNodeWhereTheyTakeTooMuch() throws {
         let cluster = try settled(3)
         let partition = Self.partitions[1]
@@ -217,7 +217,7 @@ struct ReplicaHostTests {
         cluster.stop()
     }
 
-    @Test(.optimisedOnly) func whatCannotBeReadIsPassedOver() throws {
+    @Test(.optimisedOnly) func malformedMessagesAreIgnored() throws {
         let cluster = try settled(2)
         var random = SeededRandom(seed: 3)
         let peer = cluster.node(Self.n2).identity

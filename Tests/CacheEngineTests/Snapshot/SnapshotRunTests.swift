@@ -104,7 +104,7 @@ import Testing
     }
 
     /// The clock was ahead of the wall, as it is after many stamps in one millisecond.
-    @Test func whatIsWrittenAfterwardsIsNewer() throws {
+    @Test func writesAfterLoadingASnapshotGetNewerVersions() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         _ = cache.each { $0.keyspace.merge(time: ($0.now + 400) << 16) }
@@ -117,7 +117,7 @@ import Testing
         #expect(after.time > before)
     }
 
-    @Test func whatHasExpiredOrComesFromTheFutureStaysOut() throws {
+    @Test func loadingSkipsExpiredEntriesAndThoseFromTheFuture() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         cache.put("short", "value", ttl: 30)
@@ -160,7 +160,7 @@ import Testing
         #expect(copy.get("another") == "value")
     }
 
-    @Test func whoWentOnAfterwardsHasOvertakenContents() throws {
+    @Test func aSnapshotIsOvertakenIfTheNodeRanAfterIt() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         cache.put("key", "value")
@@ -193,7 +193,7 @@ import Testing
         #expect(throws: SnapshotLoading.Fault.ofAnotherCluster) { try read(into: cache) }
     }
 
-    @Test func whatCannotBeWrittenLeavesTheLastSnapshot() throws {
+    @Test func aFailedSaveKeepsThePreviousSnapshot() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
         cache.put("key", "value")

@@ -33,7 +33,7 @@ struct SnapshotScannerTests {
         return (blocks, scanner)
     }
 
-    @Test func whatWasWrittenIsRead() throws {
+    @Test func blocksSurviveARoundTrip() throws {
         let (blocks, scanner) = Self.scan(Self.bytes(of: Self.blocks))
         #expect(blocks == Self.blocks && scanner.isWhole)
         #expect(try SnapshotHeader(blocks[0]) == Self.header)

@@ -425,7 +425,7 @@ struct ClusterCoreTests {
     }
 
     /// n1 alone finds n3 ahead: one of three is not most, one of two is.
-    @Test func whoIsAstrayDependsOnWhoIsThere() {
+    @Test func theClockVerdictDependsOnWhichNodesArePresent() {
         let network = CoreNetwork()
         for (name, error) in [("n1", -300), ("n2", 0), ("n3", 300)] {
             network.start(name, Self.roster(1), clockError: error)

@@ -171,7 +171,7 @@ struct FrameCodecTests {
         }
     }
 
-    @Test func whatLaterVersionsAppendIsReadPast() throws {
+    @Test func bytesAppendedByLaterVersionsAreIgnored() throws {
         let frame = Self.hello.frame
         let later = Frame(type: .hello, flags: frame.flags, payload: frame.payload + [1, 2, 3])
         #expect(try Hello(later) == Self.hello)

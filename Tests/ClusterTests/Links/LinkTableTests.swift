@@ -189,7 +189,7 @@ struct LinkTableTests {
     }
 
     /// A node that has missed a change of the roster does not put others out of service.
-    @Test func whoKnowsALaterRosterIsNotSaidToBeInNone() {
+    @Test func anUnknownPeerWithANewerRosterIsToldThatOursIsOutdated() {
         var network = LinkNetwork(["a", "b", "c"])
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: nil), to: b)
         let hello = makeHello(LinkNetwork.identity(NodeID("x")!), generation: 1_000)
@@ -217,7 +217,7 @@ struct LinkTableTests {
             ("a", "test", 4...6, .control, nil, .version),
             ("b", "test", 4...7, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
-    func whoDoesNotBelongHereIsToldWhy(
+    func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
         reason: GoodbyeReason
     ) {

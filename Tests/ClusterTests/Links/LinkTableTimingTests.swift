@@ -155,7 +155,7 @@ struct LinkTableTimingTests {
         #expect(network.nodes[a]!.downs() == [.replaced])
     }
 
-    @Test func whatHadNoRoomIsCountedAndRequestsAreTold() {
+    @Test func droppedFramesAreCountedAndDroppedRequestsAreReported() {
         var network = LinkNetwork(["a", "b"])
         network.start()
         network.run(500)

@@ -139,7 +139,7 @@ struct OutboundQueueTests {
         #expect(dropped + kept == Array(0..<1_000))
     }
 
-    @Test(arguments: [FrameClass.request, .replication]) func whatMayNotBeLostIsRefused(frameClass: FrameClass) {
+    @Test(arguments: [FrameClass.request, .replication]) func aFullQueueRefusesReliableFrames(frameClass: FrameClass) {
         var queue = OutboundQueue()
         var taken = 0
         while case .taken = queue.append(frame(1, 60_000), frameClass) { taken += 1 }

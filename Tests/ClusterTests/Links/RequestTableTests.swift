@@ -118,7 +118,7 @@ struct RequestTableTests {
         #expect(pair.toAsking.isEmpty)
     }
 
-    @Test(arguments: [RequestOutcome.noLink, .refused]) func whatDoesNotLeaveEndsAtOnce(outcome: RequestOutcome) {
+    @Test(arguments: [RequestOutcome.noLink, .refused]) func anUnsentRequestFailsAtOnce(outcome: RequestOutcome) {
         var pair = Pair()
         pair.ask(1)
         pair.note(pair.asking.undelivered(pair.toServing[0], to: b, outcome))

@@ -61,7 +61,7 @@ struct MembershipCodecTests {
         }
     }
 
-    @Test(arguments: messages) func whatFollowsAMessageIsRefused(_ message: MembershipMessage) {
+    @Test(arguments: messages) func trailingBytesAreRejected(_ message: MembershipMessage) {
         switch message {
         case .roster(.part), .departing: return  // Their text goes to the end of the frame.
         default: break

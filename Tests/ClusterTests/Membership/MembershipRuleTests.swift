@@ -211,7 +211,7 @@ struct MembershipRuleTests {
 
     // MARK: Conflicting evidence
 
-    @Test func whoHearsAMemberTellsItInsteadOfBelievingTheAccuser() {
+    @Test func aNodeThatHearsAnAccusedMemberWarnsItAndKeepsItAlive() {
         var subject = Subject()
         subject.now = 1_100
         subject.hear(2)
@@ -221,7 +221,7 @@ struct MembershipRuleTests {
         #expect(subject.heartbeats(to: 2).map(\.held.state) == [.unreachable])
     }
 
-    @Test func whoDoesNotHearItEitherBelievesTheAccuser() {
+    @Test func aNodeThatCannotHearAnAccusedMemberBelievesTheAccuser() {
         var subject = Subject()
         subject.now = 5_000
         for index in 1...2 { subject.hear(index) }
@@ -235,7 +235,7 @@ struct MembershipRuleTests {
     }
 
     /// It may have been cut off, and missed that the other lives.
-    @Test func whoIsNewlyLinkedIsNotBelievedWithoutEvidence() {
+    @Test func aNewlyLinkedAccuserIsNotBelievedWithoutEvidence() {
         var subject = Subject()
         subject.wait(until: 1_700)
         subject.directives = []

@@ -90,7 +90,7 @@ struct MembershipRumourTests {
     }
 
     /// The first hears the second over the third alone, and the fourth does not hear it at all.
-    @Test func whoHearsAMemberOverRelaysDoesNotBelieveWhoDoesNotHearIt() {
+    @Test func aMemberHeardThroughRelaysStaysAliveDespiteAccusations() {
         let network = MembershipNetwork(nodes: 4)
         let ids = network.ids
         network.run(for: 6_000)

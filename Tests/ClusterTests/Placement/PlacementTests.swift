@@ -6,7 +6,7 @@ struct PlacementTests {
     private static let seed = PlacementSeed(clusterName: "tribe")
 
     @Test(.optimisedOnly, arguments: [31, 32, 33, 34, 35, 36] as [UInt64])
-    func whoIsAbsentIsSkippedAndNothingElseChanges(seed: UInt64) {
+    func absentNodesAreSkippedAndNothingElseChanges(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let nodes = PlacementRosters.drawn(Int.random(in: 1...12, using: &random), using: &random)
         let replicas = Int.random(in: 1...5, using: &random)

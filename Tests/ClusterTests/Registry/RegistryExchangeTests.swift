@@ -44,7 +44,8 @@ struct RegistryExchangeTests {
         #expect(left.digest == right.digest)
     }
 
-    /// The next change gets a version above the one that it replaces, and marks are kept for a while after their end.
+    /// The next change gets a version above the one that it replaces, and tombstones are kept for a while after their
+    /// end.
     @Test(arguments: [(UInt64.max, UInt64(0)), (UInt64(1) << 20, UInt64.max)])
     func timesThatNothingCanFollowAreRefused(time: UInt64, until: UInt64) {
         let record = RegistryRecord(

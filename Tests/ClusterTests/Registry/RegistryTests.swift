@@ -61,7 +61,7 @@ struct RegistryTests {
         }
     }
 
-    @Test func whatIsTooLongOrTooManyIsRefused() throws {
+    @Test func changesBeyondTheSizeLimitsAreRefused() throws {
         var registry = Registry()
         func change(_ key: String, _ value: [UInt8]?, reason: String = "") throws {
             _ = try registry.change(key, to: value, by: "ann", reason: reason, at: Self.n1, now: 1)

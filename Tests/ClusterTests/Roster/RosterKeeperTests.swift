@@ -241,7 +241,7 @@ struct RosterKeeperTests {
     }
 
     /// n1 names a better roster every 10 ms and sends nothing; n2 has one, and says so four times a second.
-    @Test func whoNamesWhatHeDoesNotDeliverDelaysOthersOnce() {
+    @Test func aPeerThatAnnouncesFalseRostersDelaysOthersOnlyOnce() {
         var keeper = Self.keeper(Self.roster(3))
         var delays: [UInt64] = []
         for generation in 4...9 {
@@ -266,7 +266,7 @@ struct RosterKeeperTests {
     }
 
     /// A part before each deadline.
-    @Test func whoSendsItsPartsOneByOneIsGivenUpToo() {
+    @Test func aFetchFromAPeerThatTricklesPartsIsAbandoned() {
         var keeper = Self.keeper(Self.roster(3))
         let lie = RosterVersion(generation: 9, hash: 7)
         #expect(keeper.heard(lie, from: Self.n1, at: 0) == Self.want(lie, Self.n1))
@@ -285,7 +285,7 @@ struct RosterKeeperTests {
         #expect(keeper.received(part, from: Self.n2, at: 5_002) == [.persist(Self.roster(8))])
     }
 
-    @Test func whoDidNotDeliverIsAskedAgainLaterAndInDoubtNoLongerOnceItDelivers() {
+    @Test func aDoubtedPeerIsAskedAgainAndTrustedOnceItDelivers() {
         var (keeper, source) = (Self.keeper(Self.roster(3)), Self.keeper(Self.roster(8)))
         let (version, lie) = (Self.roster(8).version, RosterVersion(generation: 20, hash: 7))
         #expect(keeper.heard(version, from: Self.n2, at: 0) == Self.want(version, Self.n2))
@@ -300,7 +300,7 @@ struct RosterKeeperTests {
     }
 
     /// It was asked, and stood still; the answer comes behind a heartbeat.
-    @Test func whatComesLateFromOneInDoubtIsTaken() {
+    @Test func aLateRosterFromADoubtedPeerIsAccepted() {
         var keeper = Self.keeper(Self.roster(3))
         let real = Self.roster(8)
         _ = keeper.heard(real.version, from: Self.n2, at: 0)

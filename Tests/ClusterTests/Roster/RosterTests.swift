@@ -116,7 +116,7 @@ struct RosterTests {
         #expect(try RosterText.read(roster.text) == roster)
     }
 
-    // MARK: Marks
+    // MARK: Versions
 
     @Test func higherGenerationSupersedesAndOfOneGenerationTheLowerHash() {
         let version = RosterVersion(generation: 5, hash: 500)

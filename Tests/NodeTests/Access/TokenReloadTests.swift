@@ -45,7 +45,7 @@ import Web
         #expect(try old.ask("GET", "k") == "$1")
     }
 
-    @Test func whatATokenWasSentEndsWithIt() throws {
+    @Test func revokingATokenClosesItsSubscriptions() throws {
         let node = start()
         let clients = try ["old", "stays"].map { token in
             let subscriber = try RESPLineClient(node, token: token)

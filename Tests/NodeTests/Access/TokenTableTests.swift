@@ -36,7 +36,7 @@ import Testing
         #expect(token.limiter?.limit == RateLimit(perSecond: 100, burst: 200))
     }
 
-    @Test func whatIsNotSaidIsNotBound() throws {
+    @Test func aTokenWithoutBindingsMayUseAllKeysAndQueues() throws {
         let entries = try TokenTable.entries(
             in: #"[{"name":"a","sha256":"\#(Self.digest)","roles":["read"]}]"#.utf8.span)
         let token = Token(try #require(entries.first))
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test(arguments: ["", "{}", "[", "null", #"["x"]"#, "[{}] x"])
-    func whatIsNoListOfTokensIsRefused(text: String) {
+    func aMalformedTokenListIsRejected(text: String) {
         #expect(!faults(text).isEmpty)
     }
 

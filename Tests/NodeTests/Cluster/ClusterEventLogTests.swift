@@ -23,11 +23,11 @@ import Testing
     }
 
     @Test(arguments: ["", "-", "abc", "abc-", "abc-6", "abc-x", "abc-1-2", "abd-1", "ABC-1", "abc-01", "abc-+1"])
-    func whatNamesNoPlaceIsUnknown(id: String) {
+    func anInvalidEventIDIsUnknown(id: String) {
         #expect(numbers(log(of: 5), after: id) == nil)
     }
 
-    @Test func whatIsTrimmedIsUnknownAndTheRestIsThere() throws {
+    @Test func trimmingDropsOnlyTheOldestEvents() throws {
         let most = ClusterEventLog.entriesMax
         for count in [most, most + 1, 2 * most - 1, 2 * most, 5 * most + 7] {
             let log = log(of: count)

@@ -80,7 +80,7 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         #expect(!spread.isComplete && spread.behind == ["n3"] && spread.known == 2)
     }
 
-    @Test func whoIsNotThereIsNotWaitedFor() throws {
+    @Test func aRosterChangeDoesNotWaitForUnreachableNodes() throws {
         let status = status(try makeView([.alive, .alive, .unreachable])) { $0[NodeID("n3")!] = nil }
         let spread = RosterSpread(try #require(StatusReport(text(status))))
         #expect(spread.isComplete && spread.absent == ["n3"] && spread.text.contains("Not reachable: n3."))

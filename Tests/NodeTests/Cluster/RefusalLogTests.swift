@@ -22,7 +22,7 @@ import Testing
         #expect(logged.count == 2)
     }
 
-    @Test func whatHappensAfterTheNodeWasLetInIsNews() {
+    @Test func aRefusalIsLoggedAgainAfterThePeerWasAdmitted() {
         var log = RefusalLog()
         _ = log.note(peer, refusal, at: 0)
         log.forget(peer)

@@ -18,7 +18,7 @@ struct TagInvalidationsTests {
         #expect(core.told(missed: []) == [.finish([1], pending: [])])
     }
 
-    @Test func whoeverDoesNotAnswerIsPending() {
+    @Test func nodesThatDoNotAnswerAreReportedAsPending() {
         var core = TagInvalidations()
         _ = core.begin(1, tag: 7)
         #expect(core.clocksRead(own: 10, members: [Self.n2: nil], now: 0) == [.tell([7], at: 11, silent: [Self.n2])])
@@ -41,7 +41,7 @@ struct TagInvalidationsTests {
     }
 
     /// A clock that was read before somebody came says nothing of what was written until then.
-    @Test func whoComesDuringARoundWaitsForTheNextAndGoesWithTheOthers() {
+    @Test func invalidationsDuringARoundAreBatchedIntoTheNext() {
         var core = TagInvalidations()
         #expect(core.begin(1, tag: 7) == [.readClocks])
         #expect(core.begin(2, tag: 9) == [])

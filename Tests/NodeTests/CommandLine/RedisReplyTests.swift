@@ -23,7 +23,7 @@ import Testing
         "", "x\r\n", "$5\r\nab\r\n", ":x\r\n", "*9223372036854775807\r\n", "$9223372036854775807\r\n\r\n",
         String(repeating: "*1\r\n", count: 10_000),
     ])
-    func whatIsNoReplyIsNil(text: String) {
+    func aMalformedReplyParsesAsNil(text: String) {
         #expect(RedisReply(Array(text.utf8)) == nil)
     }
 

@@ -24,7 +24,7 @@ struct TopScreenTests {
         return TopScreen(document.root)
     }
 
-    @Test func whatIsWrongComesFirstAndTheQueueThatIsFurthestBehindLeads() throws {
+    @Test func problemsAndTheMostDelayedQueueAreListedFirst() throws {
         let lines = try Self.screen().text(columns: 80, lines: 23).split(separator: "\n").map(String.init)
         #expect(lines[0] == "shop is degraded, 75 of 100, says n1 at 08:00:05 UTC")
         #expect(lines[1] == "!  n2 does not answer")

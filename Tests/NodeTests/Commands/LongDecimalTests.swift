@@ -52,7 +52,7 @@ import Testing
     @Test(arguments: [
         "", " 1", "1 ", "x", "nan", "1e5000", "-1e5000", "1e-5000", "0x", "1e", ".", "1\u{0}", "--1", "1_0",
     ])
-    func whatIsNoNumberIsNotRead(text: String) {
+    func malformedNumbersAreRejected(text: String) {
         #expect(LongDecimal(parsing: text.utf8.span) == nil)
     }
 

@@ -47,7 +47,7 @@ struct CommandWorkTests {
         #expect(try read(CommandWork(transaction: [], watched: watched).forwarded.bytes).isChange == false)
     }
 
-    @Test func whatIsNotAboutKeysIsRefused() {
+    @Test func keylessAndMalformedCommandsAreRejected() {
         for words in [["ping"], ["flushall"], ["client", "list"], ["nosuch", "k"], ["get"], ["get", "a", "b"]] {
             var writer = WireWriter()
             writer.append(false)

@@ -176,7 +176,7 @@ import Testing
     }
 
     /// A client sends all of a transaction again if it hears CLUSTERDOWN, which must not be said when a part was done.
-    @Test func whatFollowsAPartThatNobodyCouldDoIsNotBegun() throws {
+    @Test func aTransactionSkipsThePartsAfterARefusedOne() throws {
         let client = try clients()[0]
         let (result, lock) = (cluster.key(of: 0, "result"), cluster.key(of: 1, "lock"))
         #expect(try client.ask("SET", lock, "mine") == "+OK")
@@ -192,7 +192,7 @@ import Testing
         #expect(try client.ask("EXISTS", "behind") == ":0")
     }
 
-    @Test func whatATransactionPublishesLeavesWhenItsKeysAreChanged() throws {
+    @Test func aTransactionPublishesOnlyIfItsWritesAreApplied() throws {
         let clients = try clients()
         let subscriber = try RESPLineClient(cluster.nodes[0])
         try subscriber.send(["SUBSCRIBE", "tx-news"])
@@ -280,7 +280,7 @@ import Testing
         }
     }
 
-    @Test func whatIsUnderWayToALostPrimaryIsDoneOnceByTheNext() throws {
+    @Test func commandsForALostPrimaryRunOnceOnTheNext() throws {
         let key = cluster.key(of: 1, "lost")
         let partition = cluster.partition(of: key)
         let client = try RESPLineClient(cluster.nodes[0])

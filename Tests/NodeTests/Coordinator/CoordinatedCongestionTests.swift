@@ -27,7 +27,7 @@ import Testing
     }
 
     /// The value is nowhere else once it was deleted.
-    @Test func whatAChangeHasAnsweredIsKeptThoughMemoryIsFull() throws {
+    @Test func theReplyToAWriteIsDeliveredEvenIfMemoryIsFull() throws {
         let (kept, deleted) = (try setValue("kept", at: 1), try setValue("deleted", at: 1))
         let client = try RESPLineClient(cluster.nodes[0])
         let account = cluster.nodes[0].context.cache.account

@@ -156,7 +156,7 @@ import Testing
     }
 
     /// Cache rule 23: leases are the primary's, and those who wait follow them.
-    @Test func whoWaitsForALoadAsksTheNextPrimary() throws {
+    @Test func clientsWaitingForALoadMoveToTheNextPrimary() throws {
         let key = cluster.key(of: 0, "moves")
         let partition = cluster.partition(of: key)
         defer { cluster.setPrimary(0, of: partition) }
@@ -236,7 +236,7 @@ import Testing
     }
 
     /// A node that was removed from the roster must not make its clients wait five seconds.
-    @Test func whoIsNoneOfTheClusterSaysSoAtOnce() throws {
+    @Test func aNodeOutsideTheClusterRefusesRequestsAtOnce() throws {
         let key = cluster.key(of: 1, "outside")
         cluster.board.state.withLock { $0.outside = [0] }
         defer { cluster.board.state.withLock { $0.outside = [] } }
@@ -251,7 +251,7 @@ import Testing
     }
 
     /// The answer takes the exchange home, where the next request may have it already.
-    @Test func whatHadToWaitForAPrimaryIsAnsweredAndNotTouchedAgain() throws {
+    @Test func requestsThatWaitedForAPrimaryAreAnsweredOnce() throws {
         let keys = (0..<8).map { cluster.key(of: 0, "parked\($0)") }
         let clients = try keys.map { _ in try cluster.nodes[0].client() }
         for _ in 0..<50 {
@@ -266,7 +266,7 @@ import Testing
         }
     }
 
-    @Test func whatNobodyTakesIsAnsweredInTime() throws {
+    @Test func aRequestWithoutAPrimaryFailsAtItsDeadline() throws {
         let key = cluster.key(of: 1, "nobody")
         let partition = cluster.partition(of: key)
         cluster.setPrimary(nil, of: partition)

@@ -107,7 +107,7 @@ import Web
         #expect(try clients()[0].ask("DBSIZE") == ":0")
     }
 
-    @Test func whatNobodyAnswersForIsAnErrorAndNoShortList() throws {
+    @Test func aMissingPrimaryCausesAnErrorInsteadOfAPartialList() throws {
         try fill(["here"])
         let partition = PartitionID(rawValue: 500)
         var settings = cluster.nodes[0].context.settings

@@ -31,7 +31,7 @@ struct LateAnswersTests {
         #expect(late.isEmpty && late.bytes == 0)
     }
 
-    @Test func whoReadsTooSlowlyIsKnownUntilThereIsLessForIt() {
+    @Test func aSlowPeerIsCrowdedUntilItsBacklogShrinks() {
         var late = LateAnswers()
         let other = NodeID("n3")!
         late.append(answer(1), to: other, now: 0)

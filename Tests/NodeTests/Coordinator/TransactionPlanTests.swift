@@ -37,7 +37,7 @@ struct TransactionPlanTests {
         #expect(places == [["0", "1.1", "2"], ["1.0"]])
     }
 
-    @Test func whatNeedsSeveralPartitionsAtOneMomentIsRefused() throws {
+    @Test func atomicWorkAcrossPartitionsIsRefused() throws {
         #expect(throws: CommandError.crossSlot) { _ = try plan(["rename a b"]) }
         #expect(throws: CommandError.watchedApart) { _ = try plan(["set b 1"], watching: ["a"]) }
         #expect(throws: CommandError.watchedApart) { _ = try plan(["set a 1"], watching: ["a", "b"]) }

@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test func whatNeedsARestartIsSaidEachTime() {
+    @Test func aSettingThatNeedsARestartIsReportedOnEveryReload() {
         var (old, new) = (NodeSettings(), NodeSettings())
         (old.loops, new.loops, new.generation) = (1, 2, 1)
         let first = change(from: old, to: new)
@@ -115,7 +115,7 @@ import Testing
 
     @Test(
         arguments: ["tokensFile", "secretFile"], ["10.0.0.1:80", "[fd00::1]:80", "cache.example:80", "127.0.0.1:80"])
-    func whatAnOpenAddressNeedsStaysUntilTheNodeIsStartedAgain(key: String, address: String) {
+    func aReloadCannotRemoveTheCredentialsOfAnOpenAddress(key: String, address: String) {
         for isInsecure in [false, true] {
             var (old, new) = (NodeSettings(), NodeSettings())
             (old.http, old.insecure) = (address, isInsecure)

@@ -122,7 +122,7 @@ import Testing
     }
 
     @Test(arguments: ["cluster", "generation", "nodes"])
-    func whatIsRequiredIsMissed(key: String) throws {
+    func aMissingRequiredKeyIsReported(key: String) throws {
         let text = SettingsFixture.text(key, "0").replacing("\"\(key)\": 0", with: "\"replicas\": 2")
         let reading = try SettingsFixture().read(text)
         #expect(
@@ -134,7 +134,7 @@ import Testing
         ("{", 1, 2), ("{\"cluster\": \"a\",}", 1, 17), ("// no\n{}", 1, 1), ("{}\n{}", 2, 1), ("", 1, 1),
         ("{\"cluster\": \"a\",\n \"nodes\" []}", 2, 10),
     ])
-    func whatIsNoJSONIsOneFault(text: String, line: Int, column: Int) throws {
+    func invalidJSONGivesOneFaultWithItsPosition(text: String, line: Int, column: Int) throws {
         let reading = try SettingsFixture().read(text)
         #expect(reading.faults.count == 1)
         guard case .file(_, _, let foundLine, let foundColumn) = reading.faults.first?.place else {

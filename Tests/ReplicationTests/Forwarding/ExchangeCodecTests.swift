@@ -74,7 +74,7 @@ struct ExchangeCodecTests {
         }
     }
 
-    @Test(arguments: messages) func whatIsReadFromAlteredBytesIsWrittenAsThoseBytes(_ message: Sample) {
+    @Test(arguments: messages) func alteredBytesThatDecodeAreEncodedIdentically(_ message: Sample) {
         let bytes = message.bytes
         var random = SeededRandom(seed: UInt64(bytes.count))
         for place in bytes.indices {
@@ -85,7 +85,7 @@ struct ExchangeCodecTests {
         }
     }
 
-    @Test(arguments: [0, 3, 255] as [UInt8]) func whatHasGoneTooFarOrNowhereIsRefused(hops: UInt8) {
+    @Test(arguments: [0, 3, 255] as [UInt8]) func anInvalidHopCountIsRejected(hops: UInt8) {
         #expect(throws: WireFault.invalid) { try Sample.all(in: Self.request(1, hops: hops).bytes) }
     }
 }

@@ -18,7 +18,7 @@ struct ForwarderTests {
     }
 
     /// "Nothing was done" would have a counter raised twice.
-    @Test(arguments: [ReplicaRoute.full, .execute]) func whatSomebodyMayHaveDoneIsNotSaidToBeUndone(
+    @Test(arguments: [ReplicaRoute.full, .execute]) func aWriteThatMayHaveRunIsReportedAsUncertain(
         _ route: ReplicaRoute
     ) {
         let bench = Bench()
@@ -103,7 +103,7 @@ struct ForwarderTests {
     }
 
     /// Reads behind a change that is given up are not forgotten with it.
-    @Test func whatIsBehindAChangeGoesOnWithoutIt() {
+    @Test func aReadProceedsWhenTheWriteAheadOfItTimesOut() {
         let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin(isRead: true, key: 7)
@@ -122,7 +122,7 @@ struct ForwarderTests {
         #expect(bench.begin(other) == [.execute(2)])
     }
 
-    @Test func whatALostNodeHadIsSentToTheNextWithTheSameID() {
+    @Test func requestsToALostNodeAreResentToTheNextWithTheSameID() {
         let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
@@ -137,7 +137,7 @@ struct ForwarderTests {
         #expect(bench.answer(1, Bench.done, by: b) == [.finish(1, .answered(Bench.done))])
     }
 
-    @Test func whatDidNotLeaveWasNotDone() {
+    @Test func anUnsentRequestIsReportedAsNotApplied() {
         let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin(time: 1_000)
@@ -149,7 +149,7 @@ struct ForwarderTests {
         #expect(bench.answer(2, Bench.done, by: a) == [.finish(2, .answered(Bench.done))])
     }
 
-    @Test func whoIsSentAwayTriesAgainAfterAWhile() {
+    @Test func aReroutedRequestIsRetriedAfterADelay() {
         let bench = Bench()
         bench.setRoute(.forward([a]))
         _ = bench.begin()
@@ -286,7 +286,7 @@ struct ForwarderTests {
         #expect(bench.begin(PartitionID(rawValue: 9), bytes: 0) == [.finish(4, .full)])
     }
 
-    @Test func whatHadToBePostponedKeepsItsPlace() {
+    @Test func aPostponedRequestKeepsItsPlaceInLine() {
         let bench = Bench()
         bench.setRoute(.execute)
         bench.isReserved = true

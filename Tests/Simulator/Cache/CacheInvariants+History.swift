@@ -142,7 +142,7 @@ extension CacheInvariants {
         }
     }
 
-    /// Whether something later may have ended the key: by a delete whose mark is forgotten, or by its time.
+    /// Whether something later may have ended the key: by a delete whose tombstone is forgotten, or by its time.
     private func mayHaveEnded(_ written: CacheClients.Exchange) -> Bool {
         clients.history.contains { other in
             guard other.place == written.place,

@@ -273,7 +273,8 @@ final class CacheInvariants {
         }
     }
 
-    /// Whether copies are equal but for what has expired: that goes here and there at its time, with a mark or without.
+    /// Whether copies are equal but for what has expired: that goes here and there at its time, with a tombstone or
+    /// without.
     func areEqual(_ place: Int, on nodes: [NodeID], _ world: CacheWorld) -> Bool {
         let soon = world.now.milliseconds + MachineClock.epoch / 1_000 + 1_000
         let stores = nodes.map { world.machines[ClusterLayout.machine(of: $0)].process?.cache?.stores[place] }

@@ -5,7 +5,7 @@ import Replication
 struct ListVersion: Sendable {
     let key: UInt64
     let version: Version
-    /// Nil: the key had neither an entry nor a mark.
+    /// Nil: the key had neither an entry nor a tombstone.
     let parent: Version?
     let content: ReplicaEntry.Content
 }

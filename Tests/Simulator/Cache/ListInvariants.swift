@@ -78,7 +78,7 @@ final class ListInvariants {
     private func descends(_ version: Version, from ancestor: Version, _ history: History) -> Bool {
         var version = version
         while version > ancestor {
-            // The mark of a deleted list is forgotten after a while.
+            // The tombstone of a deleted list is forgotten after a while.
             guard let parent = history.changes[version]?.made.parent else { return history.newestDelete >= ancestor }
             guard parent < version else { return false }
             version = parent

@@ -9,7 +9,7 @@ package enum ClusterNews: Sendable {
     case joined
     /// The epoch names the table.
     case placement(epoch: UInt64)
-    /// The ruling on the operator's file with this mark.
+    /// The ruling on the operator's file with this roster version.
     case ruling(RosterKeeper.Ruling, of: RosterVersion)
     case condition(ClusterCondition, text: String?)
 }

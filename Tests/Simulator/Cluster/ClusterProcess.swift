@@ -53,9 +53,9 @@ package struct ClusterProcess: SimulatedProcess {
     var isStarted = false
     /// The operator's file as it was read again before the start.
     var file: Roster?
-    /// The mark of the operator's file that the core last received.
+    /// The roster version of the operator's file that the core last received.
     var fileRead: RosterVersion
-    /// The mark last reported as news.
+    /// The roster version last reported as news.
     var shownRoster: RosterVersion?
     var hasRosterKept: Bool
     var mutation: Mutation

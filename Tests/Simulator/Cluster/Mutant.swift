@@ -50,7 +50,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case promoteIncomplete = "promote-incomplete"
     /// A new primary waits for nobody.
     case skipFetch = "skip-fetch"
-    /// Deletes leave no marks.
+    /// Deletes leave no tombstones.
     case dropMarksEarly = "drop-marks-early"
     /// An operation is executed even after its deadline.
     case forgetDeadlines = "forget-deadlines"
@@ -166,7 +166,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case keepGeneration = "keep-generation"
     /// A batch may follow a write that is neither in the ring nor committed.
     case ignoreBarrier = "ignore-barrier"
-    /// A snapshot removes the mark while batches go on.
+    /// A snapshot removes the redo checkpoint while batches go on.
     case batchWhileFrozen = "batch-while-frozen"
     /// An append is answered at its commit, although a claim before it is not applied.
     case appendPastClaim = "append-past-claim"

@@ -358,7 +358,8 @@ struct JobProcess: SimulatedProcess {
         calls.append(.persist(0, name: "file", []))
     }
 
-    /// Snapshots and backups wait until the file has no mark. Nobody reads these backups: only their freeze matters.
+    /// Snapshots and backups wait until the file has no redo checkpoint. Nobody reads these backups: only their freeze
+    /// matters.
     private mutating func driveDisks(at now: UInt64, calls: inout [SystemCall]) throws {
         let isRead = !snapshots.isEmpty || backUpAt <= now
         disks!.redo.isFrozen = isRead && mutant != .batchWhileFrozen

@@ -185,7 +185,7 @@ package struct RaftProcess: SimulatedProcess {
 
     // MARK: Snapshots
 
-    /// The copy gets a journal of its own, with this node's promise; then the file `log` names it (Job rule 38).
+    /// The copy gets a journal of its own, with this node's hard state; then the file `log` names it (Job rule 38).
     private mutating func take(_ machine: RaftMachine, from peer: RaftMember, at now: UInt64, calls: inout [SystemCall])
     {
         // The leader waits for an answer, also from a node that is busy with its disk.
@@ -195,7 +195,7 @@ package struct RaftProcess: SimulatedProcess {
         }
         store = RaftStore(machine, hardState: core.hardState)
         queue = Batch()
-        // Promises that are made meanwhile would be in the old journal.
+        // Any hard state saved meanwhile would be in the old journal.
         self.core = nil
         (waiting, reads, confirmed) = ([:], [], [])
         journal += 1
