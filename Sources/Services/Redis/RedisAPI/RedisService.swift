@@ -25,7 +25,7 @@ package actor RedisService: NodeService {
 
     var recentRefusals = RecentRefusals()
 
-    /// As the loops were last told. Nil: they have it from the start.
+    /// The value last sent to the loops. Nil while they still have their initial one.
     private var hasMajority: Bool?
     private var announcer = MasterAnnouncer()
     private var announceTimer: LoopTimer?
@@ -80,12 +80,13 @@ package actor RedisService: NodeService {
                 loop.execute { LoopRedis.of(loop).resp.adopt(hasMajority: has) }
             }
         }
+
         guard !isStopped, announcer.see(SentinelMaster(view)) else { return }
         announceTimer = announceTimer ?? LoopTimer(loop: loop) { [unowned self] in announceMaster() }
         announceTimer?.start(after: MasterAnnouncer.delay)
     }
 
-    /// To this node's own subscribers, since every node speaks for itself as a Sentinel.
+    /// Notifies only this node's subscribers, since every node acts as a separate Sentinel.
     private func announceMaster() {
         for (name, text) in announcer.announce(name: cluster.node.settings.cluster) {
             let channel = Array(name.utf8)
@@ -126,7 +127,7 @@ package actor RedisService: NodeService {
     /// A number for a new client of the Redis protocol, never used again.
     nonisolated func makeClientID() -> UInt64 { latestClientID.add(1, ordering: .relaxed).newValue }
 
-    /// Writes through the Upstash front so far: what its sync tokens tell apart.
+    /// The number of writes through the Upstash front. Its sync tokens include this count.
     nonisolated var upstashWrites: UInt64 { writesByUpstash.load(ordering: .relaxed) }
 
     nonisolated func countUpstashWrite() { writesByUpstash.add(1, ordering: .relaxed) }

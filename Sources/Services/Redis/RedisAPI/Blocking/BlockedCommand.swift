@@ -4,7 +4,7 @@ import Host
 import Reactor
 import RedisCommands
 
-/// A blocking command on its client's loop: the plain command, tried again whenever a wait says that it is worthwhile.
+/// Runs a blocking command on its client's loop, by retrying the plain command whenever a wait reports a ready key.
 ///
 /// Only a try takes anything, so waits can be dropped at any time. The command ends only between tries, and starts none
 /// for a client that has gone: otherwise an element on its way would be lost.
@@ -32,14 +32,14 @@ final class BlockedCommand: @unchecked Sendable {
         var keys: [Int] = []
         /// A request is under way.
         var isAsking = false
-        /// It may be asked again from this time on.
+        /// The earliest time at which the partition may be asked again.
         var askAt: UInt64 = 0
-        /// The key that it has named and that was not tried yet.
+        /// The key that the partition reported as ready, until it is tried.
         var ready: Int?
     }
 
     private let command: Command
-    /// Bound to its database.
+    /// The command's words, bound to its database.
     private var list: ArgumentList
     private var call: BlockingCall
     private let executor: CommandExecutor
@@ -60,14 +60,14 @@ final class BlockedCommand: @unchecked Sendable {
     private var hasReachedPrimary = false
     private var surveyCount = 0
     private var willGoOn = false
-    /// The first try is over, and the command is not.
+    /// The command is still unanswered after its first try.
     private(set) var isBlocked = false
 
     /// Milliseconds before a refused try is repeated, and between the requests of a client that has to poll.
     private static let restTime: UInt64 = 50
     /// Milliseconds for which a silent partition holds up the keys of the others.
     private static let surveyTime: UInt64 = 500
-    /// A pop that does not block gives up after others have beaten it to so many elements.
+    /// A non-blocking pop gives up after losing the race for an element this many times.
     private static let surveysMax = 16
 
     init(
@@ -84,6 +84,7 @@ final class BlockedCommand: @unchecked Sendable {
         // The loop's clock is rounded down, and a timeout must not end early.
         deadline = call.timeout.flatMap { $0 > 0 ? executor.loop.monotonicNow + $0 + 1 : nil } ?? .max
         waits = LoopRedis.of(executor.loop).waits
+
         let arguments = bound.list.arguments
         var places: [PartitionID: Int] = [:]
         for (key, place) in call.places.enumerated() {
@@ -99,7 +100,7 @@ final class BlockedCommand: @unchecked Sendable {
 
     private var now: UInt64 { executor.loop.monotonicNow }
 
-    /// Calls the completion on this loop, now or later, once.
+    /// Calls the completion once on this loop, possibly before returning.
     func start() {
         state = .trying
         let unresolved = client == nil ? [] : call.unresolvedKeys
@@ -177,10 +178,11 @@ extension BlockedCommand {
             let mayLookAgain = (1..<Self.surveysMax).contains(surveyCount)
             return mayLookAgain ? start() : finish(reply)
         }
+
         if let interruption { return finish(interruption) }
         if isRefused { return rest() }
         state = .waiting
-        // A wait that is answered at once leads to another try, so repeated ones must not pile up calls.
+        // A wait that is answered at once leads to another try. Defer repeats, so that the stack does not grow.
         if isBlocked { goOnSoon() } else { advance() }
     }
 
@@ -245,7 +247,7 @@ extension BlockedCommand {
         }
     }
 
-    /// Handles the answers of a turn together, since each look at the shares takes as long as there are partitions.
+    /// Handles a turn's answers together, since each pass over the shares is linear in the number of partitions.
     private func goOnSoon() {
         guard !willGoOn, state != .finished else { return }
         willGoOn = true
@@ -264,7 +266,7 @@ extension BlockedCommand {
         advance()
     }
 
-    /// Tries the first key that is ready. If there is none, sees to it that every partition has a wait.
+    /// Tries the first ready key. If there is none, makes sure that every partition has a wait.
     private func advance() {
         guard state == .waiting else { return }
         if let key = shares.compactMap(\.ready).min() {
@@ -273,6 +275,7 @@ extension BlockedCommand {
             let list = list
             return attempt(call.words(forKey: key, of: list.arguments))
         }
+
         guard now < deadline else { return timeOut() }
         isBlocked = true
         setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .max)
@@ -312,7 +315,8 @@ extension CommandError {
 }
 
 extension CommandExecutor {
-    /// Runs several calls of a command side by side. `completion` gets their replies in order, here, now or later.
+    /// Runs several calls of a command concurrently. `completion` gets their replies in order, on this loop, possibly
+    /// before this returns.
     func runEach(_ command: Command, _ calls: [ArgumentList], completion: @escaping @Sendable ([Reply]) -> Void) {
         let replies = Collected<(index: Int, reply: Reply)>(from: calls.count) { found in
             completion(found.sorted { $0.index < $1.index }.map(\.reply))

@@ -23,13 +23,13 @@ final class LoopWaits {
         room = WaitingRoom(keyspace) { keyspace.supply(for: $0) }
     }
 
-    /// Unique in the cluster, as far as chance goes. A collision would only end a wait early.
+    /// Returns an id that is almost certainly unique in the cluster. A collision would only end a wait early.
     func makeID() -> UInt64 {
         latestID &+= 1
         return latestID
     }
 
-    /// Asks the primary of any partition, and calls `completion` on this loop, now or later, once.
+    /// Asks the primary of any partition. Calls `completion` once on this loop, possibly before returning.
     func send(
         _ request: WaitRequest, to partition: PartitionID, completion: @escaping @Sendable (WaitRequest.Answer) -> Void
     ) {
@@ -42,7 +42,7 @@ final class LoopWaits {
         }
     }
 
-    /// Nil unless a peer's bytes are a wait for keys of `partition`.
+    /// Decodes a peer's request. Returns nil unless it is a wait for keys of `partition`.
     fileprivate func work(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)? {
         guard let request = try? WaitRequest(decoding: bytes),
             request.targets.allSatisfy({ executor.shard.partition(of: $0.key.span) == partition })
@@ -60,7 +60,7 @@ final class LoopWaits {
         var request = request
         if request.mode == .wait, submittedCount >= Self.submittedMax { request.mode = .poll }
         submittedCount += 1
-        // Not as a read that a copy may answer: only the primary sees changes happen.
+        // `isRead` is false so that no copy answers: only the primary sees changes happen.
         coordinator.forwarder.submit(
             partition, isRead: false, time: WaitingRoom.waitTime + executor.node.live.requestTime,
             WaitWork(request, on: self, completion: completion))
@@ -102,7 +102,7 @@ final class PeerCommands: CommandDecoder {
     func get(_ key: Span<UInt8>, into writer: inout WireWriter) { pool.get(key, into: &writer) }
 }
 
-/// A wait in the hands of the forwarder. Its outcome is the position of a target, or null.
+/// A wait that was submitted to the forwarder. Its outcome is the index of a ready target, or null.
 private final class WaitWork: Work {
     private let request: WaitRequest
     private let waits: LoopWaits

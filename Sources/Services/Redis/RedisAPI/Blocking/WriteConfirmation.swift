@@ -13,7 +13,7 @@ import Replication
 struct WriteConfirmation {
     /// Monotonic milliseconds. Nil if the client has not written since its previous WAIT.
     private var firstWriteAt: UInt64?
-    /// Repeated until the next write, so that asking again cannot turn a doubt into a promise.
+    /// WAIT repeats this answer until the next write, so that asking again cannot confirm an unconfirmed write.
     private var lastAnswer = 1
 
     /// Loops read their clocks once a turn, so their times differ by up to about this many milliseconds.
@@ -41,6 +41,7 @@ struct WriteConfirmation {
             client.confirmation = WriteConfirmation(hasOthers: false)
             return .integer(0)
         }
+
         let times = await context.node.group.gather {
             LoopRedis.of($0).executor.coordinator.forwarder.lastUnconfirmedAt
         }

@@ -13,12 +13,12 @@ final class ChannelEntry: Sendable {
     }
 
     let position: String
-    /// The position before it. Empty for the first entry of a log.
+    /// The previous entry's position. Empty for the first entry of a log.
     let previous: String
     let kind: Kind
     /// Nil for a `start`.
     let channel: ChannelName?
-    /// An event as a server-sent event; otherwise empty.
+    /// The event, formatted as a server-sent event. Empty for the other kinds.
     let text: [UInt8]
 
     static let dataMax = 16 << 10
@@ -28,7 +28,7 @@ final class ChannelEntry: Sendable {
         return limits
     }()
 
-    /// Repeats the checks of publishing, because Redis clients can write to the log. Nil if one fails.
+    /// Repeats the checks of publishing, because Redis clients can write to the log. Returns nil if one fails.
     init?(position: String, fields: [[UInt8]]) {
         let names = ChannelScripts.fields
         guard fields.count == 2 * names.count,
@@ -44,6 +44,7 @@ final class ChannelEntry: Sendable {
         guard (channel == nil) == (kind == .start), previous.utf8.allSatisfy("-0123456789".utf8.contains) else {
             return nil
         }
+
         guard kind == .event, let channel else {
             text = []
             return
@@ -70,7 +71,7 @@ final class ChannelEntry: Sendable {
 
 /// A part of the log, as `ChannelScripts.page` returns it.
 struct ChannelPage: Sendable {
-    /// The ends of the whole log. Both are empty if the log is.
+    /// The first and last positions of the whole log. Both are empty if the log is.
     var oldest = ""
     var newest = ""
     /// `entry` is nil if it is malformed.

@@ -1,6 +1,6 @@
 /// Checks that each page of the log continues the one before, and turns it into a change for the loops. A pure core.
 struct ChannelFollower {
-    /// The next page begins after this position. Empty: at the start of the log.
+    /// The next page begins after this position, or at the start of the log if it is empty.
     private(set) var position = ""
 
     mutating func take(_ page: ChannelPage) -> ChannelLog.Change {

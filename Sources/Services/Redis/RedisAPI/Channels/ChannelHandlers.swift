@@ -25,6 +25,7 @@ enum ChannelHandlers {
         if let key, !(1...keyBytesMax).contains(key.count) {
             return exchange.respond(invalid: [Problem.Fault(header: "Idempotency-Key", "1 to \(keyBytesMax) bytes.")])
         }
+
         guard exchange.checkJSON(body, limits: ChannelEntry.dataLimits) else { return }
         let data = ChannelEntry.oneLine(Array(span: body))
         exchange.perform {
@@ -92,7 +93,7 @@ enum ChannelHandlers {
         return channels.map { ($0, time) }
     }
 
-    /// Returns nil after having answered that the name is invalid, or not the caller's.
+    /// Responds with an error and returns nil if the name is invalid or the caller may not use it.
     private static func channelInPath(_ service: APIService, _ exchange: HTTPExchange) -> ChannelName? {
         var found: ChannelName?
         _ = exchange.hasKey { bytes in
@@ -106,7 +107,7 @@ enum ChannelHandlers {
         return admits([channel], service, exchange) ? channel : nil
     }
 
-    /// Returns false after having answered that the request has a query, or that its token is bound to other names.
+    /// Responds with an error and returns false if the request has a query, or if its token may not use all channels.
     private static func admits(_ channels: [ChannelName], _ service: APIService, _ exchange: HTTPExchange) -> Bool {
         if let token = service.boundToken(of: exchange), !channels.allSatisfy({ token.permits(key: $0.bytes.span) }) {
             exchange.respond(.forbidden, APIService.isBound(token))

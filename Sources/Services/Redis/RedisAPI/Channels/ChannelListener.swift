@@ -8,7 +8,7 @@ final class ChannelListener: Hashable {
     }
 
     enum State {
-        /// Waits for the end of a read with a higher number. `start`: the position that the client has named.
+        /// Waits until a read numbered above `read` reaches the log's end. `start` is where the client asked to resume.
         case waiting(read: UInt64, start: String?)
         case open
         case ending(End)
@@ -22,9 +22,9 @@ final class ChannelListener: Hashable {
     var grantNumber = 0
     /// All entries up to this number are written. It is kept current only while `isQueued`.
     var cursor = 0
-    /// It waits for its turn, or for its client to read. An open listener that does neither has caught up.
+    /// The listener is waiting for its turn, or for its client to read. An open one that is not queued has caught up.
     var isQueued = false
-    /// When its wait is over, or later its next `position` is due, in monotonic milliseconds.
+    /// In monotonic milliseconds: the deadline while waiting, and the time of the next heartbeat once open.
     var dueAt: UInt64
     private let exchange: HTTPExchange
     private var stream: HTTPResponseStream?
@@ -49,7 +49,7 @@ final class ChannelListener: Hashable {
 
     static let invalidGrant = Problem(.unauthorized, "The grant is not valid, or no longer. Ask for a new one.")
 
-    /// Closes the connection too, because an idle one would keep its place.
+    /// Also closes the connection, because an idle one would still count against the connection limit.
     static func refuse(_ exchange: HTTPExchange, _ problem: Problem = invalidGrant) {
         guard exchange.isAnswerable else { return }
         exchange.endWithClient {}
@@ -60,7 +60,7 @@ final class ChannelListener: Hashable {
 
     var wantsOnlyHead: Bool { exchange.head.method == .head }
 
-    /// Whether more may be written, after giving the kernel what it takes.
+    /// Tries to flush a full backlog, and returns whether more may be written.
     func makeRoom() -> Bool {
         guard let connection = stream?.connection else { return false }
         if connection.backlog >= Self.backlogMax { connection.writeNow() }
@@ -75,7 +75,7 @@ final class ChannelListener: Hashable {
     /// Writes a `position` or a `gap`.
     func write(_ name: String, at position: String) { write("event: \(name)\nid: \(position)\ndata: {}\n\n") }
 
-    /// Also for a listener that never began: EventSource does not retry after any status but 200.
+    /// Sends an `end` event, even if the stream has not started: EventSource does not retry after any status but 200.
     func finish(_ reason: End) {
         write("event: end\ndata: {\"reason\":\"\(reason.rawValue)\"}\n\n")
         stream?.finish()

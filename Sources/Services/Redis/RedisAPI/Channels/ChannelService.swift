@@ -26,7 +26,7 @@ package actor ChannelService: NodeService {
         var oldest = ""
     }
 
-    /// Messages between nodes get lost, so one only brings the next read forward.
+    /// Triggers an early read when an append is announced. Polling is still needed, since announcements can get lost.
     private final class Waker: Subscriber {
         let subscriberID: SubscriberID
         private let wake: () -> Void
@@ -40,7 +40,7 @@ package actor ChannelService: NodeService {
     }
 
     package nonisolated let loop: EventLoop
-    /// On all loops, waiting ones included.
+    /// The number of listeners on all loops, including waiting ones.
     nonisolated let listeners = SharedCount()
     private nonisolated let sharedPolicy = Locked(Policy())
     private let readsBegun = Atomic<UInt64>(0)
@@ -53,7 +53,8 @@ package actor ChannelService: NodeService {
     /// When a listener was last turned away, in monotonic milliseconds.
     private var fullAt: UInt64?
 
-    /// Milliseconds: between two reads, after a failed one, after the last listener, and of the warning about `full`.
+    /// In milliseconds: the poll interval, the delay after a failed read, how long following outlasts the last
+    /// listener, and how long the warning about `full` lasts.
     private static let pollTime: UInt64 = 1_000
     private static let retryTime: UInt64 = 100
     private static let lingerTime: UInt64 = 60_000
@@ -109,7 +110,7 @@ package actor ChannelService: NodeService {
 // MARK: - Following
 
 extension ChannelService {
-    /// A listener waits for a new read.
+    /// Requests a new read for a waiting listener, and starts following the log if necessary.
     func follow() {
         guard !isStopped else { return }
         if following == nil {

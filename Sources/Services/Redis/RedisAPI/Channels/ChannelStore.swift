@@ -20,7 +20,7 @@ struct ChannelStore: Sendable {
 
     private var policy: ChannelService.Policy { ChannelService.of(executor.node).policy }
 
-    /// Returns the entry's position. A `start` is appended only to an empty log; otherwise it returns the newest.
+    /// Returns the new entry's position. For a `start` in a non-empty log, it only returns the newest position.
     func append(
         _ kind: ChannelEntry.Kind, _ channel: ChannelName? = nil, data: [UInt8] = [], idempotencyKey: [UInt8]? = nil
     ) async throws(Problem) -> String {
@@ -60,7 +60,8 @@ struct ChannelStore: Sendable {
         }
     }
 
-    /// A snapshot would lose events in silence, so the database must be durable, unless nothing is kept at all.
+    /// Requires a durable database, since a snapshot would lose events silently. `tribe dev` keeps
+    /// nothing, so is exempt.
     private func database() throws(Problem) -> DatabaseID {
         let node = executor.node
         if node.live.hasDurableGroups || node.settings.isDevelopment { return node.live.database(Self.database) }

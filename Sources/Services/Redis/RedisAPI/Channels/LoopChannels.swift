@@ -21,7 +21,7 @@ final class LoopChannels: LoopPart {
     private var waiting: Set<ChannelListener> = []
     private var byChannel: [ChannelName: Set<ChannelListener>] = [:]
     private var queue: Deque<ChannelListener> = []
-    /// Their clients have too much unread.
+    /// Listeners whose clients have too much unread output.
     private var stalled: [ChannelListener] = []
     private var isServiceDue = false
     private var sweepAt: UInt64 = 0
@@ -30,11 +30,12 @@ final class LoopChannels: LoopPart {
 
     private static let listenersPerTurnMax = 256
     private static let bytesPerTurnMax = 1 << 20
-    /// Milliseconds: for the first read, without any successful read, and between two `position`s.
+    /// In milliseconds: how long a new listener waits for a read, how long streams survive without a successful read,
+    /// and the heartbeat interval.
     private static let waitMax: UInt64 = 4_000
     private static let silenceMax: UInt64 = 10_000
     private static let heartbeatTime: UInt64 = 10_000
-    /// Milliseconds between two looks at all deadlines, and at a stalled listener.
+    /// Milliseconds between checks of all deadlines, and before a stalled listener is tried again.
     private static let sweepTime: UInt64 = 500
     private static let stallTime: UInt64 = 50
 
@@ -73,7 +74,7 @@ extension LoopChannels {
             completeRead = 0
             for listener in all.subtracting(waiting) { end(listener, .expired) }
         }
-        // Before the log grows, so that their cursors stand before the new entries.
+        // Queue the listeners before the log grows, so that their cursors precede the new entries.
         for name in Set(change.entries.compactMap(\.channel)) {
             for listener in byChannel[name] ?? [] { enqueue(listener) }
         }
@@ -176,6 +177,7 @@ extension LoopChannels {
             listener.finish(.unavailable)
             return false
         }
+
         waiting.remove(listener)
         for name in grant.channels { byChannel[name, default: []].insert(listener) }
         listener.state = .open

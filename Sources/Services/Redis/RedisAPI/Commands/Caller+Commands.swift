@@ -3,9 +3,9 @@ import Reactor
 import RedisCommands
 import Web
 
-/// Which names a command is about: what a token that is bound to patterns is held to.
+/// The names that a command accesses. They are checked against the patterns of a restricted token.
 enum NameReach: Sendable {
-    /// The words that its row calls keys, if there are any.
+    /// The words that the command's row declares as keys, if any.
     case keys
     /// These words are channels.
     case channels(KeyPositions)
@@ -13,12 +13,12 @@ enum NameReach: Sendable {
     case channelPatterns(KeyPositions)
     /// The command itself filters its output to the names that the caller may access.
     case permitted
-    /// Any: only who may have all names may call it.
+    /// The command can access any name, so restricted tokens may not call it.
     case everything
 }
 
 extension Caller {
-    /// Why he may not have `command` run with `arguments`, if that is so. Every word that is a key is looked at.
+    /// Returns an error if this caller may not run `command` with `arguments`. Every key is checked.
     ///
     /// - Parameter database: the one that the command will run in.
     func refusal(of command: Command, _ arguments: Arguments, in database: DatabaseID) -> CommandError? {
@@ -61,7 +61,7 @@ extension Caller {
     }
 }
 
-/// Refusals begin with the words of Redis 7, but for the last two, which it does not know.
+/// These errors begin with Redis 7's wording, except for the last two, which Redis does not have.
 extension CommandError {
     static let noAuth = CommandError("NOAUTH Authentication required.")
     static let noAuthForHello = CommandError(

@@ -8,11 +8,11 @@ import Web
 
 /// One row of the command table: all that dispatch, COMMAND, the fronts and the documentation need to know.
 final class Command: Sendable {
-    /// In lower case; of a subcommand with that of its container before it: `client|id`.
+    /// The name in lower case. A subcommand's name includes its container: `client|id`.
     let name: String
-    /// Words, the name included; below zero: at least so many.
+    /// The number of words, including the name. A negative arity -N means at least N.
     let arity: Int
-    /// The words behind the name, for people; only subcommands say them.
+    /// The argument syntax that HELP shows. Only subcommands have it.
     let usage: String
     let flags: CommandFlags
     let spread: Spread
@@ -23,14 +23,14 @@ final class Command: Sendable {
     let reach: NameReach
     let concession: Concession?
     let group: CommandGroup
-    /// Since which version Redis has it.
+    /// The Redis version that introduced the command.
     let since: String
     let summary: String
     let complexity: String
     let handler: CommandHandler
     let subcommands: [Command]
 
-    /// `roles`: those that the flags say, if none are given; `reach` likewise.
+    /// If `roles` or `reach` is omitted, it is derived from the flags.
     init(
         _ name: String, arity: Int, usage: String = "", _ flags: CommandFlags = [], spread: Spread = .refuse,
         inScripts: ScriptUse = .ifKeyed, keys: KeyPositions = .none,
@@ -68,11 +68,11 @@ final class Command: Sendable {
 
     var isScript: Bool { flags.contains(.script) }
 
-    /// Whether its time is worth measuring always: it may take long. Others take constant time, and a look at the clock
-    /// would be a good part of it.
+    /// Whether the command may be slow, and so is always timed. For the others, reading the clock would be a large part
+    /// of their cost.
     var isMeasured: Bool { !flags.contains(.fast) && complexity != "O(1)" }
 
-    /// Whether it takes so many words.
+    /// Whether `count` words satisfy the arity.
     func takes(_ count: Int) -> Bool { arity >= 0 ? count == arity : count >= -arity }
 
     /// Runs a command about keys on a keyspace that reaches all of them.
@@ -137,7 +137,7 @@ struct CommandFlags: OptionSet, Sendable {
     static let stale = CommandFlags(rawValue: 1 << 8)
     static let skipMonitor = CommandFlags(rawValue: 1 << 9)
     static let skipSlowLog = CommandFlags(rawValue: 1 << 10)
-    /// Constant time: it is not measured for the slow log unless that logs all.
+    /// Takes constant time, so it is timed only if the slow log records every command.
     static let fast = CommandFlags(rawValue: 1 << 11)
     /// Allowed before AUTH.
     static let noAuth = CommandFlags(rawValue: 1 << 12)
@@ -148,9 +148,9 @@ struct CommandFlags: OptionSet, Sendable {
     static let connection = CommandFlags(rawValue: 1 << 15)
     /// Allowed to a client that has subscribed in RESP2.
     static let whileSubscribed = CommandFlags(rawValue: 1 << 16)
-    /// It may change what replicas of Redis would have to know, without being a write.
+    /// Not a write, but it may have effects that Redis would replicate.
     static let mayReplicate = CommandFlags(rawValue: 1 << 18)
-    /// Redis does it while a script runs too long; here for COMMAND INFO only.
+    /// Redis allows it while a slow script is running. Tribe only reports the flag in COMMAND INFO.
     static let allowBusy = CommandFlags(rawValue: 1 << 19)
     /// Only `tribe dev` has it.
     static let devOnly = CommandFlags(rawValue: 1 << 17)
@@ -162,9 +162,9 @@ struct CommandFlags: OptionSet, Sendable {
     static let heavy = CommandFlags(rawValue: 1 << 22)
     /// It writes a string whose new value does not depend on the old one.
     static let overwrites = CommandFlags(rawValue: 1 << 23)
-    /// It reads structures, though its group is not theirs.
+    /// It reads structures, although it is not in a structure's command group.
     static let readsStructures = CommandFlags(rawValue: 1 << 24)
-    /// It may store a structure, though its group is not theirs.
+    /// It may store a structure, although it is not in a structure's command group.
     static let storesStructure = CommandFlags(rawValue: 1 << 25)
     /// The Upstash front does not offer it.
     static let noREST = CommandFlags(rawValue: 1 << 26)
@@ -175,7 +175,7 @@ struct CommandFlags: OptionSet, Sendable {
 }
 
 extension CommandFlags {
-    /// The roles that go with them; nil: none do, and the row has to say it.
+    /// The roles that these flags imply. If nil, the command's row must specify them.
     fileprivate var roles: Roles? {
         if contains(.noAuth) { return .open }
         if contains(.admin) { return .admin }
@@ -198,9 +198,9 @@ typealias StepsHandler = @Sendable (CommandContext, ArgumentList) async throws -
 enum CommandHandler: Sendable {
     /// Touches the entries of its keys and nothing else: runs wherever they are.
     case keyed(KeyedHandler)
-    /// `GET`: as `keyed`, and on its own loop without a copy between table and socket.
+    /// `GET`: like `keyed`, but on the key's own loop the value goes straight from the table to the socket.
     case get
-    /// `SET`: as `keyed`, and on its own loop, without options, straight into the table.
+    /// `SET`: like `keyed`, but on the key's own loop a call without options writes straight to the table.
     case set(KeyedHandler)
     /// Answers at once on the loop of the connection.
     case local(LocalHandler)
@@ -208,7 +208,7 @@ enum CommandHandler: Sendable {
     case node(NodeHandler)
     /// Changes the state of the connection, which runs it itself.
     case control(ControlCommand)
-    /// Has subcommands, of which the second word names one.
+    /// Has subcommands; the second word selects one.
     case container
 }
 
@@ -259,7 +259,7 @@ struct CommandContext: Sendable {
     let client: ClientSession?
     let caller: Caller
     var database = DatabaseID.zero
-    /// It is part of a transaction, for which all that its commands touch is reserved.
+    /// The command is part of a transaction that has reserved every partition it touches.
     var isInTransaction = false
 
     var coordinator: Coordinator { LoopRedis.of(loop).executor.coordinator }

@@ -4,7 +4,7 @@ import RedisCommands
 // The description that COMMAND returns, in Redis terms, derived from the command's row in the table.
 
 extension CommandFlags {
-    /// Those that Redis shows, in its order.
+    /// The flags that Redis reports, in Redis' order.
     private static let shown: [(flag: CommandFlags, name: StaticString)] = [
         (.write, "write"), (.readonly, "readonly"), (.denyOOM, "denyoom"), (.admin, "admin"), (.pubsub, "pubsub"),
         (.noScript, "noscript"), (.blocking, "blocking"), (.loading, "loading"), (.stale, "stale"),
@@ -16,7 +16,7 @@ extension CommandFlags {
 }
 
 extension Command {
-    /// Its categories, in the order of Redis. A container has but its speed: what its subcommands do is theirs.
+    /// The ACL categories, in Redis' order. A container has only its speed; the rest belong to its subcommands.
     var categories: [StaticString] {
         let isContainer = if case .container = handler { true } else { false }
         var categories: [StaticString] = []

@@ -17,7 +17,8 @@ struct CommandManual {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Many of their commands have a meaning of their own in Tribe. For the others, cost and role are all that is new.
+    /// The groups whose commands get a row each, since many behave differently in Tribe. The others are listed only by
+    /// cost and role.
     private static let described: Set<CommandGroup> = [.generic, .connection, .server]
 
     private static let head = """

@@ -39,7 +39,7 @@ struct CommandPlan: BitwiseCopyable {
     @inline(__always)
     func takes(_ count: Int) -> Bool { arity >= 0 ? count == Int(arity) : count >= -Int(arity) }
 
-    /// Exactly one word is a key, the first behind the name.
+    /// Whether the first argument is the command's only key.
     @inline(__always)
     var hasOneKey: Bool { keyFirst == 1 && keyLast == 1 && !has(.crossesDatabases) }
 

@@ -2,11 +2,10 @@ import Reactor
 import RedisCommands
 import Web
 
-/// All commands, and the way from a name to its row: a lookup costs one multiplication and, nearly always, one
-/// comparison.
+/// All commands, indexed by name. A lookup costs one multiplication and, nearly always, one comparison.
 ///
-/// The rows stand in `Commands+…`, by group. Everything else is derived from them: dispatch on both fronts, `COMMAND`,
-/// the documentation.
+/// The rows are defined in `Commands+…`, by group. Dispatch on both fronts, `COMMAND` and the documentation are all
+/// derived from them.
 final class CommandTable: Sendable {
     static let shared = CommandTable(
         stringCommands + bitmapCommands + keyCommands + expiryCommands + inspectionCommands + keyspaceCommands
@@ -16,13 +15,13 @@ final class CommandTable: Sendable {
             + sortedSetCommands + geoCommands + hyperLogLogCommands + streamCommands + blockingCommands + sortCommands)
 
     let commands: [Command]
-    /// The commands, and behind them their subcommands: what is counted.
+    /// The commands, followed by their subcommands. Statistics are kept per row.
     let rows: [Command]
     private let rowByCommand: [ObjectIdentifier: Int]
     /// By row.
     let plans: [CommandPlan]
     let keyedHandlers: [KeyedHandler]
-    /// By hash of the name: its first eight letters, and the place of the row; place 0 is empty, others are one more.
+    /// A hash table of names. A slot holds the first eight letters and the row's index plus one, or 0 if it is empty.
     private let slots: [Slot]
     private let shift: UInt64
 
@@ -40,6 +39,7 @@ final class CommandTable: Sendable {
             uniqueKeysWithValues: rows.enumerated().map { (ObjectIdentifier($0.element), $0.offset) })
         plans = rows.map(CommandPlan.init)
         keyedHandlers = rows.map(\.keyedHandler)
+
         let bits = UInt64(64 - (commands.count * 4).leadingZeroBitCount)
         shift = 64 - bits
         var slots = Array(repeating: Slot(), count: 1 << bits)
@@ -56,7 +56,7 @@ final class CommandTable: Sendable {
         self.slots = slots
     }
 
-    /// The place of the command with this name in any case.
+    /// Returns the index of the command with this name, ignoring case.
     @inline(__always)
     func place(of name: Span<UInt8>) -> Int? {
         let letters = Self.letters(of: name)
@@ -88,7 +88,7 @@ final class CommandTable: Sendable {
         return try Self.resolve(command, arguments)
     }
 
-    /// `command`, or that of its subcommands which `arguments` call.
+    /// Returns `command`, or the subcommand that `arguments` name. Throws if the arity is wrong.
     static func resolve(_ command: Command, _ arguments: Arguments) throws(CommandError) -> Command {
         if !command.subcommands.isEmpty, arguments.count > 1 { return try subcommand(of: command, arguments) }
         if case .container = command.handler { throw .arity(command.name) }
@@ -108,7 +108,7 @@ final class CommandTable: Sendable {
         return found
     }
 
-    /// The first eight bytes, letters in lower case; shorter names end in zeros.
+    /// Packs up to the first eight bytes into a number, with letters in lower case.
     @inline(__always)
     private static func letters(of name: Span<UInt8>) -> UInt64 {
         var letters: UInt64 = 0
@@ -123,7 +123,7 @@ final class CommandTable: Sendable {
 }
 
 extension Span<UInt8> {
-    /// Whether this, which is in lower case, is `other` in any case.
+    /// Compares with `other`, ignoring its case. `self` must be in lower case.
     func isEqual(toLowercaseOf other: Span<UInt8>) -> Bool {
         guard count == other.count else { return false }
         for index in indices {

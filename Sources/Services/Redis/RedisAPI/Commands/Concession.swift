@@ -20,7 +20,7 @@ enum Concession: Sendable {
     /// PSUBSCRIBE to them.
     case sentinelPatterns
 
-    /// The URLs of `tribe init` lead there.
+    /// The database in the URLs that `tribe init` generates.
     private static let queueDatabase: UInt8 = 8
 
     func permits(_ caller: Caller, _ arguments: Arguments, in database: DatabaseID) -> Bool {
@@ -45,7 +45,7 @@ enum Concession: Sendable {
         }
     }
 
-    /// Ends the refusal of a call that it does not permit: the way to do without the command's role.
+    /// Returns advice to append to a refusal: how to manage without the command's role.
     func advice(_ arguments: Arguments, in database: DatabaseID) -> String {
         let allKeys = "the roles read and write without a limit on keys"
         switch self {

@@ -8,8 +8,8 @@ import Settings
 
 /// A parameter of CONFIG GET and CONFIG SET, under the name that Redis has for it.
 ///
-/// Those that clients and tools ask for are here, with what is true of this node. What Redis can set and this node has
-/// fixed may be set to the value that it has: scripts that make sure of a setting go on.
+/// The parameters that clients and tools ask for report this node's real values. One that is settable in Redis but
+/// fixed here accepts its current value, so that scripts which enforce a setting keep working.
 struct ConfigParameter: Sendable {
     typealias Change = @Sendable (NodeContext) -> Void
 
@@ -17,11 +17,11 @@ struct ConfigParameter: Sendable {
     enum Setting: Sendable {
         /// Redis cannot change it either.
         case immutable
-        /// It has the value that it has.
+        /// Accepts only its current value.
         case fixed
         case integer(@Sendable (NodeContext) -> ClosedRange<Int64>, @Sendable (NodeContext, Int64) -> Void)
         case memory(@Sendable (NodeContext) -> ClosedRange<Int64>, @Sendable (NodeContext, Int64) -> Void)
-        /// The same; 0, which is no limit in Redis, stands for what the node was started with.
+        /// Like `memory`, but 0 (no limit in Redis) restores the budget that the node started with.
         case budget(@Sendable (NodeContext) -> ClosedRange<Int64>)
         case word([String], @Sendable (NodeContext, String) -> Void)
         case clients
@@ -100,7 +100,7 @@ struct ConfigParameter: Sendable {
         return Eviction.allCases.first { $0.redisName == name }
     }
 
-    /// Redis has no smaller one either.
+    /// The same minimum as in Redis.
     private static let bulkMin = Int64(1 << 20)
 
     private static let fixed: [ConfigParameter] = [

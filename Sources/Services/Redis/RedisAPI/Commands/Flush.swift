@@ -5,8 +5,8 @@ import Host
 import Reactor
 import RedisCommands
 
-/// FLUSHALL and FLUSHDB. ASYNC and SYNC come to the same: memory is given back in steps, and the answer comes when all
-/// is. A single node empties its cache at one moment; a cluster clears each partition at a moment of its own.
+/// FLUSHALL and FLUSHDB. ASYNC and SYNC behave alike: memory is freed in steps, and the reply follows the last step. A
+/// single node empties its cache atomically; a cluster clears each partition separately.
 enum Flush {
     /// - Parameter database: nil for all of them.
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
@@ -18,6 +18,7 @@ enum Flush {
         if !isDone, !context.isInTransaction {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)
         }
+
         if database == nil, node.live.hasDurableGroups, !context.isInTransaction {
             let partitions = DatabaseID.allDurable.compactMap(\.partition)
             _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
@@ -32,7 +33,7 @@ enum Flush {
 
     /// Reserves all partitions, loop by loop in ascending order as a transaction does. Then every loop voids its
     /// entries and lets its partitions go. So each command over several keys runs wholly before or wholly after.
-    /// False: some partitions still need their tombstones.
+    /// Returns false if some partitions still need their tombstones.
     private static func removeAtOnce(_ database: DatabaseID?, _ context: CommandContext) async -> Bool {
         let shards = context.node.cache.shards
         var tickets: [Int: PartitionReservations.Ticket] = [:]
@@ -42,6 +43,7 @@ enum Flush {
             }
             tickets[index] = await awaitCallback { done in shard.tell { $0.reserve(partitions) { done($1) } } }
         }
+
         let areWhole = await context.loop.gather(shards) { [tickets] shard in
             await awaitCallback { done in
                 shard.tell { shard in

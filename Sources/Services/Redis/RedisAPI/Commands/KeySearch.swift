@@ -2,23 +2,23 @@ import CacheAPI
 import Reactor
 import RedisCommands
 
-/// Looks for keys: what SCAN and KEYS have in common.
+/// The key search that SCAN and KEYS share.
 ///
-/// Keys are compared where they are, up to so much work a step; those that are not decided by then, which takes long
-/// keys and a hostile pattern, are compared at home, in pieces.
+/// Keys are matched where they are stored, with a work limit per step. Any that remain undecided, which takes long keys
+/// and a hostile pattern, are matched in slices on the caller's loop.
 struct KeySearch {
-    /// When a search ends before all is looked at.
+    /// Limits that end a search early.
     struct Limits {
         /// Entries looked at, matching or not.
         var entries = Int.max
         var steps = Int.max
-        /// Bytes of the keys found and of what keeps them.
+        /// The size of the keys found, in bytes, including overhead.
         let bytes: Int
     }
 
     private(set) var keys: [Reply] = []
     private(set) var byteCount = 0
-    /// Where to go on; nil: all was looked at.
+    /// Where to resume, or nil if the search is complete.
     let position: KeyspacePosition?
 
     init(_ walk: any EntryWalk, _ filter: KeyFilter, _ limits: Limits) async throws(WalkFault) {
@@ -48,7 +48,7 @@ struct KeySearch {
 }
 
 extension WalkRow {
-    /// The key, and after Upstash's `WITHTYPE` its type.
+    /// Appends the key, and also its type for Upstash's `WITHTYPE`.
     func append(to replies: inout [Reply]) {
         replies.append(.bytes(key))
         if let typeName { replies.append(.text(typeName.description)) }

@@ -1,7 +1,7 @@
 import Cluster
 
-/// The slot in which Redis Cluster would have a key: CRC-16/XMODEM of its hash tag (polynomial 0x1021, from 0, no
-/// reflection), modulo 16384. Only clients of clusters ask; where a key lives here, `PartitionID` says.
+/// A key's Redis Cluster slot: CRC-16/XMODEM of its hash tag (polynomial 0x1021, initial value 0, no reflection),
+/// modulo 16384. It is only reported to cluster clients; Tribe places keys by `PartitionID`.
 enum KeySlot {
     static let count = 16_384
 

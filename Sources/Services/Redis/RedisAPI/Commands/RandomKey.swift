@@ -3,11 +3,11 @@ import CacheEngine
 import Cluster
 import Reactor
 
-/// RANDOMKEY: draws a loop of this node, or a partition if there are other nodes, each as likely as it has entries, and
-/// there an entry (`CacheTable.sample`). How many the partitions have is asked once a second at most.
+/// RANDOMKEY: picks a loop, or a partition if there are other nodes, weighted by entry count, and samples an entry
+/// there (`CacheTable.sample`). The partitions' counts are cached for a second.
 ///
-/// If most entries have expired and are not removed yet, a draw may find none; then the first key in the order of a
-/// walk is the answer, so that there is none only if there is no key.
+/// Sampling may fail if most entries have expired but are not removed yet. The answer is then the first key of a walk,
+/// so it is null only if there are no keys.
 struct RandomKey {
     private let context: CommandContext
     private let isForwarded: Bool
@@ -26,6 +26,7 @@ struct RandomKey {
         {
             return key
         }
+
         let counts = try await context.node.countEntries(of: database, home: loop)
         if isForwarded {
             LoopRedis.of(loop).partitionSizes[database] = PartitionSizes(counts: counts, askedAt: askedAt)
@@ -47,6 +48,7 @@ struct RandomKey {
             rest -= counts[part]
             part += 1
         }
+
         let node = context.node
         let database = context.database
         guard isForwarded else { return await node.cache.shards[part].randomKey(in: database, using: &random) }
@@ -56,7 +58,7 @@ struct RandomKey {
     }
 }
 
-/// How many entries each partition of the cluster had when all were asked: a thousand questions.
+/// The entry count of each partition in the cluster. It is cached, because collecting it takes a thousand requests.
 struct PartitionSizes {
     let counts: [Int]
     /// Milliseconds since 1970.

@@ -13,14 +13,14 @@ final class ReplyCharge: @unchecked Sendable {
     /// A command was refused for lack of memory. The rest must not run: they may remove what it was to move.
     private(set) var isOutOfMemory = false
 
-    /// So much is charged at a time. The first of it is free, or most transactions would change what all loops share.
+    /// Bytes are charged in steps of this size. The first is free, so most transactions never touch the shared budget.
     private static let step = 64 << 10
 
     init(_ budget: any MemoryBudget) { self.budget = budget }
 
     deinit { release() }
 
-    /// `reply`, or the error in its place if there is no room for it. Its command was done all the same.
+    /// Charges and returns `reply`, or returns an error if there is no room. Its command has run either way.
     func keep(_ reply: Reply) -> Reply {
         if case .error(let error) = reply, error.kind == .outOfMemory { isOutOfMemory = true }
         let bytes = reply.copiedBytes

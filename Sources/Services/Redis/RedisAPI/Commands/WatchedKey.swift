@@ -5,7 +5,7 @@ import RedisCommands
 /// A key as it was when a client began to watch it.
 struct WatchedKey: Sendable {
     let key: [UInt8]
-    /// Nil: it was absent.
+    /// Nil if the key was absent.
     let version: Version?
     /// If it was absent: the time of the latest version on its loop. Nil from a primary of an older release.
     let absentAt: UInt64?

@@ -13,13 +13,13 @@ enum BorrowingRun {
     static let bytesMax = 8 << 20
     static let keysMax = 1_024
 
-    /// For a task of the executor's loop.
+    /// Call this from a task of the executor's loop.
     static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor) async throws(CommandError)
         -> Reply
     {
         let keys = distinctKeys(of: command, list.arguments)
         guard keys.count - 1 <= keysMax else { throw .tooMuchToCopy }
-        // Keys and their encoded entries in turn. Absent keys are left out.
+        // Alternating keys and encoded entries. Absent keys are left out.
         var copies = [[UInt8]]()
         var bytesLeft = bytesMax
         for key in keys.dropFirst() {
@@ -29,6 +29,7 @@ enum BorrowingRun {
             }
             await Task.yield()
         }
+
         let carrier = command.flags.contains(.readonly) ? readWithCopies : writeWithCopies
         var words = carrier.call([keys[0], Array(String(copies.count).utf8)] + copies).list
         copies = []
@@ -75,6 +76,7 @@ extension BorrowingRun {
             guard let entry = try? StoredEntry(decoding: arguments[index + 1]) else { throw .peerUnreadable }
             copies[arguments.bytes(index)] = entry
         }
+
         var words = ArgumentList()
         for index in 3 + Int(count)..<arguments.count { words.append(word: index, of: arguments) }
         let list = words
@@ -82,6 +84,7 @@ extension BorrowingRun {
         guard command.spread == .borrow, command.flags.contains(.readonly) == isRead else { throw .peerUnreadable }
         let entries = distinctKeys(of: command, list.arguments).map { (key: $0, entry: copies[$0] ?? nil) }
         guard let home = entries.first?.key, home == arguments.bytes(1) else { throw .peerUnreadable }
+
         guard let loop = EventLoop.current else { preconditionFailure("commands run on loops") }
         let gathered = GatheredKeyspace(now: keys.now, in: LoopRedis.of(loop).executor.cache, entries: entries)
         let reply = try command.keyedHandler(gathered, list.arguments)

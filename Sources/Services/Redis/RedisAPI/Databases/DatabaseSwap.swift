@@ -29,7 +29,7 @@ struct DatabaseSwap {
             let faults = outcomes.compactMap(\.self)
             guard let fault = faults.first else { continue }
             guard !faults.contains(where: \.leavesOutcomeOpen) else { throw CommandError.doneInPart(fault) }
-            // One by one, last first, so that each name finds the room it had before.
+            // Undo one by one in reverse order, so that each name finds the room it had before.
             for name in swapped.reversed() {
                 if let fault = await swap(name) { throw CommandError.doneInPart(fault) }
                 await Task.yield()

@@ -40,7 +40,7 @@ struct Transfer: Sendable {
 }
 
 extension Transfer {
-    /// Nil unless the call is a MOVE or COPY to another database.
+    /// Returns nil unless the call is a MOVE or COPY to another database.
     init?(_ command: Command, _ arguments: Arguments, from database: DatabaseID, _ live: LiveSettings) {
         guard let other = command.target(of: arguments).map(live.database), other != database else { return nil }
         source = database.key(for: arguments[1])

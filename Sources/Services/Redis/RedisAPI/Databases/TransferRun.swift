@@ -24,7 +24,7 @@ struct TransferRun {
     private static let attemptsMax = 8
     private static let contended = CommandError("TRYAGAIN Other clients keep changing this key. Nothing was done")
 
-    /// Replies whether anything changed. For a task of the context's loop.
+    /// Replies whether anything changed. Call this from a task of the context's loop.
     func run() async throws(CommandError) -> Reply {
         guard partition(of: transfer.source) != partition(of: transfer.target) else {
             return try await send(transfer.call(TransferCommands.atOnce))
@@ -47,7 +47,7 @@ struct TransferRun {
         return Entry(version: version, encoded: encoded)
     }
 
-    /// There are at most two writes. False: another client got in between, and nothing has changed.
+    /// Performs up to two writes. Returns false, with nothing changed, if another client got in between.
     private func perform(_ writes: [Transfer.Write<Entry>]) async throws(CommandError) -> Bool {
         guard let first = writes.first else { return true }
         guard let version = try await replace(first.key, first.old?.version, by: first.new) else { return false }
@@ -60,6 +60,7 @@ struct TransferRun {
             if error.leavesOutcomeOpen { throw error }
             fault = error
         }
+
         guard (try? await replace(first.key, version, by: first.old)) != nil else { throw .transferHalfDone }
         if let fault { throw fault }
         return false

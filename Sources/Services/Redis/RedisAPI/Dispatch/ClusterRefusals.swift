@@ -17,13 +17,13 @@ final class ClusterRefusals: Sendable {
 
     func count(_ command: Command) { counts[CommandTable.shared.row(of: command)].value.add(1, ordering: .relaxed) }
 
-    /// `name`: of a command of the table.
+    /// `name` must be in the command table.
     func count(named name: String) {
         guard let row = CommandTable.shared.place(of: name.utf8.span) else { preconditionFailure("no '\(name)'") }
         counts[row].value.add(1, ordering: .relaxed)
     }
 
-    /// Nil if there were none.
+    /// Nil if no such command was counted.
     var warning: String? {
         let calls = zip(CommandTable.shared.rows, counts).compactMap { command, count -> String? in
             let number = count.value.load(ordering: .relaxed)

@@ -64,7 +64,7 @@ extension CommandError {
 extension CommandError {
     init(_ fault: WalkFault) {
         switch fault.ending {
-        // That nothing was done is true of one partition: others may have been emptied.
+        // Do not say "Nothing was done": other partitions may already have been emptied.
         case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
             self.init("CLUSTERDOWN No node could answer for some of the keys in time")
         case .answered, .outside:

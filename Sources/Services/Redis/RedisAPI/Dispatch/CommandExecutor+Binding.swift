@@ -11,7 +11,7 @@ import Web
 // know about databases. Access checks, statistics and MONITOR see the command as the client sent it.
 
 extension CommandExecutor {
-    /// Why the command cannot be bound to `database`. Fronts ask this before they run or queue it.
+    /// Returns an error if the command cannot be bound to `database`. Fronts check this before they run or queue it.
     func refusal(of command: Command, _ arguments: Arguments, in database: DatabaseID) -> CommandError? {
         for place in command.keys.places(in: arguments) where DatabaseID.isReserved(arguments[place]) {
             return .reservedKey
@@ -30,6 +30,7 @@ extension CommandExecutor {
         guard let transfer = Transfer(command, arguments, from: database, node.live) else {
             return QueuedCommand(command: command, list: command.words(arguments, in: database), database: database)
         }
+
         let source = transfer.source
         let target = transfer.target
         let isForwarded = [database, DatabaseID(of: target.span)].contains(where: coordinator.needsForwarder)
@@ -45,14 +46,14 @@ extension Command {
         return flags.contains(.crossesDatabases) || (isScript && ScriptScope.restricts(caller))
     }
 
-    /// The words with keys of `database` in place of names.
+    /// Returns the words with each name replaced by its key in `database`.
     func words(_ arguments: Arguments, in database: DatabaseID) -> ArgumentList {
         var words = ArgumentList(roomFor: arguments, bytes: 2 * DatabaseID.prefixBytes)
         append(arguments, in: database, to: &words)
         return words
     }
 
-    /// The same into an empty list, whose memory can be reused.
+    /// Like `words(_:in:)`, but fills an empty list, so that its memory can be reused.
     func append(_ arguments: Arguments, in database: DatabaseID, to words: inout ArgumentList) {
         for place in keys.places(in: arguments) {
             while words.count < place { words.append(word: words.count, of: arguments) }

@@ -9,8 +9,8 @@ import Replication
 // Commands that go to the primary of their keys' partition.
 
 extension CommandExecutor {
-    /// Whether a command may be under way with others of its client. Long ones are done by themselves: between nodes
-    /// they take another way than short ones, which would overtake them.
+    /// Whether a command may be in flight alongside its client's other commands. Long ones run alone, because they take
+    /// a different path between nodes, and short ones would overtake them.
     static func isShort(_ arguments: Arguments) -> Bool {
         arguments.byteCount + 4 * arguments.count <= PeerOutbox.sharedMax / 2 - 16
     }
@@ -52,7 +52,7 @@ extension CommandExecutor {
         return cache.loopIndex(of: partition) == loop.index ? (place, partition) : nil
     }
 
-    /// Runs bound scripts of a durable group in their order, with one wait for its log.
+    /// Runs bound scripts of a durable database in order, with a single wait for its log.
     func runScripts(
         _ scripts: [QueuedCommand], in partition: PartitionID, completion: @escaping @Sendable ([Reply]) -> Void
     ) {
@@ -65,7 +65,7 @@ extension CommandExecutor {
         }
     }
 
-    /// Has `work` done by the primary of `partition` and calls `completion` here, later, once.
+    /// Runs `work` at the primary of `partition`. Calls `completion` once, later, on this loop.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     func submit(
@@ -87,9 +87,9 @@ extension CommandExecutor {
 // MARK: - Transactions
 
 extension CommandExecutor {
-    /// Runs commands as one, with nothing in between, if the watched keys have these versions; on a node with others as
-    /// `TransactionPlan` says. Calls `completion` here, now or later, once, with the time (ns) that each command took;
-    /// 0: it was not measured.
+    /// Runs commands atomically if the watched keys are unchanged; a cluster follows a `TransactionPlan`. Calls
+    /// `completion` once on this loop, possibly before returning, with each command's duration in nanoseconds (0 if it
+    /// was not timed).
     func transact(
         _ commands: [QueuedCommand], _ watched: [WatchedKey], _ requester: Requester,
         completion: @escaping PartedTransaction.Completion
@@ -103,6 +103,7 @@ extension CommandExecutor {
                 scriptsReachAll: commands.contains { $0.command.isScript })
             return work.run { completion($0, work.times) }
         }
+
         do throws(CommandError) {
             let plan = try TransactionPlan(commands, watched) { shard.partition(of: $0) }
             PartedTransaction(commands, watched, plan, requester, executor: self, completion: completion).run()
@@ -142,7 +143,7 @@ extension CommandExecutor {
 
     private func needsForwarder(_ key: [UInt8]) -> Bool { coordinator.needsForwarder(DatabaseID(of: key.span)) }
 
-    /// Refuses a command that EXEC could not do, when it is queued. `watched`: any of the watched keys.
+    /// Rejects a command at queueing time if EXEC could not run it. `watched` is any one of the watched keys.
     func checkQueueing(_ bound: @autoclosure () -> QueuedCommand, watched: WatchedKey?) throws(CommandError) {
         guard hasOthers else { return }
         let bound = bound()
@@ -156,8 +157,8 @@ extension CommandExecutor {
         guard !command.asksEveryNode, partitions.allSatisfy({ $0 == partition }) else { throw .watchedApart }
     }
 
-    /// Reads the versions of `keys`, for WATCH, and calls `completion` here, now or later, once. `watched`: any of the
-    /// keys that are watched already.
+    /// Reads the versions of `keys` for WATCH. Calls `completion` once on this loop, possibly before returning.
+    /// `watched` is any one of the keys that are already watched.
     func watch(
         _ keys: [[UInt8]], watched: WatchedKey?,
         completion: @escaping @Sendable (Result<[WatchedKey], CommandError>) -> Void

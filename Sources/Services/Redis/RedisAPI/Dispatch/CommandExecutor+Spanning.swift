@@ -8,7 +8,8 @@ import Web
 // Commands whose keys are in several partitions of a cluster. Other clients get in between their parts or steps.
 
 extension CommandExecutor {
-    /// Runs a command as its row's `spread` says, without blocking. Calls `completion` here, now or later, once.
+    /// Runs a command as its row's `spread` says, without blocking. Calls `completion` once on this loop, possibly
+    /// before returning.
     func runSpread(
         _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
     ) {

@@ -66,7 +66,7 @@ final class CommandExecutor: @unchecked Sendable {
     ) throws(CommandError) -> Place {
         var owner: Int?
         var isSpread = false
-        // Every key is looked at, also when it is known that there are several loops: none may be too long.
+        // Keep going even after finding a second loop, because every key's length must be checked.
         for index in keys {
             let key = arguments[index]
             guard CacheKey.fits(key) else { throw .keyTooLong }
@@ -78,7 +78,7 @@ final class CommandExecutor: @unchecked Sendable {
         return isSpread ? .several : .loop(owner ?? loop.index)
     }
 
-    /// The reply, if this loop can give it without waiting. Nil: nothing was done.
+    /// Runs the command if this loop can do so without waiting. Otherwise it does nothing and returns nil.
     ///
     /// - Parameter mayUseKeys: false while earlier writes of the same client are under way.
     func replyAtOnce(_ command: Command, _ arguments: Arguments, _ requester: Requester, mayUseKeys: Bool = true)
@@ -93,6 +93,7 @@ final class CommandExecutor: @unchecked Sendable {
         } catch {
             return .error(error)
         }
+
         let reply = command.reply(on: keyspace, arguments)
         return reply.needsAllLoops ? nil : reply
     }
@@ -107,7 +108,7 @@ final class CommandExecutor: @unchecked Sendable {
         return (isWhole || !hasOthers) && partitions.allSatisfy { coordinator.mayRead($0) }
     }
 
-    /// Runs a command of the kinds that need no connection and calls `completion` here, now or later, once.
+    /// Runs a command that needs no connection. Calls `completion` once on this loop, possibly before returning.
     func run(
         _ command: Command, _ list: ArgumentList, _ requester: Requester,
         completion: @escaping @Sendable (Reply) -> Void
@@ -128,7 +129,7 @@ final class CommandExecutor: @unchecked Sendable {
         }
     }
 
-    /// `database`: of a queued command, which may differ from the one that its transaction started in.
+    /// Pass `database` for a queued command, since it may differ from the one that the transaction started in.
     func context(_ requester: Requester, in database: DatabaseID? = nil) -> CommandContext {
         CommandContext(
             node: node, loop: loop, client: requester.client, caller: requester.caller,
@@ -189,7 +190,7 @@ final class CommandExecutor: @unchecked Sendable {
 }
 
 extension CommandExecutor {
-    /// Reads the versions of `keys`, each on its loop, and calls `completion` here, now or later, once.
+    /// Reads each key's version on its own loop. Calls `completion` once on this loop, possibly before returning.
     func versions(of keys: [[UInt8]], completion: @escaping @Sendable ([WatchedKey]) -> Void) {
         let byLoop = Dictionary(grouping: keys) { cache.loopIndex(of: $0.span) }
         let found = Collected<WatchedKey>(from: byLoop.count, completion: completion)

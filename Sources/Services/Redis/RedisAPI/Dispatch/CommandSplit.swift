@@ -2,24 +2,24 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// A command over keys of several partitions, in parts of one partition each: one that does with every key the same, so
-/// that the replies can be joined. Of the parts each is atomic by itself.
+/// Splits a multi-key command into one part per partition. The command must treat each key independently, so that the
+/// replies can be joined. Each part is atomic, but the whole is not.
 struct CommandSplit {
-    /// How replies become one.
+    /// How the parts' replies are combined.
     enum Joining: Sendable {
         /// An array, in the order of the keys.
         case list
-        /// A number.
+        /// The sum of the replies.
         case sum
-        /// OK if all are.
+        /// OK if every part replied OK.
         case allDone
     }
 
     struct Share {
         let partition: PartitionID
-        /// The name, and what belongs to the keys.
+        /// The command's name, followed by this partition's keys and their arguments.
         var words: ArgumentList
-        /// Which keys of all these are.
+        /// The indexes of these keys among all of the command's keys.
         var keys: [Int]
     }
 
@@ -29,8 +29,7 @@ struct CommandSplit {
     private(set) var shares: [Share] = []
     private(set) var keyCount = 0
 
-    /// Nil: the command does not work on each key alone. Throws what the whole command would have been refused for, of
-    /// which no part is to be done.
+    /// Returns nil if the command cannot be split by key. Throws if it is malformed, so that no part runs.
     init?(
         _ command: Command, _ list: ArgumentList, partitionOf: (Span<UInt8>) -> PartitionID
     ) throws(CommandError) {
@@ -57,8 +56,8 @@ struct CommandSplit {
         }
     }
 
-    /// An error of one part says that nothing was done, of that part. For a change it is the answer to all only if no
-    /// other part was done.
+    /// Picks the error for the whole command. A part's error may claim that nothing was done, so a write returns it
+    /// unchanged only if no other part succeeded.
     private func error(among replies: [Reply]) -> CommandError? {
         let errors = replies.compactMap { if case .error(let error) = $0 { error } else { nil } }
         guard let first = errors.first, isChange else { return errors.first }
@@ -66,7 +65,7 @@ struct CommandSplit {
         return .ofAll(errors)
     }
 
-    /// `replies`: of each share.
+    /// `replies` has one element per share.
     func join(_ replies: [Reply]) -> Reply {
         if let error = error(among: replies) { return .error(error) }
         switch joining {

@@ -6,17 +6,17 @@ import Reactor
 import RedisCommands
 import Replication
 
-/// Commands about keys of one partition, done one after the other with nothing in between: one command, or what stood
-/// between MULTI and EXEC. What they change is one record (Cache rule 16).
+/// Commands on one partition that run atomically: a single command, or those between MULTI and EXEC. Their changes form
+/// one record (Cache rule 16).
 ///
-/// The outcome is a `Reply`: of the one command, or the array of all, or a null array if a watched key has changed.
+/// The outcome is a `Reply`: the single command's reply, an array of replies, or a null array if a watched key changed.
 struct CommandWork: CoordinatedWork {
     private let commands: [QueuedCommand]
     private let watched: [WatchedKey]
     private let shape: Shape
     let isChange: Bool
-    /// EVALSHA goes to a peer with the text of its script, which may be long. A transaction cannot try without it
-    /// first.
+    /// Whether EVALSHA is forwarded with its script's text, which may be long. A transaction cannot try
+    /// without it first.
     var sendsScriptText: Bool
 
     private enum Shape: UInt8 {
@@ -26,7 +26,7 @@ struct CommandWork: CoordinatedWork {
         case pipeline = 2
     }
 
-    /// Words of all commands together, and commands.
+    /// The limit on the number of commands, and on the words of each.
     private static let countMax = 1 << 20
 
     init(_ command: Command, _ list: ArgumentList) {
@@ -47,7 +47,7 @@ struct CommandWork: CoordinatedWork {
         isChange = commands.contains { !$0.command.flags.contains(.readonly) }
     }
 
-    /// Commands about one key are sent in one go; all others are under way alone.
+    /// Only single-key commands are pipelined and need ordering; all others are in flight alone.
     var orderedKey: UInt64? {
         guard shape == .single, let list = commands.first?.list, list.arguments.count > 1 else { return nil }
         return Self.orderedKey(list.arguments)
@@ -152,7 +152,7 @@ extension CommandWork {
         return ForwardedWork(kind: .commands, bytes: writer.bytes)
     }
 
-    /// Commands that this version does not have, or that are not about keys, are faults.
+    /// Throws for a command that this version does not know, or that does not operate on keys.
     init(_ reader: inout WireReader) throws(WireFault) {
         let shape = try reader.word(Shape.self)
         var watched: [WatchedKey] = []
@@ -160,6 +160,7 @@ extension CommandWork {
             let key = try reader.key()
             watched.append(WatchedKey(key, stamp: try reader.optionalVersion()))
         }
+
         var commands: [QueuedCommand] = []
         for _ in 0..<(try reader.count(max: Self.countMax)) {
             var list = ArgumentList()
@@ -168,6 +169,7 @@ extension CommandWork {
             }
             commands.append(QueuedCommand(command: try Self.command(list), list: list))
         }
+
         guard shape != .single || (commands.count == 1 && watched.isEmpty) else { throw .invalid }
         self.init(commands, watched: watched, shape)
     }
@@ -184,7 +186,7 @@ extension CommandWork {
     }
 }
 
-/// The `WatchedKey.stamp` of keys of one partition, as the primary has them.
+/// Reads the `WatchedKey.stamp` of some keys at their partition's primary.
 struct WatchWork: CoordinatedWork {
     private let keys: [[UInt8]]
 
@@ -205,7 +207,7 @@ struct WatchWork: CoordinatedWork {
         return writer.bytes
     }
 
-    /// The outcome of the work on so many keys.
+    /// Decodes the outcome for `count` keys.
     static func versions(_ outcome: [UInt8], count: Int) throws(WireFault) -> [Version?] {
         var reader = WireReader(outcome.span)
         var versions: [Version?] = []

@@ -8,7 +8,7 @@ final class KeyBinder {
 
     private static let keptBytesMax = 16 << 10
 
-    /// Shows `Command.words(_:in:)` to `body`. Work that waits has to copy them.
+    /// Lends the result of `Command.words(_:in:)` to `body`. Work that outlives the call must copy the words.
     @inline(__always)
     func withWords<Outcome, Failure>(
         of command: Command, _ arguments: Arguments, in database: DatabaseID,

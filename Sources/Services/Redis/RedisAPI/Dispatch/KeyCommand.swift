@@ -17,10 +17,10 @@ protocol CommandAsker: AnyObject, Sendable {
     func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void)
 }
 
-/// One short command about one key, which most are. It is encoded like a `CommandWork` of one command, but is reused,
+/// A short single-key command, the most common kind. It is encoded like a `CommandWork` of one command, but is reused,
 /// along with the memory for its words.
 final class KeyCommand: Work {
-    /// A cycle, but the pool lasts as long as its loop.
+    /// This is a retain cycle, but the pool lasts as long as its loop anyway.
     private let pool: CommandPool
     @safe @exclusivity(unchecked) fileprivate var words = ArgumentList()
     /// Its row in the command table.
@@ -108,6 +108,7 @@ final class KeyCommand: Work {
                 }
             }
         }
+
         let reply = localReply ?? Reply(ending)
         localReply = nil
         let error: CommandError? = if case .error(let error) = reply { error } else { nil }
@@ -139,7 +140,7 @@ final class CommandPool: CommandDecoder {
         account = coordinator.node.cache.account
     }
 
-    /// Has the primary of `partition` run the command in row `place` of the table, and tells `asker` of the reply.
+    /// Runs the command in row `place` at the primary of `partition`, and passes the reply to `asker`.
     func submit(
         _ partition: PartitionID, isRead: Bool, _ place: Int, _ arguments: Arguments, _ version: RESPVersion,
         for asker: any CommandAsker, tag: Int
@@ -202,7 +203,7 @@ final class CommandPool: CommandDecoder {
         return reader.remaining == 0
     }
 
-    /// Nil unless the work is one command, without a transaction or watched keys.
+    /// Returns nil unless the work is one command, without a transaction or watched keys.
     private static func wordCount(_ reader: inout WireReader) throws(WireFault) -> UInt32? {
         guard try reader.number(UInt8.self) == 0, try reader.number(UInt32.self) == 0,
             try reader.number(UInt32.self) == 1

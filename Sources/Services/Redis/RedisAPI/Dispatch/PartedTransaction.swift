@@ -5,7 +5,7 @@ import RedisCommands
 
 /// Carries out a `TransactionPlan`, and joins the replies.
 ///
-/// If nobody can do a part, the rounds behind it are not begun. Used on its loop.
+/// If a part fails, later rounds are not started. Used on its loop.
 final class PartedTransaction: @unchecked Sendable {
     // Used on the loop of its executor only; others at most carry the reference back to it.
 
@@ -18,13 +18,13 @@ final class PartedTransaction: @unchecked Sendable {
     private let executor: CommandExecutor
     private let completion: Completion
     private let charge: ReplyCharge
-    /// By command; nil: not yet.
+    /// One element per command, nil until it is answered.
     private var replies: [Reply?]
-    /// By command over several partitions, then by share.
+    /// The replies of split commands, by command and then by share.
     private var shares: [Int: [Reply?]]
     /// Something was done, or may have been.
     private var hasBegun = false
-    /// Why a part was not done.
+    /// The errors of the parts that failed.
     private var faults: [CommandError] = []
     private var hasWatchedKeyChanged = false
 
@@ -50,7 +50,7 @@ final class PartedTransaction: @unchecked Sendable {
         switch plan.rounds[number] {
         case .parts(let parts):
             let countdown = Countdown(from: parts.count) { [self] in
-                // Not at once: what is done at once would pile up calls.
+                // Deferred, so that rounds which finish synchronously do not grow the stack.
                 executor.loop.execute { [self] in runRound(number + 1) }
             }
             for index in parts {
@@ -103,7 +103,7 @@ final class PartedTransaction: @unchecked Sendable {
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             replies[number] = charge.keep(reply)
             if case .error(let error) = reply, error.kind == .unavailable { faults.append(error) }
-            // Not at once: replies that come at once would pile up calls.
+            // Deferred, so that synchronous replies do not grow the stack.
             executor.loop.execute(next)
         }
     }
@@ -122,13 +122,13 @@ extension PartedTransaction {
     private func joinShares() {
         for (number, split) in plan.splits {
             let found = shares[number] ?? []
-            // Nothing of it was begun, or all that was has ended.
+            // Every share that started has finished by now. Skip the command if none started.
             guard found.contains(where: { $0 != nil }) else { continue }
             replies[number] = split.join(found.map { $0 ?? .error(.notBegun) })
         }
     }
 
-    /// Commands that are not about keys come last, so that whoever gets a message of PUBLISH finds what it is about.
+    /// Keyless commands run last, so that a subscriber who gets a PUBLISH can already see the transaction's writes.
     private func runOthers(from first: Int) {
         for number in first..<commands.count where replies[number] == nil {
             switch commands[number].command.handler {
@@ -159,14 +159,13 @@ extension PartedTransaction {
 extension CommandError {
     static let notBegun = CommandError("ERR skipped because an earlier command failed")
 
-    /// Why nothing of several parts was done; nil: there were no errors. One that leaves open whether something was
-    /// speaks for all.
+    /// Picks one error to represent several failed parts, preferring an unknown outcome. Returns nil if there are none.
     static func ofAll(_ errors: [CommandError]) -> CommandError? {
         errors.first { $0 == .outcomeUnknown || $0 == .outcomeForgotten } ?? errors.first
     }
 
-    /// The same, as it may stand among the replies of commands that were done. Clients take some codes for a sign that
-    /// all may be sent again.
+    /// This error, reworded for a transaction in which other commands ran. Clients take some error codes to mean that
+    /// they may resend the whole transaction.
     fileprivate var amongOthersDone: CommandError {
         guard kind == .unavailable else { return self }
         return CommandError("ERR this command failed, but others in its transaction ran: \(text)")

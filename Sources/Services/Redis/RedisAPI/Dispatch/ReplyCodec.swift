@@ -2,9 +2,9 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// How a `Reply` is written for another node, and for whoever asks again: a tag, then what belongs to it.
+/// Encodes a `Reply` for another node, or for a retried request: a tag, then its payload.
 ///
-/// Blobs, slices and texts come back as plain bytes, lines as lines: what a front makes of them is the same.
+/// Blobs, slices and texts decode as plain bytes, and lines as lines. Fronts produce the same output from them.
 enum ReplyCodec {
     private enum Tag: UInt8 {
         case ok = 0
@@ -23,7 +23,7 @@ enum ReplyCodec {
         case keyed = 13
     }
 
-    /// Arrays in arrays.
+    /// The maximum nesting depth of arrays.
     private static let depthMax = 40
 
     static func encode(_ reply: Reply) -> [UInt8] {
@@ -37,7 +37,7 @@ enum ReplyCodec {
 
     static func write(bulk bytes: Span<UInt8>, to writer: inout WireWriter) { write(.bytes, bytes, to: &writer) }
 
-    /// Nil unless the encoded reply is a bulk string, which then runs from this position to the end.
+    /// Returns the offset of a bulk string's contents, which run to the end. Returns nil for any other reply.
     static func startOfBulk(in bytes: Span<UInt8>) -> Int? {
         var reader = WireReader(bytes)
         guard (try? reader.number()) == Tag.bytes.rawValue, let count = try? reader.number(UInt32.self) else {
@@ -133,7 +133,7 @@ enum ReplyCodec {
 
     private static func items(_ reader: inout WireReader, depth: Int) throws(WireFault) -> [Reply] {
         let count = Int(try reader.number(UInt32.self))
-        // Each takes a byte at least.
+        // Each item takes at least one byte.
         guard depth <= depthMax, count <= reader.remaining else { throw .tooLong }
         var items: [Reply] = []
         for _ in 0..<count { items.append(try read(&reader, depth: depth)) }

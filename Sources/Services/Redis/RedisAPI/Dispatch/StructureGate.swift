@@ -60,6 +60,7 @@ final class StructureGate {
             }
             events.takeBack()
         }
+
         let reply: Reply
         switch access {
         case .open, .soon: return coordinator.forwarder.postpone(number)
@@ -78,11 +79,12 @@ final class StructureGate {
             // It must not run on copies: its reply is the new version, and only the shard gives versions.
             if let entry = try? StoredEntry(decoding: arguments[3]), entry.kind != .bytes { return .certain }
         case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
-            // Commands that nodes send each other have no version of Redis, and may carry a structure.
+            // Hidden commands have an empty `since`, and may carry a structure.
             if command.isScript || command.since.isEmpty || command.flags.contains(.storesStructure) {
                 return .possible
             }
         }
+
         guard account.hasHeldStructures else { return .none }
         for place in command.keys.places(in: arguments) {
             if (keyspace.facts(of: arguments[place])?.kind ?? .bytes) != .bytes { return .certain }

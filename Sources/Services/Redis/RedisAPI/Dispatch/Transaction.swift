@@ -6,33 +6,33 @@ import Reactor
 import RedisCommands
 import Settings
 
-/// Commands that are done as one: EXEC, or one command over keys of several loops.
+/// Runs commands atomically: an EXEC, or one command whose keys are on several loops.
 ///
-/// If one loop owns all keys, they run there in one go. Else the transaction goes from loop to loop in ascending order,
-/// reserves the partitions of its keys and takes copies of the entries (`PartitionReservations`); when it has all, it
-/// runs at home on the copies (`GatheredKeyspace`), and sends each loop what changed, which that loop does and then
-/// releases. Whoever sees one of the changes finds the partitions of the others reserved until those are done too.
+/// If one loop owns all keys, the commands run there. Otherwise the transaction visits the loops in ascending order,
+/// reserves its keys' partitions (`PartitionReservations`) and copies the entries. It then runs on the copies on its
+/// home loop (`GatheredKeyspace`), and each loop applies its changes and releases its reservations. A client that sees
+/// one change finds the other partitions reserved until their changes are applied too.
 ///
 /// Copies do not suit scripts, which may make up keys as they go. Those run in place while all loops stand still
 /// (`LoopBarrier`), at a moment when no other transaction works on copies.
 ///
-/// Used by one loop at a time: where it stands on its way.
+/// Used by one loop at a time: the one that it is visiting.
 final class Transaction: @unchecked Sendable {
     // Handed from loop to loop through their inboxes, whose mutex orders the accesses.
 
     enum Outcome: Sendable {
         /// The replies stay charged until the last reference to the charge is gone.
         case done([Reply], ReplyCharge)
-        /// A watched key is not what it was.
+        /// A watched key has changed.
         case watchedKeyChanged
-        /// It was not done, or nobody knows whether it was.
+        /// The transaction did not run, or its outcome is unknown.
         case refused(CommandError)
     }
 
     /// The partitions and keys that the transaction needs on one loop.
     private struct Stop {
         let loop: Int
-        /// Each once.
+        /// Has no duplicates.
         var partitions: [PartitionID] = []
         var keys: [[UInt8]] = []
         var ticket: PartitionReservations.Ticket = 0
@@ -50,11 +50,11 @@ final class Transaction: @unchecked Sendable {
     /// A watched key that was absent has come and gone.
     private var hasWatchedKeyGone = false
     private let charge: ReplyCharge
-    /// Some command looks at more than whether a key is there.
+    /// Some command needs a key's value, not just its existence.
     private let needsValues: Bool
-    /// Scripts must not fail for want of other loops' keys: this is a second attempt, or there can be none.
+    /// Scripts must be able to reach every loop's keys, because this is already the retry, or no retry is possible.
     private let scriptsReachAll: Bool
-    /// By command, how long it took (ns); 0: it was not measured.
+    /// Each command's duration in nanoseconds, or 0 if it was not timed.
     private(set) var times: [UInt64] = []
 
     init(
@@ -79,7 +79,7 @@ final class Transaction: @unchecked Sendable {
         GatheredKeyspace(now: home.now, in: executor.node.cache, entries: entries)
     }
 
-    /// Calls `completion` on the loop of the executor, now or later, once. Keys are not too long: that was checked.
+    /// Calls `completion` once on the executor's loop, possibly before returning. Key lengths are already checked.
     func run(completion: @escaping @Sendable (Outcome) -> Void) {
         self.completion = completion
         let needsNode = commands.contains { if case .node = $0.command.handler { true } else { false } }
@@ -106,6 +106,7 @@ final class Transaction: @unchecked Sendable {
             let arguments = queued.list.arguments
             for place in queued.command.keys.places(in: arguments) { keys.insert(arguments.bytes(place)) }
         }
+
         var stops = shards.map { Stop(loop: $0.loop.index) }
         for key in keys { stops[executor.cache.loopIndex(of: key.span)].keys.append(key) }
         for loop in stops.indices {
@@ -170,7 +171,7 @@ extension Transaction {
         }
     }
 
-    /// Has what was changed there replicated, though there is nobody now.
+    /// Hands the loop's changes to replication, even though the node has no peers at the moment.
     private func noteChanges(on loop: EventLoop) {
         LoopRedis.of(loop).executor.coordinator.commitDropsAtEndOfTurn()
     }
@@ -195,7 +196,7 @@ extension Transaction {
 // MARK: - Over several loops
 
 extension Transaction {
-    /// Reserves what is needed of the stops from `index` on and calls `next` at home.
+    /// Reserves the partitions of the stops from `index` on, then calls `next` on the home loop.
     private func reserve(_ index: Int, next: @escaping @Sendable (Transaction) -> Void) {
         guard index < stops.count else { return home.executeHereOrThere { [self] in next(self) } }
         let shard = shards[stops[index].loop]
@@ -210,8 +211,8 @@ extension Transaction {
         }
     }
 
-    /// To be looked up by a command, or not: that is counted there. Thousands of keys may be asked for which hold more
-    /// than the node could copy.
+    /// Copies an entry without counting a hit or miss; the command's own lookup does that. Unneeded values are left
+    /// out, since a command may name thousands of keys that hold more than the node could copy.
     private func copy(of key: [UInt8], in keys: ShardKeyspace) -> StoredEntry? {
         needsValues ? keys.copy(of: key.span, isCounted: false) : keys.copyWithoutValue(of: key.span)
     }
@@ -228,10 +229,10 @@ extension Transaction {
 
     private var outcomeWithoutRoom: Outcome { .done(commands.map { _ in .error(.outOfMemory) }, charge) }
 
-    /// Sends every loop its changes and calls `next` at home when all are done. `isLast`: the reservations end.
+    /// Sends every loop its changes, then calls `next` on the home loop. With `isLast`, the reservations are released.
     ///
-    /// Where nothing may be evicted, what all the loops may need is charged before: without room for it nothing is
-    /// changed anywhere, and `next` is told so.
+    /// If eviction is off, the memory for all loops is reserved first. If that fails, nothing changes anywhere, and
+    /// `next` gets false.
     private func apply(
         _ keys: GatheredKeyspace, to stops: [Stop], isLast: Bool, events: KeyEventMark? = nil,
         next: @escaping (Transaction, _ isDone: Bool) -> Void
@@ -243,6 +244,7 @@ extension Transaction {
             keys.forgetChanges()
             events?.takeBack()
         }
+
         let countdown = Countdown(from: stops.count) { [self] in
             if isDone { account.release(room) }
             next(self, isDone)
@@ -296,7 +298,7 @@ extension Transaction {
         }
     }
 
-    /// Within a meeting. Nil if a second node has joined since the transaction began.
+    /// Call this within a meeting. Returns nil if a second node has joined since the transaction began.
     private func onAllLoops<Result>(_ body: (NodeKeyspace) -> Result) -> Result? {
         let executors = executors
         guard !executors.contains(where: \.hasOthers) else { return nil }
@@ -304,7 +306,7 @@ extension Transaction {
         return body(NodeKeyspace(executor.cache, parts: executors.map(\.keyspace)))
     }
 
-    /// Those of all loops. Within a meeting.
+    /// The executors of all loops. Use them only within a meeting.
     private var executors: [CommandExecutor] { shards.map { LoopRedis.of($0.loop).executor } }
 }
 
@@ -350,7 +352,7 @@ extension Transaction {
         }
     }
 
-    /// Not at once: replies that come at once would pile up calls.
+    /// Defers the next command, so that synchronous replies do not grow the stack.
     private func goOn(_ reply: Reply) {
         replies.append(charge.keep(reply))
         home.execute { [self] in runNext() }
@@ -367,7 +369,7 @@ extension Transaction {
         return Array(stops.values)
     }
 
-    /// Takes copies again: a command before may have changed anything.
+    /// Takes fresh copies, because an earlier command may have changed anything.
     private func gather(_ stops: [Stop], next: @escaping @Sendable (GatheredKeyspace) -> Void) {
         entries = []
         let countdown = Countdown(from: stops.count) { [self] in
@@ -399,8 +401,7 @@ extension ShardKeyspace {
         if hasReservedRoom { withReservedRoom(applyAll) } else { applyAll() }
     }
 
-    /// Does what a transaction decided. An entry that there is no room for goes the way of an evicted one: its old
-    /// value must not stay.
+    /// Applies a transaction's change. An entry that does not fit is treated as evicted: its old value must not stay.
     fileprivate func apply(_ change: GatheredKeyspace.Change, to key: [UInt8]) {
         switch change {
         case .none: break

@@ -2,13 +2,13 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// How a transaction is carried out on a node with others: in rounds, one after the other.
+/// Divides a transaction in a cluster into consecutive rounds.
 ///
-/// Each partition has a part: all commands about its keys, which its primary does at once. Its turn comes with the
-/// first of them, so whoever finds a lock released (SET, then DEL) finds what was written under it too. Parts that
-/// begin with the same command, as those of a bulk write do, share a round: one after the other they would take a
-/// hundred times as long. So do the parts of a command like MSET, which is split. A command about all keys, such as
-/// FLUSHALL, is a round of its own, and behind it partitions begin new parts.
+/// Each partition gets a part: all commands on its keys, which its primary runs atomically. Parts run in the order of
+/// their first commands, so a client that finds a lock released (SET, then DEL) also sees the writes made under it.
+/// Consecutive parts that begin with the same command, as in a bulk write, share a round, since they would take a
+/// hundred times as long in sequence. So do the parts of a split command like MSET. A command on all keys, such as
+/// FLUSHALL, gets its own round, after which partitions begin new parts.
 struct TransactionPlan: Sendable {
     /// The work for one partition.
     struct Part: Sendable {
@@ -21,7 +21,7 @@ struct TransactionPlan: Sendable {
     struct Place: Sendable, Equatable {
         /// The command's index in the transaction.
         let command: Int
-        /// Nil: the command has its keys in one partition.
+        /// Nil if all of the command's keys are in one partition.
         let share: Int?
     }
 
@@ -44,8 +44,8 @@ struct TransactionPlan: Sendable {
     /// The name of the command that the parts of the last round begin with.
     private var beginning = ""
 
-    /// Throws if a command needs keys of several partitions at once, or if the transaction watches keys and is about
-    /// others than those of their partition: nobody could tell at one moment that nothing has changed.
+    /// Throws if a command needs keys of several partitions at once. Also throws if the transaction reaches beyond the
+    /// partition of its watched keys, because the watch could not be checked atomically.
     init(
         _ commands: [QueuedCommand], _ watched: [WatchedKey], partitionOf: (Span<UInt8>) -> PartitionID
     ) throws(CommandError) {
@@ -53,6 +53,7 @@ struct TransactionPlan: Sendable {
             add([], to: partitionOf(key.span))
             rounds = [.parts(0..<1)]
         }
+
         for (number, queued) in commands.enumerated() {
             if queued.command.isKeyed {
                 let first = parts.count
@@ -64,6 +65,7 @@ struct TransactionPlan: Sendable {
                 beginning = ""
             }
         }
+
         guard !watched.isEmpty else { return }
         if commands.contains(where: \.command.asksEveryNode) { throw .watchedWithAllKeys }
         let isOne = rounds == [.parts(0..<1)] && watched.allSatisfy { partitionOf($0.key.span) == parts[0].partition }
@@ -88,6 +90,7 @@ struct TransactionPlan: Sendable {
             let partition = partitions.first ?? parts.last?.partition ?? PartitionID(rawValue: 0)
             return add([(queued, Place(command: number, share: nil))], to: partition)
         }
+
         guard queued.command.spread.joining != nil else { throw queued.command.crossSlot }
         do throws(CommandError) {
             guard let split = try CommandSplit(queued.command, queued.list, partitionOf: partitionOf) else { return }
@@ -115,7 +118,7 @@ struct TransactionPlan: Sendable {
 }
 
 extension Command {
-    /// It is about all keys, so on a node with others it asks them too.
+    /// Whether the command covers all keys, and so involves every node of a cluster.
     var asksEveryNode: Bool {
         if case .node = handler { flags.contains(.keyspace) } else { false }
     }

@@ -3,7 +3,7 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// Scripts for a durable group that arrived together. One after the other, each would wait for a sync of its own.
+/// Scripts for a durable database that arrived together. Run one by one, each would wait for its own disk sync.
 struct ScriptBatch {
     fileprivate var items: [(call: CommandCall, sent: ArgumentList, number: Int)] = []
     fileprivate var byteCount = 0
@@ -22,7 +22,7 @@ struct ScriptBatch {
 
 // Other commands wait while a connection has a batch of scripts.
 extension RESPConnection {
-    /// False: the script has to run by itself.
+    /// Returns false if the script has to run by itself.
     func batchScript(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard database.isDurable, isPlain, !server.isSpecial, scriptBatch?.hasRoom ?? !hasOrder,
             ScriptBatch.takes(arguments)

@@ -29,7 +29,7 @@ final class KeyEventPublisher {
         self.keyspace = keyspace
     }
 
-    /// That of the loop that runs the present command; nil while its events are off.
+    /// The current loop's publisher, or nil while its events are off.
     static var current: KeyEventPublisher? {
         guard KeyEventSwitch.isOnAnywhere, let loop = EventLoop.current else { return nil }
         let publisher = LoopRedis.of(loop).events
@@ -48,7 +48,7 @@ final class KeyEventPublisher {
 
     private var watchesDepartures: Bool { !types.isDisjoint(with: [.expired, .evicted]) }
 
-    /// Keys that left before or during a command come before its own events.
+    /// Queues a command's events, after those of the keys that expired or were evicted before or during it.
     func post(_ events: [KeyEvent]) {
         for (key, isEvicted) in keyspace.takeDepartures(goesOn: watchesDepartures).keys {
             append(isEvicted ? KeyEvent(.evicted, "evicted", key) : KeyEvent(.expired, "expired", key))
@@ -58,7 +58,7 @@ final class KeyEventPublisher {
 
     fileprivate var mark: Int { pending.count }
 
-    /// Keys that expired or were evicted meanwhile are still gone.
+    /// Discards the events since `mark`, except for expiries and evictions: those keys are still gone.
     fileprivate func takeBack(since mark: Int) {
         let departures = pending[mark...].filter { $0.type == .expired || $0.type == .evicted }
         pending.replaceSubrange(mark..., with: departures)

@@ -4,7 +4,7 @@ import RedisCommands
 
 /// A command as MONITOR shows it, in Redis' form: `1339518083.107412 [0 127.0.0.1:60866] "keys" "*"`.
 enum MonitorLine {
-    /// A longer line is cut: a value of many megabytes would become a line four times its size for every monitor.
+    /// Longer lines are truncated. Escaping could quadruple a value of many megabytes, for every monitor.
     static let shownMax = 1 << 20
 
     /// `microseconds`: since 1970.

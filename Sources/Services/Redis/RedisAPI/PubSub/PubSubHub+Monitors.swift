@@ -3,8 +3,8 @@ import Cluster
 import Host
 import Reactor
 
-// MONITOR: every command of every loop is shown to the monitors of all loops. Those of the command's own loop get the
-// line at once; for others the lines of a turn travel in one message.
+// MONITOR shows every command to the monitors of all loops. Monitors on the command's own loop get the line at once;
+// other loops get a turn's lines in one message.
 
 extension PubSubHub {
     func addMonitor(_ monitor: any CommandMonitor) {
@@ -20,7 +20,7 @@ extension PubSubHub {
         updateStatistics()
     }
 
-    /// Shows a command of this loop, unless it is one that is never shown. `command` is nil for one that always is.
+    /// Shows a command of this loop, unless it is hidden from MONITOR. A nil `command` is always shown.
     func showToMonitors(
         _ command: Command?, _ arguments: Arguments, from address: String, in database: DatabaseID = .zero
     ) {
@@ -35,7 +35,7 @@ extension PubSubHub {
     }
 
     private func show(_ lines: [[UInt8]]) {
-        // A copy: a monitor that reads too slowly leaves within the call.
+        // Iterates over a copy, because a slow monitor may be removed during the call.
         for monitor in monitors {
             for line in lines { monitor.show(line) }
         }
@@ -52,7 +52,7 @@ extension PubSubHub {
         for index in pubsub.monitoredLoops(besides: loop.index) {
             let other = node.group.loops[index]
             guard pubsub.sendLines(bytes, to: index) else {
-                // Its loop is behind by more than may be under way: lines would be missing.
+                // That loop is too far behind. Disconnect its monitors, which would otherwise miss lines.
                 other.execute { PubSubHub.of(other).dropMonitors() }
                 continue
             }
@@ -69,6 +69,6 @@ extension PubSubHub {
 }
 
 extension Command {
-    /// Whether MONITOR shows it: what administrators do is not shown.
+    /// Whether MONITOR shows the command. Admin commands are hidden.
     fileprivate var isShownToMonitors: Bool { flags.isDisjoint(with: [.admin, .skipMonitor]) }
 }

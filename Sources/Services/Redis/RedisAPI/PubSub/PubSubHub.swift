@@ -5,7 +5,7 @@ import Host
 import Reactor
 import RedisCommands
 
-/// Publishing on one loop: who subscribes here, and the way to those who subscribe on others. Used on its loop.
+/// Pub/sub on one loop: tracks its subscribers, and passes messages to other loops. Used on its loop.
 ///
 /// A message is delivered on the publisher's own loop at once and sent to every other loop that has subscribers. The
 /// inboxes of loops keep the order of one sender, so messages of one publisher reach each subscriber in order.
@@ -26,9 +26,9 @@ final class PubSubHub: @unchecked Sendable {
     /// The bytes held by clients dropped in this turn. Some are freed only in the next turn, when the sockets close.
     private var leaving = 0
 
-    /// After so many deliveries of one message it is looked at whether too much is unread.
+    /// The backlog is checked after this many deliveries of one message.
     private static let deliveriesUnlookedMax = 64
-    /// More than this for other loops is not kept until the next turn.
+    /// Lines for other loops are sent at once, instead of in the next turn, when they exceed this size.
     static let linesBytesMax = 1 << 20
 
     init(node: NodeContext, loop: EventLoop) {
@@ -56,7 +56,7 @@ struct PubSubStatistics: Sendable {
 // MARK: - Subscribing
 
 extension PubSubHub {
-    /// Subscribes `name`; once is enough.
+    /// Subscribes to `name`. Subscribing again has no effect.
     func subscribe(
         _ subscriber: any Subscriber, to name: [UInt8], as kind: Subscriptions.Kind
     ) throws(CommandError) {
@@ -70,6 +70,7 @@ extension PubSubHub {
         } catch {
             throw CommandError(error, subscriptions.limits)
         }
+
         guard isNew else { return }
         subscribers[subscriber.subscriberID] = subscriber
         redis.pubsub.addSubscriptions(1, loop: loop.index)
@@ -85,7 +86,7 @@ extension PubSubHub {
         updateStatistics()
     }
 
-    /// Ends all subscriptions of one who is gone, without a word to him.
+    /// Ends all of a subscriber's subscriptions without notifying it.
     func leave(_ id: SubscriberID) {
         guard subscribers[id] != nil else { return }
         for kind in Subscriptions.Kind.allCases {
@@ -98,7 +99,7 @@ extension PubSubHub {
 
     func count(of id: SubscriberID, _ kind: Subscriptions.Kind) -> Int { subscriptions.count(of: id, kind) }
 
-    /// Channels and patterns together: what replies to (un)subscribing say.
+    /// The number of channels plus patterns, as reported in replies to SUBSCRIBE and UNSUBSCRIBE.
     func count(of id: SubscriberID) -> Int { count(of: id, .channel) + count(of: id, .pattern) }
 
     func updateStatistics() {
@@ -129,8 +130,8 @@ extension PubSubHub {
 extension PubSubHub {
     typealias Receipt = Result<Int, CommandError>
 
-    /// Delivers `message` on every loop, sends it to the other nodes, and calls `completion` here, now or later, once,
-    /// with how many got it on this node.
+    /// Delivers `message` on every loop and sends it to the other nodes. Calls `completion` once on this loop, possibly
+    /// before returning, with the number of receivers on this node.
     func publish(_ message: PublishedMessage, completion: @escaping @Sendable (Receipt) -> Void) {
         loop.assertInLoop()
         statistics.messages &+= 1
@@ -151,13 +152,13 @@ extension PubSubHub {
         }
     }
 
-    /// To the subscribers of other nodes, of whom nobody is counted.
+    /// Sends the message to the other nodes. Their receivers are not counted.
     private func sendToPeers(_ message: PublishedMessage) {
         guard LoopParts.of(loop).cluster.view.snapshot.members.count > 1 else { return }
         redis.pubsub.hand(message, to: redis.loop) { [redis] in redis.assumeIsolated { $0.relay.post(message) } }
     }
 
-    /// Publishes a message whose receivers nobody counts. It is lost to loops that do not keep up.
+    /// Publishes a message without counting its receivers. Loops that are too far behind miss it.
     func announce(_ message: PublishedMessage) {
         deliverUncounted(message)
         sendToPeers(message)
@@ -183,14 +184,14 @@ extension PubSubHub {
         return .success(count)
     }
 
-    /// Delivers to those of this loop.
+    /// Delivers to this loop's subscribers.
     private func deliver(_ message: PublishedMessage) -> Receipt {
         loop.assertInLoop()
         do throws(Subscriptions.Fault) {
             var count = 0
             for audience in try subscriptions.audiences(of: message.channel, isSharded: message.isSharded) {
                 for id in audience.subscribers {
-                    // One who has ended since gets nothing, and counts as one who had not yet.
+                    // A subscriber that left during this delivery gets nothing, but is still counted.
                     subscribers[id]?.deliver(message, pattern: audience.pattern)
                     count += 1
                     if count % Self.deliveriesUnlookedMax == 0 { dropSlowestIfOver() }
@@ -234,12 +235,12 @@ extension PubSubHub {
 
     func countDropped() { statistics.dropped &+= 1 }
 
-    /// Drops the clients that have left most unread until what the node holds for all of them fits, or asks the loop
-    /// that has the slowest to do so.
+    /// If the node's backlog is over its limit, drops the clients with the most unread output, or asks the fullest loop
+    /// to do so.
     func dropSlowestIfOver() {
         let backlog = redis.pubsub.backlog
         guard backlog.used - leaving > backlog.bytesMax else { return }
-        // Those who read get what this turn has brought, and owe nothing then.
+        // Flush this turn's output first, so that it does not count against clients that keep up.
         for output in Array(outputs.values) where output.unread > 0 { output.writeNow() }
         guard backlog.used - leaving > backlog.bytesMax else { return }
         let fullest = backlog.fullestLoop
@@ -254,7 +255,7 @@ extension PubSubHub {
         }
     }
 
-    /// A quarter is made free, so that the look at all clients is paid for by what is pushed until the next.
+    /// Frees a quarter of the limit, to amortize the cost of sorting all clients.
     private func dropSlowest() {
         let backlog = redis.pubsub.backlog
         var excess = backlog.used - leaving - backlog.bytesMax / 4 * 3

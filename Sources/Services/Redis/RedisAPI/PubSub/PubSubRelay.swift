@@ -15,8 +15,8 @@ final class PubSubRelay {
     /// The messages published in this turn.
     private var outbox = PublishedFrame(number: 0)
     private var isEnding = false
-    /// The last frame that each start of a member has sent. One that comes later with a lower number was overtaken
-    /// while a link was replaced, and is dropped, so that nobody sees an old message behind a new one.
+    /// The latest frame number from each member's current boot. A frame with a lower number was overtaken while a link
+    /// was replaced. It is dropped, so that subscribers never see messages out of order.
     private var heard: [NodeID: (boot: BootID, number: UInt64)] = [:]
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -30,7 +30,7 @@ final class PubSubRelay {
 
     // MARK: To others
 
-    /// Leaves at the end of the turn.
+    /// Queues a message, to be sent at the end of the turn.
     func post(_ message: PublishedMessage) {
         guard PublishedFrame.size(of: message) <= PublishedFrame.bytesMax else { return }
         if !outbox.hasRoom(for: message) { flush() }
@@ -68,8 +68,8 @@ final class PubSubRelay {
     }
 }
 
-/// Published messages as they go from node to node: a number that rises with each frame of a sender, then for each
-/// message the lengths of channel and payload, and both.
+/// The wire format of published messages: the sender's increasing frame number, then for each message the channel's
+/// length, the payload's length, the channel and the payload.
 ///
 /// A sharded message has the highest bit set in the length of its channel. Versions without sharded channels discard
 /// such a frame as malformed, instead of giving the message to the wrong subscribers. So the two kinds of message never
@@ -81,7 +81,7 @@ struct PublishedFrame {
     private static let headerSize = 8
     private static let shardedBit: UInt32 = 1 << 31
 
-    /// More than one message in a frame only up to here: such a frame leaves in one piece.
+    /// Messages share a frame only up to this size, so that the frame is sent in one piece.
     private static let gatheredMax = 60 << 10
     static var bytesMax: Int { PeerMessage.bytesMax(.publish) - headerSize }
 

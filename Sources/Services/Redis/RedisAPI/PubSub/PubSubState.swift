@@ -5,7 +5,7 @@ import Synchronization
 /// The pub/sub state that all loops of a node share.
 final class PubSubState: Sendable {
     let backlog: PushBacklog
-    /// By loop: how many subscriptions and monitors it has. Others do not bother loops that have none.
+    /// The number of subscriptions and monitors on each loop. Loops that have none are sent nothing.
     private let subscriptions: [SharedBytes]
     private let monitors: [SharedBytes]
     /// The total over all loops, kept separately because every incoming command reads it.
@@ -15,9 +15,9 @@ final class PubSubState: Sendable {
     /// By loop: bytes of messages to or from other nodes that are on their way to it.
     private let messagesUnderWay: [SharedBytes]
 
-    /// More of them is not sent to a loop that does not keep up: its monitors are dropped.
+    /// A loop that is behind by more than this many bytes of lines has its monitors dropped.
     static let linesUnderWayMax = 16 << 20
-    /// More of them is not sent to a loop that does not keep up: they are lost.
+    /// A loop that is behind by more than this many bytes of messages misses further ones.
     static let messagesUnderWayMax = 16 << 20
 
     init(settings: NodeSettings, loops: Int, account: any MemoryBudget) {
@@ -30,7 +30,7 @@ final class PubSubState: Sendable {
 
     func addSubscriptions(_ count: Int, loop: Int) { subscriptions[loop].add(count) }
 
-    /// Loops besides `loop` on which somebody subscribes to something.
+    /// The other loops that have subscribers.
     func subscribedLoops(besides loop: Int) -> [Int] {
         subscriptions.indices.filter { $0 != loop && subscriptions[$0].value > 0 }
     }
@@ -40,7 +40,7 @@ final class PubSubState: Sendable {
         monitorsInAll.wrappingAdd(count, ordering: .relaxed)
     }
 
-    /// Whether commands have to be shown to somebody.
+    /// Whether any client of the node is running MONITOR.
     @inline(__always)
     var hasMonitors: Bool { monitorsInAll.load(ordering: .relaxed) > 0 }
 
@@ -48,14 +48,14 @@ final class PubSubState: Sendable {
         monitors.indices.filter { $0 != loop && monitors[$0].value > 0 }
     }
 
-    /// Lines of so many bytes are sent to `loop`. False: too many are under way already.
+    /// Accounts for lines that are about to be sent to `loop`. Returns false if too many bytes are in flight already.
     func sendLines(_ bytes: Int, to loop: Int) -> Bool {
         guard linesUnderWay[loop].value <= Self.linesUnderWayMax else { return false }
         linesUnderWay[loop].add(bytes)
         return true
     }
 
-    /// Has `take` called with a message of another node, or for one, on `loop`, unless that does not keep up.
+    /// Calls `take` on `loop` to handle the message. Drops the message if that loop is too far behind.
     func hand(_ message: PublishedMessage, to loop: EventLoop, _ take: @escaping @Sendable () -> Void) {
         guard !loop.isInLoop else { return take() }
         let underWay = messagesUnderWay[loop.index]

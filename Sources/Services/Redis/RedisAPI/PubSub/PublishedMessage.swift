@@ -13,10 +13,10 @@ struct PublishedMessage: Sendable {
     /// SPUBLISH sent it, so only SSUBSCRIBE receives it.
     let isSharded: Bool
 
-    /// Payloads from so many bytes on are shared: below that, copying costs less than another piece of a write.
+    /// Payloads of at least this many bytes are shared. Smaller ones are cheaper to copy than to write separately.
     static let sharedMin = 16 << 10
 
-    /// Nil: there is no room for the payload.
+    /// Returns nil if there is no room for the payload.
     init?(channel: Span<UInt8>, payload: Span<UInt8>, isSharded: Bool = false, budget: any MemoryBudget) {
         self.isSharded = isSharded
         self.channel = [UInt8](span: channel)

@@ -10,7 +10,7 @@ final class PushBacklog: MemoryBudget, Sendable {
     private let account: any MemoryBudget
     private let copied: [SharedBytes]
     private let payloads = SharedBytes()
-    /// By loop: it was asked to drop clients and has not yet looked.
+    /// For each loop, whether a request to drop clients is pending.
     private let asked: [SharedFlag]
 
     /// Above this multiple of `bytesMax` no further payload is taken: dropping cannot keep up.
@@ -35,12 +35,12 @@ final class PushBacklog: MemoryBudget, Sendable {
     func charge(_ bytes: Int, loop: Int) { copied[loop].add(bytes) }
     func copied(on loop: Int) -> Int { copied[loop].value }
 
-    /// The loop for whose clients most is copied: there the slowest are.
+    /// The loop with the most copied bytes, which is taken to have the slowest clients.
     var fullestLoop: Int {
         copied.indices.max { copied[$0].value < copied[$1].value } ?? 0
     }
 
-    /// Whether `loop` is to be asked to drop clients: it has not been asked already.
+    /// Records a request for `loop` to drop clients. Returns false if one is already pending.
     func ask(_ loop: Int) -> Bool { asked[loop].raise() }
     func answered(_ loop: Int) { asked[loop].lower() }
 
@@ -64,11 +64,11 @@ final class SharedBytes: Sendable {
     func add(_ more: Int) { bytes.wrappingAdd(more, ordering: .relaxed) }
 }
 
-/// Raised by any loop, lowered by the one that it is for.
+/// A flag that any loop may raise, and that its owner lowers.
 final class SharedFlag: Sendable {
     private let flag = Atomic<Bool>(false)
 
-    /// False: it was up.
+    /// Returns false if the flag was already raised.
     func raise() -> Bool { !flag.exchange(true, ordering: .relaxed) }
     func lower() { flag.store(false, ordering: .relaxed) }
 }

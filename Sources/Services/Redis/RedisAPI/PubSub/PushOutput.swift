@@ -10,7 +10,7 @@ final class PushOutput {
     let id: SubscriberID
     private let connection: TCPConnection
     private unowned let hub: PubSubHub
-    /// Bytes pushed and not written, those that are shared with others included.
+    /// Bytes that were pushed but not yet written, including shared payloads.
     private(set) var unread = 0
     /// The part of `unread` that was copied, and is charged to the node's backlog.
     private var copied = 0
@@ -19,7 +19,7 @@ final class PushOutput {
     /// The part of `unread` that others may share.
     var sharedUnread: Int { max(0, unread - copied) }
 
-    /// So much is written at once instead of at the end of the turn, which may bring many messages.
+    /// Output above this size is written at once instead of at the end of the turn, which may bring many messages.
     private static let gatheredMax = 16 << 10
 
     /// Made by `PubSubHub.openOutput`.
@@ -29,8 +29,8 @@ final class PushOutput {
         self.hub = hub
     }
 
-    /// Sends what `write` writes, `sharedCount` bytes of which are blobs. False: the client has left too much unread
-    /// and is disconnected.
+    /// Sends the output of `write`, of which `sharedCount` bytes are blobs. Returns false if the output has ended, or
+    /// if the client is now disconnected for leaving too much unread.
     @discardableResult
     func push(sharedCount: Int = 0, _ write: (OutputBuffer) -> Void) -> Bool {
         guard connection.isOpen, !isEnded else { return false }
@@ -39,6 +39,7 @@ final class PushOutput {
             drop()
             return false
         }
+
         let output = connection.output
         let before = output.remaining
         write(output)
@@ -50,7 +51,7 @@ final class PushOutput {
         return true
     }
 
-    /// Forgets what was written meanwhile. To be called when output was drained and when deadlines are looked at.
+    /// Releases the charge for bytes that have been written. Call it when output drains and when checking deadlines.
     func settle() {
         guard unread > 0 else { return }
         let backlog = connection.backlog

@@ -1,23 +1,22 @@
 import CacheEngine
 
-/// Somebody on this loop who gets messages: a connection of the Redis protocol, or a stream of events over HTTP.
+/// A receiver of messages on this loop, such as a Redis connection or an HTTP event stream.
 ///
-/// It tells its `PubSubHub` to `leave` when it ends. What it sends goes through a `PushOutput`, which bounds what it
-/// leaves unread. All calls come on its loop.
+/// It must call `PubSubHub.leave` when it ends. Its output goes through a `PushOutput`, which limits unread bytes. All
+/// calls come on its loop.
 protocol Subscriber: AnyObject {
     /// From `RedisService.makeClientID`.
     var subscriberID: SubscriberID { get }
-    /// A message to a channel that it subscribed, or that matches `pattern`, which it subscribed. It may end within
-    /// this call.
+    /// Delivers a message for a subscribed channel or `pattern`. The subscriber may end during this call.
     func deliver(_ message: PublishedMessage, pattern: [UInt8]?)
 }
 
-/// Somebody on this loop who is shown every command (MONITOR).
+/// A client on this loop that is shown every command (MONITOR).
 protocol CommandMonitor: AnyObject {
     /// From `RedisService.makeClientID`.
     var subscriberID: SubscriberID { get }
-    /// A command as a line of text without its end. It may end within this call.
+    /// Shows a command as a line of text without a terminator. The monitor may end during this call.
     func show(_ line: [UInt8])
-    /// Its loop does not keep up: it is to be disconnected.
+    /// Disconnects the monitor, because its loop has fallen behind.
     func drop()
 }

@@ -10,7 +10,7 @@ struct SubscriberQuestion: Sendable {
     let channels: [[UInt8]]
     let isSharded: Bool
 
-    /// Bytes of the channels in one message. No client can subscribe to a name that is longer by itself.
+    /// The limit on the channel bytes in one message. No client can subscribe to a single name that exceeds it.
     private static let bytesMax = 48 << 10
 
     /// The places of the channels, in groups that each fit one message.
@@ -35,7 +35,7 @@ struct SubscriberQuestion: Sendable {
         return writer.bytes
     }
 
-    /// An earlier release answers with nothing, which is no count.
+    /// Returns nil for the empty answer of an earlier release.
     fileprivate static func counts(in answer: [UInt8]) -> [Int]? {
         var reader = WireReader(answer.span)
         return try? reader.list(max: bytesMax) { reader throws(WireFault) in Int(try reader.number(UInt32.self)) }

@@ -18,23 +18,23 @@ final class ClientSession: @unchecked Sendable {
     var name: [UInt8] = []
     var libraryName: [UInt8] = []
     var libraryVersion: [UInt8] = []
-    /// When something came last, in the loop's monotonic milliseconds.
+    /// When input last arrived, in the loop's monotonic milliseconds.
     var latestAt: UInt64
     var isExemptFromEviction = false
     var leavesNoTrace = false
-    /// READONLY: any copy that this node has will do.
+    /// Set by READONLY: any copy on this node may answer reads.
     var readsCopies = false
     var database = DatabaseID.zero
     /// The client has chosen `database` itself, so logging in does not change it.
     var hasSelected = false
-    /// Why its last SELECT was refused. Clients that do not look at the answer believe to be in another database, and
-    /// what they do is not meant for this one: nothing is done for them until a SELECT succeeds.
+    /// The error of the last SELECT, if it failed. A client that ignores the reply would work in the wrong database, so
+    /// its commands are refused until a SELECT succeeds.
     var databaseFault: CommandError?
     var transaction: OpenTransaction?
     @safe @exclusivity(unchecked) var watched = WatchedKeys()
     var replyMode = ReplyMode.on
     var confirmation = WriteConfirmation(hasOthers: false)
-    /// Channels and patterns that it has subscribed.
+    /// The numbers of subscribed channels and patterns.
     var channelCount = 0
     var patternCount = 0
     var shardChannelCount = 0
@@ -44,7 +44,7 @@ final class ClientSession: @unchecked Sendable {
     /// The database of the next command, which differs from `database` after a queued SELECT.
     var nextDatabase: DatabaseID { transaction?.database ?? database }
 
-    /// In RESP2, where a message looks like a reply, one who has subscribed may do little else.
+    /// A RESP2 subscriber may run only a few commands, because messages look like replies.
     var isConfinedToSubscriptions: Bool { version == .two && isSubscriber }
 
     enum ReplyMode: Sendable {
@@ -63,7 +63,7 @@ final class ClientSession: @unchecked Sendable {
         }
     }
 
-    /// More of a name is not kept.
+    /// The maximum length of a name, in bytes.
     static let nameMax = 1_024
 
     init(
@@ -77,7 +77,7 @@ final class ClientSession: @unchecked Sendable {
         latestAt = monotonicNow
     }
 
-    /// Back to what it was at first (RESET).
+    /// Restores the initial state, for RESET.
     func reset() {
         version = .two
         name = []
@@ -105,7 +105,7 @@ struct OpenTransaction: Sendable {
     /// The database that a queued SELECT has chosen for the commands after it.
     var database: DatabaseID?
 
-    /// More than this is not queued: every command of it stands in memory.
+    /// Limits on a transaction, since all queued commands stay in memory.
     static let bytesMax = 256 << 20
     static let commandsMax = 1 << 20
 
@@ -123,12 +123,11 @@ struct WatchedKeys: Sendable {
     /// The overhead per key: an array, a slot in a list, and a slot in a set that doubles as it grows.
     private static let overhead = 160
 
-    /// More keys, or longer ones, are not watched: they stand in memory until EXEC.
+    /// Limits on the watched keys, since they stay in memory until EXEC.
     static let countMax = 1 << 16
     static let bytesMax = 8 << 20
 
-    /// Notes those that are not watched already, all of them or none: if they would be too many, or if `budget` has no
-    /// room for them.
+    /// Adds the keys that are not watched yet. Throws and adds none if they exceed the limits or `budget`.
     mutating func add(_ found: [WatchedKey], budget: any MemoryBudget) throws(CommandError) {
         let new = found.filter { !names.contains($0.key) }
         let bytes = new.reduce(byteCount) { $0 + $1.key.count }
@@ -161,7 +160,7 @@ final class ArrivingMemory: @unchecked Sendable {
         budget.release(charged)
     }
 
-    /// So much is held now. False: there is no memory for it.
+    /// Raises the charge to `bytes`. Returns false if there is not enough memory.
     func grow(to bytes: Int) -> Bool {
         guard bytes > Self.unchargedMax, bytes > charged else { return true }
         guard budget.reserveArriving(bytes - charged, held: charged, expected: bytes) else { return false }

@@ -7,13 +7,13 @@ import Web
 // Authentication and authorization for a Redis connection.
 
 extension RESPConnection {
-    /// He has shown no valid token, and there is a tokens file.
+    /// Whether the node has a tokens file and the client has presented no valid token.
     var isStranger: Bool {
         if case .stranger = session.caller { true } else { false }
     }
 
-    /// Whether `command` may be run, of which one use of the token is taken; false after having answered that not. For
-    /// callers whose roles alone do not say it.
+    /// Checks access and charges the token's rate limit, for callers whose roles alone do not decide. Replies with an
+    /// error and returns false if the command may not run.
     func admits(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
         if let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
             reject(refusal, row)
@@ -31,8 +31,8 @@ extension RESPConnection {
         return true
     }
 
-    /// Makes this the connection of the token `token`. `name`: the token's own, or `default`, which clients send that
-    /// know no names; nil: none was said. After too many failures from one address the connection ends.
+    /// Authenticates the connection with `token`. If given, `name` must be the token's name, or `default`, which
+    /// clients without a user name send. The connection ends after too many failures from one address.
     func logIn(name: Span<UInt8>?, token: Span<UInt8>) throws(CommandError) {
         guard !server.access.isUnguarded else { return }
         var login = server.access.login(token, from: connection.peerAddress)
@@ -41,6 +41,7 @@ extension RESPConnection {
         {
             login = server.access.failed(from: connection.peerAddress)
         }
+
         switch login {
         case .token(let token):
             session.caller = .token(token)
@@ -50,7 +51,7 @@ extension RESPConnection {
         case .wrong:
             throw .wrongPassword
         case .tooMany(let seconds):
-            // When the error is written.
+            // Deferred, so that the error is written first.
             connection.loop.execute { [self] in end() }
             throw .tooManyLogins(seconds)
         }
@@ -64,8 +65,8 @@ extension RESPConnection {
         }
     }
 
-    /// Another table of tokens is in force. One whose token is gone is a stranger from now on, and his transaction is
-    /// forgotten; if he is sent messages that he may not have any more, the connection ends.
+    /// Rechecks the caller after the tokens have changed. If its token is gone, the client becomes unauthenticated and
+    /// loses its transaction. If it may no longer receive its messages, the connection closes.
     func reviewCaller() {
         let renewed = server.access.renewed(session.caller)
         session.caller = renewed
@@ -79,7 +80,7 @@ extension RESPConnection {
         updatePlainness()
     }
 
-    /// It monitors, or subscribes to something, without the right to.
+    /// Whether the client is monitoring or subscribed without permission.
     private var isReceivingForbidden: Bool {
         let caller = session.caller
         func isForbidden(_ words: [[UInt8]]) -> Bool {
@@ -89,6 +90,7 @@ extension RESPConnection {
             guard let command = executor.table.command(named: arguments[0]) else { return true }
             return caller.refusal(of: command, arguments, in: session.database) != nil
         }
+
         if session.isMonitor, isForbidden([Array("monitor".utf8)]) { return true }
         guard session.isSubscriber else { return false }
         let hub = PubSubHub.of(connection.loop)
@@ -120,7 +122,7 @@ extension RESPConnection {
         isLimitedAsStranger = true
     }
 
-    /// The limits from now on, which are those of a stranger for as long as he is one.
+    /// Returns the limits for the next command. They stay strict until the client has authenticated.
     func liftLimits() -> RESPLimits {
         isLimitedAsStranger = isStranger
         return Self.limits(of: session, server)
@@ -128,7 +130,7 @@ extension RESPConnection {
 }
 
 extension RESPLoopServer {
-    /// Another table of tokens is in force.
+    /// Rechecks every client after the tokens have changed.
     func reviewCallers() {
         for client in Array(clients.values) { client.reviewCaller() }
     }

@@ -8,9 +8,9 @@ import Reactor
 extension RESPConnection {
     static let unchargedInputMax = 64 << 10
 
-    /// Charges what input of `count` bytes may occupy. A little is not charged: every connection has it at times.
+    /// Charges the memory that `count` bytes of input may occupy. Small amounts are free: every connection needs them.
     func chargeInput(_ count: Int) -> Bool {
-        // An array that is appended to doubles.
+        // A growing array doubles its capacity.
         let bytes = count > Self.unchargedInputMax ? 2 * (count + decoder.slotBytes) : 0
         let held = inputCharge
         let budget = server.budget
@@ -24,18 +24,18 @@ extension RESPConnection {
         return true
     }
 
-    /// A command that is charged has begun to come.
+    /// Whether a partly received command is being charged.
     @inline(__always)
     var isArriving: Bool { inputCharge > 0 || decoder.hasBlobs }
 
-    /// `CONFIG SET timeout`. Who waits for messages or for an answer may be silent.
+    /// Enforces `CONFIG SET timeout`. Clients that wait for messages or for a reply are exempt.
     func closeIfSilent(now: UInt64) {
         let limit = server.node.live.silenceMax
         guard limit > 0, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !hasOrder else { return }
         if !session.isSubscriber, !session.isMonitor { connection.close() }
     }
 
-    /// Ends a connection whose charged command comes too slowly, though all that comes is read.
+    /// Ends a connection whose charged command arrives too slowly, unless the node itself has paused reading.
     func checkArrival(now: UInt64) {
         guard isArriving, !isWaiting, connection.isAwaited else {
             return arrivalWindow.begin(now: now)

@@ -4,12 +4,12 @@ import RedisCommands
 import Settings
 import Web
 
-// HELLO, RESET and CLIENT REPLY: how this client is spoken to.
+// HELLO, RESET, SELECT and CLIENT REPLY: the commands that configure a connection.
 
 extension RESPConnection {
-    /// `HELLO [version [AUTH name token] [SETNAME name]]`. Nothing of it is done unless all can be.
+    /// `HELLO [version [AUTH name token] [SETNAME name]]`. Applies all options or none.
     func hello(_ arguments: Arguments) throws(CommandError) {
-        // Redis queues it, and then answers in the middle of EXEC's reply in another language.
+        // Redis queues HELLO, and then switches protocols in the middle of EXEC's reply.
         try refuseInTransaction()
         var version = session.version
         if arguments.count > 1 {
@@ -20,6 +20,7 @@ extension RESPConnection {
             }
             version = known
         }
+
         var name: [UInt8]?
         var auth: Int?
         var index = 2
@@ -35,11 +36,13 @@ extension RESPConnection {
                 throw CommandError("ERR Syntax error in HELLO option '\(option)'")
             }
         }
+
         if let auth {
             try logIn(name: arguments[auth + 1], token: arguments[auth + 2])
         } else if isStranger {
             throw .noAuthForHello
         }
+
         session.version = version
         if let name { session.name = name }
         updatePlainness()
@@ -55,7 +58,7 @@ extension RESPConnection {
         ])
     }
 
-    /// Back to what it was when it was accepted.
+    /// Restores the state of a new connection.
     func reset() {
         leavePubSub()
         session.reset()
@@ -66,7 +69,7 @@ extension RESPConnection {
         replyInTurn { $0.simple("RESET") }
     }
 
-    /// `SELECT database`, also when it is queued: the commands behind it count on it.
+    /// `SELECT database`. It also runs when it is queued, because later commands depend on it.
     func select(_ arguments: Arguments) throws(CommandError) {
         defer { updatePlainness() }
         do throws(CommandError) {
@@ -88,7 +91,7 @@ extension RESPConnection {
     func mayFollowRefusedSelect(_ command: Command) -> Bool {
         switch command.handler {
         case .control(.quit), .control(.reset): true
-        // SELECT has broken the transaction, which is to end.
+        // The failed SELECT broke the transaction, and the client must be able to end it.
         case .control(.exec), .control(.discard): session.transaction != nil
         case .control, .container, .keyed, .get, .set, .local, .node: command.name == "select"
         }
@@ -109,14 +112,14 @@ extension RESPConnection {
         }
     }
 
-    /// The command whose reply the client did not want is done.
+    /// Turns replies back on after the skipped command has finished.
     func endSkipping() {
         guard session.replyMode == .skipping else { return }
         session.replyMode = .on
         updatePlainness()
     }
 
-    /// Writes what is sent however the client wants to be answered. Nothing before it waits.
+    /// Writes a push regardless of the reply mode. No earlier reply may be pending.
     func pushInTurn(_ write: (RESPWriter) -> Void) {
         precondition(!hasOrder, "a push ahead of replies that wait")
         write(RESPWriter(connection.output, session.version))
@@ -124,12 +127,12 @@ extension RESPConnection {
 }
 
 extension ClientSession {
-    /// A name that a client may have: no spaces and nothing that would break a line of CLIENT LIST.
+    /// Validates a client name: no spaces, and nothing that would break a line of CLIENT LIST.
     static func name(_ bytes: Span<UInt8>) throws(CommandError) -> [UInt8] {
         try checked(bytes, "Client names")
     }
 
-    /// `what`: as the error calls it.
+    /// `what` names the field in error messages.
     static func checked(_ bytes: Span<UInt8>, _ what: String) throws(CommandError) -> [UInt8] {
         guard bytes.count <= nameMax else { throw CommandError("ERR \(what) have at most \(nameMax) bytes") }
         for index in bytes.indices where !(0x21...0x7E).contains(bytes[index]) {

@@ -2,7 +2,7 @@ import CacheEngine
 import Reactor
 import RedisCommands
 
-// Commands that are not about one key, or not just run.
+// The general path, for commands that cannot take the single-key fast path.
 
 extension RESPConnection {
     func runFully(_ found: Command, _ arguments: Arguments) -> Bool {
@@ -13,6 +13,7 @@ extension RESPConnection {
             refuse(found, error)
             return true
         }
+
         let row = server.executor.table.row(of: command)
         if command !== found, let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
             reject(refusal, row)
@@ -26,6 +27,7 @@ extension RESPConnection {
             reject(refusal, row)
             return true
         }
+
         if server.holds(command, arguments, session) {
             server.hold(self)
             return false
@@ -35,6 +37,7 @@ extension RESPConnection {
             executor.noteIfClusterWouldRefuse(
                 command, arguments, in: session.nextDatabase, isQueued: session.transaction != nil)
         }
+
         switch command.handler {
         case .local, .keyed, .get, .set, .node:
             if session.transaction != nil { return queue(command, row, arguments) }
@@ -76,7 +79,7 @@ extension RESPConnection {
         }
     }
 
-    /// Runs a command by itself: when all before it are answered, and before all behind it. False: not yet.
+    /// Runs a command with no other in flight. Returns false if it must first wait for earlier replies.
     func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard !hasOrder else { return false }
         let command = call.command

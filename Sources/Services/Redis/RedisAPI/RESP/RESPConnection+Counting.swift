@@ -2,11 +2,11 @@ import Host
 import Reactor
 import RedisCommands
 
-/// A command that is being run, for what is counted of it.
+/// A running command, with the data that its statistics need.
 struct CommandCall: Sendable {
     let command: Command
     let row: Int
-    /// On the clock of `EventLoop.nanoseconds`; 0: it is not measured.
+    /// The start time from `EventLoop.nanoseconds`, or 0 if the command is not timed.
     let startedAt: UInt64
 }
 
@@ -19,7 +19,7 @@ extension RESPConnection {
 
     func noteWrite() { session.confirmation.noteWrite(now: connection.loop.monotonicNow) }
 
-    /// Answers a command that is not begun. `row`: nil if there is no such command.
+    /// Replies with an error without running the command. `row` is nil for an unknown command.
     func reject(_ error: CommandError, _ row: Int?) {
         breakTransaction()
         server.statistics.countRejection(error, of: row)
@@ -52,7 +52,7 @@ extension RESPConnection {
         server.executor.slowLog.append(entry, max: live.slowLogLength)
     }
 
-    /// The commands of a transaction that was done, each with its reply and the time that it took.
+    /// Records the outcome and duration of each command of a completed transaction.
     func note(_ commands: [QueuedCommand], _ replies: [Reply], _ times: [UInt64]) {
         for (index, (queued, reply)) in zip(commands, replies).enumerated() {
             let row = server.executor.table.row(of: queued.command)

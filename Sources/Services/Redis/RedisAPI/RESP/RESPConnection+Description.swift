@@ -9,7 +9,7 @@ extension ClientSession {
 extension RESPConnection {
     var ageSeconds: UInt64 { (connection.loop.now - min(connection.loop.now, session.connectedAt)) / 1_000 }
 
-    /// This connection as a line of CLIENT LIST. Fields that Redis has and that mean nothing here say zero.
+    /// This connection as a line of CLIENT LIST. Redis fields that do not apply to Tribe are zero.
     var listLine: String {
         let loop = connection.loop
         let session = session
@@ -36,7 +36,7 @@ extension RESPConnection {
         return fields.map { "\($0.0)=\($0.1)" }.joined(separator: " ")
     }
 
-    /// Redis' letters.
+    /// The `flags` field, using Redis' letters.
     private var flagsText: String {
         var flags = ""
         if session.isMonitor { flags += "O" }
@@ -52,7 +52,7 @@ extension RESPConnection {
 }
 
 extension RESPLoopServer {
-    /// Ends the connections of this loop that `filter` means, and says how many. That of `caller` is answered first.
+    /// Closes this loop's connections that match `filter`, and returns their number. `caller` gets its reply first.
     func kill(_ filter: ClientFilter, caller: UInt64) -> Int {
         let victims = clients.values.filter(filter.matches)
         for victim in victims {

@@ -2,7 +2,7 @@ import Reactor
 import RedisCommands
 
 extension RESPConnection: CommandMonitor {
-    /// Shows this client every command from now on. A second time nothing happens, and nothing is answered.
+    /// Shows this client every command from now on. A repeated MONITOR does nothing and gets no reply.
     func monitor() throws(CommandError) {
         try refuseInTransaction()
         guard !session.isMonitor else { return }
@@ -28,13 +28,13 @@ extension RESPConnection: CommandMonitor {
 
     func drop() { pushes?.drop() }
 
-    /// Shows a command that was begun to all who monitor. EXEC is shown when it is done, behind what it did.
+    /// Shows a started command to all monitors. EXEC is shown when it finishes, after its commands.
     func showToMonitors(_ command: Command, _ arguments: Arguments) {
         if case .control(.exec) = command.handler { return }
         PubSubHub.of(connection.loop).showToMonitors(command, arguments, from: session.address, in: session.database)
     }
 
-    /// `exec`: nil if nobody monitored when the transaction began.
+    /// `exec` is nil if there were no monitors when EXEC began.
     func showToMonitors(_ transaction: [QueuedCommand], exec: ArgumentList?, isDone: Bool) {
         guard let exec else { return }
         let hub = PubSubHub.of(connection.loop)

@@ -4,15 +4,14 @@ import RedisCommands
 
 /// Memory accounting for replies that the client has not read yet.
 ///
-/// They are charged to the budget of the cache once the kernel takes no more of them: a client that does not read may
-/// have a mebibyte of them, and there may be thousands of such clients. More than a mebibyte, which one command can ask
-/// for, is charged before it is written.
+/// Replies are charged to the cache's budget once the kernel stops accepting them: thousands of clients may each leave
+/// a mebibyte unread. A single reply above a mebibyte is charged before it is written.
 extension RESPConnection {
     private static let unchargedReplyMax = 1 << 20
-    /// Shorter answers of the coordinator are not looked at: there are `pipelineMax` of them at most.
+    /// Shorter replies from the coordinator are not checked, since there are at most `pipelineMax` of them.
     private static let shortAnswerMax = 16 << 10
 
-    /// `reply`, for which memory is charged then; an error if there is none.
+    /// Returns `reply`, charging it if it is large, or an error if there is not enough memory.
     func charged(_ reply: Reply) -> Reply { charge(reply) ? reply : .error(.outOfMemory) }
 
     /// Keeps a transaction's replies charged until the client has read them.
@@ -28,9 +27,9 @@ extension RESPConnection {
         return true
     }
 
-    /// Whether an answer may be kept until it is its turn and the client reads it. Many may be under way at a time, so
-    /// it is not the single one that is charged but what there is of them beyond a mebibyte. What a change has
-    /// answered is kept in any case: it is done, and may be nowhere else any more.
+    /// Whether a reply may be buffered until the client reads it. Many may be in flight, so their total is charged once
+    /// it exceeds a mebibyte. A write's reply is always kept: the write has happened, and the returned data may no
+    /// longer exist anywhere else.
     func mayKeep(_ copied: Int, of place: Int) -> Bool {
         guard copied > Self.shortAnswerMax else { return true }
         let unread = copiesUnread + copied
@@ -40,18 +39,18 @@ extension RESPConnection {
         return true
     }
 
-    /// Bytes that were copied for replies which the client has not read. What is sent by reference is the cache's.
+    /// The bytes copied for unread replies. Values that are sent by reference are already charged to the cache.
     var copiesUnread: Int { connection.copiedBacklog + order.heldBytes }
 
-    /// Charges all that is unread, from the first byte. If there is no room the cache makes some, and the next look
-    /// finds it. What subscribers are sent is charged elsewhere.
+    /// Charges all unread bytes, with no free allowance. If there is no room, the cache frees some for the next check.
+    /// Subscribers' output is charged elsewhere.
     func leftUnread() {
         let unread = copiesUnread
         guard pushes == nil, unread > replyCharge, server.budget.reserve(unread - replyCharge) else { return }
         replyCharge = unread
     }
 
-    /// Gives back what was written meanwhile. To be called when output was drained and when deadlines are looked at.
+    /// Releases the charge for bytes that have been written. Call it when output drains and when checking deadlines.
     func settleReplies(unread: Int) {
         guard replyCharge > 0 else { return }
         let left = min(replyCharge, unread)

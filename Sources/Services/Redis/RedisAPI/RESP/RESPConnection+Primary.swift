@@ -6,12 +6,11 @@ import Reactor
 import RedisCommands
 import Web
 
-// Commands about one key: what this loop may not do at once goes to the coordinator of the
-// loop that the key belongs to.
+// Single-key commands that this loop cannot run at once go to the coordinator of the key's loop.
 
 extension RESPConnection {
-    /// Whether a copy may answer this connection's reads. It could show a key as it was before a write that is under
-    /// way, or older than the version that was watched, and then EXEC would pass.
+    /// Whether a copy may answer this connection's reads. A copy could miss a write that is in flight, or return a
+    /// value older than the watched version, which EXEC would not detect.
     var mayReadCopy: Bool { !hasWritesUnderWay && session.watched.keys.isEmpty }
 
     /// Whether a command may run at once.
@@ -24,7 +23,7 @@ extension RESPConnection {
 
     @inline(never)
     func runAtPrimary(_ plan: CommandPlan, _ place: Int, _ partition: PartitionID, _ arguments: Arguments) -> Bool {
-        // Reads that take long are done one at a time: many at once would keep a loop from everybody else.
+        // Slow reads run one at a time, since many at once would starve the loop's other clients.
         guard CommandExecutor.isShort(arguments), !plan.isMeasured || !plan.has(.readonly) else {
             return runAlone(begin(executor.table.rows[place], place), arguments)
         }
@@ -33,6 +32,7 @@ extension RESPConnection {
             hasWritesUnderWay = true
             noteWrite()
         }
+
         let number = order.appendWaiting()
         hasOrder = true
         let owner = executor.cache.loopIndex(of: partition)
@@ -41,6 +41,7 @@ extension RESPConnection {
             batch.append(arguments, place: place, partition, isRead: isRead, number: number)
             return true
         }
+
         let tag = number << Self.placeBits | place
         commandPool.submit(partition, isRead: isRead, place, arguments, version, for: self, tag: tag)
         return true
@@ -65,7 +66,7 @@ extension RESPConnection {
         if database.isDurable { sendScriptBatch() }
     }
 
-    /// Some of the replies that were waited for are there.
+    /// Sends the replies that are ready and next in order.
     func releaseReplies() {
         order.release(into: connection.output)
         hasOrder = !order.isEmpty
@@ -94,7 +95,7 @@ extension RESPConnection {
 }
 
 extension RESPConnection: CommandAsker {
-    /// A tag is the number of a reply and, in its lowest bits, the place of its command.
+    /// A tag holds a reply's number, with its command's table index in the lowest bits.
     private static var placeBits: Int { 16 }
 
     func answered(_ tag: Int, error: CommandError?, copied: Int, _ write: (OutputBuffer) -> Void) {
@@ -124,8 +125,8 @@ extension RESPConnection: CommandAsker {
     }
 }
 
-/// Commands of one connection for one loop, which arrived together, each for the primary of its key. Their replies go
-/// home as they come, those of one turn together.
+/// Commands that arrived together on one connection, for keys of one other loop. Each runs at its key's primary.
+/// Replies return to the connection's loop as they become ready, batched by turn.
 final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     // Filled on the home loop, then used on the other; the loops' inboxes order the accesses.
 
@@ -136,7 +137,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         let isRead: Bool
     }
 
-    /// Those that have come in one turn.
+    /// The replies that became ready in one turn.
     final class Replies: @unchecked Sendable {
         // Filled on one loop, then read at home; the loops' inboxes order the accesses.
 
@@ -145,7 +146,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         var failures: [(place: Int, error: CommandError)] = []
     }
 
-    /// Each loop keeps so many batches of one short command for reuse. Longer batches pay for themselves.
+    /// Each loop keeps this many batches of one short command for reuse. Longer batches amortize their allocation.
     private static let spareMax = 256
     private static let spareBytesMax = 2 << 10
 
@@ -156,7 +157,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
     private var spareReplies: Replies?
     private var arguments = ArgumentBatch()
     private var items: [Item] = []
-    /// Nil: none wait to go home.
+    /// The replies that have yet to be sent to the connection's loop, if any.
     private var replies: Replies?
 
     init(for loop: EventLoop) { self.loop = loop }
@@ -173,7 +174,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         items.append(Item(place: place, number: number, partition: partition, isRead: isRead))
     }
 
-    /// Sees to all commands, on the loop of their keys.
+    /// Runs or forwards all commands. Called on the loop of their keys.
     func run(by executor: CommandExecutor) {
         loop.assertInLoop()
         let coordinator = executor.coordinator
@@ -206,7 +207,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         let replies = self.replies ?? spareReplies.take() ?? Replies()
         if self.replies == nil {
             self.replies = replies
-            // At the end of the turn, when others may have come.
+            // Wait for the end of the turn, since more replies may follow.
             loop.atEndOfTurn { [self] in goHome() }
         }
         let start = replies.output.mark
@@ -224,7 +225,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
         }
     }
 
-    /// At home, when the other loop is done with it.
+    /// Called on the connection's loop, once the other loop is done with the batch.
     private func recycle(_ replies: Replies, in server: RESPLoopServer) {
         guard server.spareBatches.count < Self.spareMax, replies.output.remaining <= Self.spareBytesMax,
             replies.failures.isEmpty, arguments.recycle(bytesMax: Self.spareBytesMax)

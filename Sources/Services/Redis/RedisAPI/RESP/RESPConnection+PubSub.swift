@@ -45,7 +45,7 @@ extension RESPConnection: Subscriber {
         }
     }
 
-    /// Without names: from all of the kind.
+    /// Without names, ends all subscriptions of this kind.
     func unsubscribe(_ arguments: Arguments, from kind: Subscriptions.Kind) throws(CommandError) {
         try refuseInTransaction()
         let names =
@@ -59,7 +59,7 @@ extension RESPConnection: Subscriber {
         if names.isEmpty { confirm(word, nil, kind) }
     }
 
-    /// One message for each name, as Redis sends them: there is no reply beside.
+    /// Sends one confirmation per name, as Redis does. The command has no other reply.
     private func confirm(_ word: StaticString, _ name: [UInt8]?, _ kind: Subscriptions.Kind) {
         session.channelCount = hub.count(of: subscriberID, .channel)
         session.patternCount = hub.count(of: subscriberID, .pattern)
@@ -79,7 +79,7 @@ extension RESPConnection: Subscriber {
         throw CommandError("ERR Command not allowed inside a transaction")
     }
 
-    /// Ends subscriptions and MONITOR without a word: the connection is closed or reset.
+    /// Silently ends subscriptions and MONITOR, when the connection is closed or reset.
     func leavePubSub() {
         guard pushes != nil else { return }
         hub.leave(subscriberID)
@@ -89,7 +89,7 @@ extension RESPConnection: Subscriber {
         stopMonitoring()
     }
 
-    /// Why `command` is not done in the state that this connection is in, if that is so.
+    /// Returns an error if the connection's current state does not allow `command`.
     func refusal(of command: Command) -> CommandError? {
         if let fault = session.databaseFault, !mayFollowRefusedSelect(command) { return fault }
         if session.isConfinedToSubscriptions, !command.flags.contains(.whileSubscribed) {

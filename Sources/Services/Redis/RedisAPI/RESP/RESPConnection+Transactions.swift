@@ -4,14 +4,14 @@ import Reactor
 import RedisCommands
 import Web
 
-// Commands about the connection itself, transactions first of all.
+// Transactions, and the dispatch of other commands that change the connection's state.
 
 extension RESPConnection {
     func breakTransaction() {
         session.transaction?.isBroken = true
     }
 
-    /// Answers a command that was called with wrong words. If it is EXEC, a transaction ends with it.
+    /// Rejects a command with invalid arguments. An invalid EXEC also discards the transaction.
     func refuse(_ command: Command, _ error: CommandError) {
         guard command.name == "exec" else {
             return reject(error, executor.table.row(of: command))
@@ -73,6 +73,7 @@ extension RESPConnection {
             server.statistics.countFailure(error, of: call.row)
             replyInTurn { $0.error(error.text) }
         }
+
         if call.startedAt != 0 { noteTime(call.row, nanoseconds: EventLoop.nanoseconds - call.startedAt, arguments) }
         updatePlainness()
     }
@@ -104,7 +105,7 @@ extension RESPConnection {
         session.transaction = nil
         session.watched = WatchedKeys()
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
-        // The rights of the client may be others than when it queued its commands.
+        // The client's permissions may have changed since it queued the commands.
         let isForbidden = transaction.commands.contains {
             session.caller.refusal(of: $0.command, $0.list.arguments, in: $0.database) != nil
         }
@@ -112,6 +113,7 @@ extension RESPConnection {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
         }
+
         wait { connection in
             connection.executor.transact(transaction.commands, watched, Requester(connection.session)) {
                 outcome, times in

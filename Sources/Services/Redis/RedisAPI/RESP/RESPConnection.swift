@@ -7,10 +7,10 @@ import Web
 
 /// The Redis protocol on one connection: decodes commands, runs them, and keeps the replies in order.
 ///
-/// Three ways lead through here. A command about one key of this loop runs within the read callback, from the bytes as
-/// they lie there straight into the output. One about a key of another loop joins a batch for that loop, and its reply
-/// waits for its turn (`ReplyOrder`); commands behind it go on meanwhile. Every other command that is not answered at
-/// once waits until nothing is under way, and nothing behind it is begun before its reply.
+/// A command takes one of three paths. With one key on this loop, it runs inside the read callback, straight from the
+/// input to the output. With a key on another loop, it joins a batch for that loop, and later commands continue while
+/// its reply waits for its turn (`ReplyOrder`). Any other command that cannot be answered at once runs alone: it waits
+/// for earlier commands, and later ones wait for it.
 final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -25,11 +25,11 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// The unprocessed input, and the bytes charged for it.
     @safe @exclusivity(unchecked) private var input: [UInt8] = []
     var inputCharge = 0
-    /// Bytes that commands are being taken from.
+    /// The number of bytes that are being decoded.
     private var decodingCount = 0
     var inputCount: Int { input.count + decodingCount }
     @safe @exclusivity(unchecked) var order = ReplyOrder()
-    /// Whether it holds any: asked several times for each command.
+    /// Caches `!order.isEmpty`, which every command checks several times.
     var hasOrder = false
     /// Where replies go that have to wait for earlier ones. See `bufferForHeld`.
     var held: OutputBuffer?
@@ -39,22 +39,22 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     let commandPool: CommandPool
     /// Commands about this loop's keys run at once, writes included. Set for each run of input.
     private(set) var isSolo = true
-    /// By loop: what the coordinators there have to see to.
+    /// The unsent batch for each loop's coordinator.
     @safe @exclusivity(unchecked) var primaryBatches: [PrimaryBatch?]
     var scriptBatch: ScriptBatch?
-    /// Among the replies that wait there may be one of a write.
+    /// A write may be among the commands that await their replies.
     var hasWritesUnderWay = false
     private(set) var isDecoding = false
-    /// A command is under way that those behind it have to wait for.
+    /// A running command is holding up all later ones.
     private(set) var isWaiting = false
     private(set) var isEnded = false
-    /// Whether commands are just run: no transaction is open and nothing else is special about this connection.
+    /// Whether commands may take the fast path: no transaction is open, and the connection is in no special mode.
     var isPlain = true
-    /// The roles of the caller if they say all that he may; else none: then each command is looked at.
+    /// The caller's roles, if they alone decide access. Otherwise it is empty, and each command is checked in full.
     var grant = Roles.everything
-    /// The command that was to wait has taken its use of the caller's token.
+    /// The postponed command has already been charged to the token's rate limit.
     var hasPaid = false
-    /// Its commands are held to the limits of a stranger.
+    /// The limits for unauthenticated clients apply.
     var isLimitedAsStranger = false
     /// Cached from the session, because every reply reads it.
     var version = RESPVersion.two
@@ -63,11 +63,11 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// Calls of the command at `countedPlace` that the statistics do not know of yet.
     private var countedPlace = 0
     private var countedCalls: UInt64 = 0
-    /// The row of the latest command in the table; below zero: there was none.
+    /// The table row of the latest command, or -1 before the first.
     var latestRow = -1
     /// CLIENT PAUSE holds its next command back.
     var isHeld = false
-    /// Against commands that trickle.
+    /// Detects commands that arrive too slowly.
     @safe @exclusivity(unchecked) var arrivalWindow = ArrivalWindow()
     /// The bytes charged for unread replies.
     var replyCharge = 0
@@ -107,16 +107,16 @@ extension RESPConnection {
             let (consumed, kept) = decode(bytes)
             if kept > 0 { keep(bytes.extracting(consumed..<consumed + kept)) }
         } else {
-            // A read on top of a short rest is charged only for what is left after decoding. Otherwise the reads of a
-            // refused value would use up the room that is being made for its retry.
+            // A read that follows a short remainder is charged only for the bytes left after decoding. Otherwise the
+            // reads of a refused value would use up the room that is being made for its retry.
             if input.count <= Self.unchargedInputMax { input.append(span: bytes) } else { keep(bytes) }
             decodeKeptInput()
         }
         if connection.isStuck { leftUnread() }
     }
 
-    /// Keeps what is no whole command yet. Without memory for it the connection ends: its next command would begin
-    /// somewhere in what was not kept. One read on top of a short rest is always taken, as pipelines need that.
+    /// Buffers unprocessed input. Without memory for it the connection ends, since the start of the next command would
+    /// be lost. One read after a short remainder is always accepted, because pipelines need that.
     private func keep(_ bytes: Span<UInt8>) {
         if isEnded { return }
         guard chargeInput(input.count + bytes.count) || input.count <= Self.unchargedInputMax else {
@@ -138,12 +138,12 @@ extension RESPConnection {
         input = taken
     }
 
-    /// Runs the commands in `bytes`; returns how many bytes are done with, and how many behind them are to be kept.
+    /// Runs the commands in `bytes`. Returns the number of bytes consumed, and how many of the following ones to keep.
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
         isDecoding = true
         decodingCount = bytes.count
         isSolo = coordinator.isSolo
-        // A local one is not checked for exclusive use at each of several calls a command.
+        // A local decoder avoids several exclusivity checks per command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
         defer {
@@ -153,6 +153,7 @@ extension RESPConnection {
             if hasBatches { sendBatches() }
             if countedCalls > 0 { settleCount() }
         }
+
         var consumed = 0
         while !isWaiting, !isEnded {
             guard mayGoOn else { break }
@@ -167,13 +168,14 @@ extension RESPConnection {
             consumed += decoder.advance()
             if isLimitedAsStranger { decoder.limits = liftLimits() }
         }
+
         if isEnded { return (bytes.count, 0) }
         connection.stopReading()
         return (consumed, bytes.count - consumed)
     }
 
-    /// Whether a further command may be begun: not while the client reads too little, nor with too many unanswered, nor
-    /// when the connection has had its share of the turn.
+    /// Whether another command may start. False if the client reads too slowly, too many replies are pending, or the
+    /// connection has used its share of the turn.
     @inline(__always)
     private var mayGoOn: Bool {
         connection.mayTakeMore && (!hasOrder || order.count < server.pipelineMax)
@@ -205,7 +207,7 @@ extension RESPConnection {
         }
     }
 
-    /// Answers what is no command; the connection ends with it.
+    /// Replies with a protocol error and ends the connection.
     func refuse(_ fault: RESPFault) {
         replyInTurn { $0.error("ERR \(fault.text)") }
         end()
@@ -252,8 +254,7 @@ extension RESPConnection {
 // MARK: - Commands
 
 extension RESPConnection {
-    /// Runs a command, or sees to it that it will be. False: it has to wait for those before it, and is to be shown
-    /// again then.
+    /// Runs or schedules a command. Returns false if it has to wait, in which case it must be passed in again later.
     private func run(_ arguments: Arguments, isShortOfMemory: Bool) -> Bool {
         guard arguments.count > 0 else { return true }
         guard isPlain || session.replyMode != .skipNext else {
@@ -267,12 +268,13 @@ extension RESPConnection {
             reject(isStranger ? .noAuth : .unknown(arguments), nil)
             return true
         }
+
         let plan = table.plans[place]
         guard grant.satisfy(plan.roles) else { return runIfAdmitted(plan, place, arguments) }
         return run(plan, place, arguments)
     }
 
-    /// The way of callers whose roles alone do not say what they may. Apart, so that the other stays short.
+    /// The path for callers whose roles alone do not decide access. It is separate to keep the fast path short.
     @inline(never)
     private func runIfAdmitted(_ plan: CommandPlan, _ place: Int, _ arguments: Arguments) -> Bool {
         guard admits(table.commands[place], place, arguments) else { return true }
@@ -280,7 +282,7 @@ extension RESPConnection {
         return !hasPaid
     }
 
-    /// Runs a command that the caller may have run, as far as that does not depend on its subcommand.
+    /// Runs a command that has passed the access check. A subcommand is checked later.
     @inline(__always)
     private func run(_ plan: CommandPlan, _ place: Int, _ arguments: Arguments) -> Bool {
         guard isPlain, !server.isSpecial, plan.hasOneKey, plan.takes(arguments.count) else {
@@ -291,6 +293,7 @@ extension RESPConnection {
             reject(.keyTooLong, place)
             return true
         }
+
         guard database == .zero, !DatabaseID.isReserved(key) else { return runInDatabase(plan, place, arguments) }
         latestRow = place
         guard runOnKey(plan, place, key, arguments) else { return false }
@@ -298,7 +301,7 @@ extension RESPConnection {
         return true
     }
 
-    /// The same outside database 0, where the key differs from the name that the client sent.
+    /// Runs a single-key command outside database 0, where the key differs from the name that the client sent.
     @inline(never)
     private func runInDatabase(_ plan: CommandPlan, _ place: Int, _ arguments: Arguments) -> Bool {
         let command = table.commands[place]
@@ -334,7 +337,7 @@ extension RESPConnection {
         return isBegun
     }
 
-    /// The way of nearly every command: about one key, on a connection about which nothing is special.
+    /// The fast path, which nearly every command takes: one key, on a connection in no special mode.
     @inline(__always)
     private func runOnKey(_ plan: CommandPlan, _ place: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
         if !isSolo || !hasOneLoop {
@@ -344,6 +347,7 @@ extension RESPConnection {
         if executor.keyspace.isReserved(key) {
             return runAlone(begin(table.rows[place], place), arguments)
         }
+
         if plan.kind == .get {
             replyInTurn { writer in
                 if !keyspace.show(key, { entry in writer.write(entry) }) { writer.null() }
@@ -379,7 +383,7 @@ extension RESPConnection {
         countedCalls = 0
     }
 
-    /// Writes a reply where it belongs: into the output, or behind those that wait.
+    /// Writes a reply to the output, or queues it behind pending replies.
     @inline(__always)
     func replyInTurn(_ write: (RESPWriter) -> Void) {
         if !hasOrder, isPlain {
@@ -389,8 +393,8 @@ extension RESPConnection {
         }
     }
 
-    /// Where the next reply goes that has to wait. A buffer is kept until all that is in it was sent: a client that
-    /// never waits for all its replies would have one that only grows.
+    /// The buffer for the next reply that has to wait. A buffer lives until all its contents are sent, so a full one is
+    /// replaced. Otherwise it would grow forever for a client that always has replies pending.
     var bufferForHeld: OutputBuffer {
         if let held, held.remaining < Self.heldBytesMax { return held }
         let buffer = OutputBuffer()
@@ -412,13 +416,13 @@ extension RESPConnection {
 // MARK: - Commands that others wait for
 
 extension RESPConnection {
-    /// Begins something that the commands behind this one wait for, until `answerAwaited`.
+    /// Starts work that holds up later commands until `answerAwaited` is called.
     func wait(_ begin: (RESPConnection) -> Void) {
         isWaiting = true
         begin(self)
     }
 
-    /// The reply of the command that is waited for. On the loop of the connection.
+    /// Writes the awaited command's reply and resumes. Call it on the connection's loop.
     func answerAwaited(_ write: (RESPWriter) -> Void) {
         connection.loop.assertInLoop()
         precondition(isWaiting && !hasOrder, "a reply that nobody waits for")

@@ -1,20 +1,20 @@
 import Reactor
 
-/// CLIENT PAUSE, as one loop has it.
+/// One loop's state of CLIENT PAUSE.
 struct ClientPause: Sendable {
     /// Every command is held back, not just those that write.
     var holdsAll: Bool
     /// In the loop's monotonic milliseconds.
     var end: UInt64
 
-    /// A longer pause is cut: about 35 years.
+    /// Longer pauses are capped at this, about 35 years.
     static let timeMax: Int64 = 1 << 40
 }
 
-// Each loop has a pause of its own, made and ended by a message: connections then need not ask what the node is at.
+// Each loop has its own pause, started and ended by a message, so that connections need not read shared state.
 
 extension RESPLoopServer {
-    /// Holds commands back for `time` ms. A pause that is in force is prolonged and widened, never the other way.
+    /// Holds commands back for `time` ms. An existing pause can only be extended or widened.
     func pause(holdsAll: Bool, time: UInt64) {
         let end = executor.loop.monotonicNow + time
         let present = pause ?? ClientPause(holdsAll: holdsAll, end: end)

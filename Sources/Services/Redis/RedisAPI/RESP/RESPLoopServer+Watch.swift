@@ -48,14 +48,14 @@ extension RESPLoopServer {
         usedPeak = 0
     }
 
-    /// CONFIG SET has changed something.
+    /// Applies changed settings, for example after CONFIG SET.
     func adoptSettings() {
         measuresAll = node.live.measuresAll
         limits.bulkMax = executor.cache.account.valueMax
         executor.slowLog.shorten(to: node.live.slowLogLength)
     }
 
-    /// Ten times a second. `lateness`: by how much (ms) the loop was late for it.
+    /// Called ten times a second. `lateness` is how late this call is, in milliseconds.
     func look(lateness: UInt64) {
         rate.add(calls: callCount, at: executor.loop.monotonicNow)
         usedPeak = max(usedPeak, executor.cache.account.used)

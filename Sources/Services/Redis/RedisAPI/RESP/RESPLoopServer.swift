@@ -27,13 +27,13 @@ final class RESPLoopServer: @unchecked Sendable {
     /// Connections so far, and those turned away because there were too many.
     private(set) var acceptedCount = 0
     private(set) var rejectedCount = 0
-    /// From clients, and to those whose connections have ended.
+    /// The bytes received from all clients, and the bytes sent on connections that have since closed.
     var bytesReceived: UInt64 = 0
     private var bytesSentBefore: UInt64 = 0
     var bytesSent: UInt64 { clients.values.reduce(bytesSentBefore) { $0 &+ $1.connection.sentCount } }
     private var turnedAway: (second: UInt64, count: Int) = (0, 0)
 
-    /// See `ClusterView.hasMajority`. It changes in the step in which clients are let go.
+    /// See `ClusterView.hasMajority`. It is updated in the same step that disconnects clients.
     var hasMajority: Bool
 
     /// CLIENT PAUSE is in force.
@@ -41,21 +41,21 @@ final class RESPLoopServer: @unchecked Sendable {
         didSet { updateAlert() }
     }
     var pauseTimer: LoopTimer?
-    /// Connections whose next command it holds back, by the id of the client.
+    /// The connections whose next command is held back by the pause, by client id.
     var held: [UInt64: RESPConnection] = [:]
     /// Every command is measured for the slow log.
     var measuresAll = false {
         didSet { updateAlert() }
     }
-    /// Something of this loop's own is going on that every command has to look at.
+    /// This loop is paused or times every command.
     private var isAlert = false
-    /// `DEBUG SLEEP` under way.
+    /// The number of running `DEBUG SLEEP` commands.
     var sleeperCount = 0
     let rate = CommandRate()
     /// The totals and counts at the last CONFIG RESETSTAT.
     var base = ServerTotals()
     var baseCounts: CommandCounts
-    /// The most that the cache has used, of what was seen.
+    /// The cache's highest sampled memory use.
     var usedPeak = 0
 
     private var onDrained: ((_ cut: Int) -> Void)?
@@ -81,7 +81,7 @@ final class RESPLoopServer: @unchecked Sendable {
     var budget: any MemoryBudget { executor.cache.account }
     var pipelineMax: Int { node.live.pipelineMax }
 
-    /// Whether something is going on that every command has to look at.
+    /// Whether a pause, the slow log or MONITOR keeps all commands off the fast path.
     @inline(__always)
     var isSpecial: Bool { isAlert || executor.redis.pubsub.hasMonitors }
 
@@ -95,7 +95,7 @@ final class RESPLoopServer: @unchecked Sendable {
         return counts
     }
 
-    /// Commands that were called here.
+    /// The total number of commands called on this loop.
     var callCount: UInt64 { calls.reduce(0, &+) }
 
     private func updateAlert() { isAlert = pause != nil || measuresAll }
@@ -104,8 +104,7 @@ final class RESPLoopServer: @unchecked Sendable {
 // MARK: - Connections
 
 extension RESPLoopServer {
-    /// When nothing has come for so long the kernel asks whether the peer is still there, as Redis has it do. Clients
-    /// that say nothing are not closed.
+    /// The idle time before TCP keepalive probes start, as in Redis. Idle clients that answer them stay connected.
     static let keepAliveSeconds: Int32 = 300
 
     private func accept(_ connection: TCPConnection) {
@@ -113,12 +112,13 @@ extension RESPLoopServer {
             rejectedCount += 1
             let second = executor.loop.monotonicNow / 1_000
             turnedAway = (second, turnedAway.second == second ? turnedAway.count + 1 : 1)
-            // Each keeps its descriptor until it has heard, for some seconds at most. To tell by TLS would take a
-            // handshake: more work than most commands.
+            // A rejected client holds a descriptor for up to a few seconds while it gets the error. Over TLS, sending
+            // the error would need a handshake, which costs more than most commands.
             guard tls == nil, turnedAway.count <= node.descriptors.turnedAway / 2 else { return connection.close() }
             connection.output.append("-ERR max number of clients reached\r\n")
             return connection.finish()
         }
+
         acceptedCount += 1
         if let tls { connection.secure(tls, protocol: nil, time: node.settings.limits.headerTime) }
         connection.keepAlive(seconds: Self.keepAliveSeconds)

@@ -1,8 +1,8 @@
 import DequeModule
 import Reactor
 
-/// The replies of one connection that wait for their turn, in the order of its commands. Empty nearly always: commands
-/// that are answered at once write straight into the output while nothing waits.
+/// A connection's pending replies, in command order. It is nearly always empty: while nothing is pending, immediate
+/// replies go straight to the output.
 struct ReplyOrder {
     private enum Slot {
         case waiting
@@ -10,7 +10,7 @@ struct ReplyOrder {
     }
 
     private var slots = Deque<Slot>()
-    /// The number of the first slot; slots are numbered from the first of the connection on.
+    /// The number of the first slot. Numbers keep rising for the life of the connection.
     private var first = 0
     /// Bytes that were copied for replies which are ready, and wait for others.
     private(set) var heldBytes = 0
@@ -18,20 +18,19 @@ struct ReplyOrder {
     var isEmpty: Bool { slots.isEmpty }
     var count: Int { slots.count }
 
-    /// The number of the command that is answered later.
+    /// Reserves a slot for a later reply, and returns its number.
     mutating func appendWaiting() -> Int {
         slots.append(.waiting)
         return first + slots.count - 1
     }
 
-    /// A command that was answered before its turn.
+    /// Queues a reply that is ready before its turn.
     mutating func append(_ output: OutputBuffer, from start: OutputMark, to end: OutputMark) {
         slots.append(.ready(output, from: start, to: end))
         heldBytes += end.copied(since: start)
     }
 
-    /// Whether the reply to `number` is the next: then it is no longer waited for here, and goes straight to the
-    /// output.
+    /// If reply `number` is next, removes its slot and returns true. The caller then writes it straight to the output.
     mutating func takesNext(_ number: Int) -> Bool {
         guard number == first else { return false }
         slots.removeFirst()

@@ -3,14 +3,14 @@ import RedisCommands
 import Synchronization
 import Web
 
-/// A script: its text, and what the line says that it may begin with, as in `#!lua flags=no-writes`.
+/// A script's text, and the flags from its optional header line, such as `#!lua flags=no-writes`.
 final class Script: Sendable {
     /// The name that clients call the script by.
     let name: ScriptName
-    /// The same as 40 digits.
+    /// The name as 40 hexadecimal digits.
     let digits: [UInt8]
     let text: [UInt8]
-    /// Bytes of the first line if that is no Lua.
+    /// The length of the header line in bytes, or 0 without one.
     let headerCount: Int
     let flags: Flags
     /// Runs that are left to start with all loops. Only a hint, so updates may race.
@@ -24,7 +24,7 @@ final class Script: Sendable {
         static let declaresAllKeys = Flags(rawValue: 1 << 2)
     }
 
-    /// Texts are kept whole, by every loop that knows them.
+    /// The size limit of a script. Every loop that knows a script keeps its whole text.
     static let bytesMax = 1 << 20
     private static let wideRuns = 16
 
@@ -38,6 +38,7 @@ final class Script: Sendable {
             flags = []
             return
         }
+
         guard let end = text.firstIndex(of: UInt8(ascii: "\n")) else {
             throw CommandError("ERR Invalid script shebang")
         }
@@ -90,7 +91,7 @@ struct ScriptName: Hashable, Sendable {
         low = number(16..<20)
     }
 
-    /// Nil: these are not 40 hexadecimal digits, in any case.
+    /// Returns nil unless given 40 hexadecimal digits, in either case.
     init?(_ digits: Span<UInt8>) {
         guard digits.count == 2 * SHA1Digest.count else { return nil }
         var numbers: (UInt64, UInt64, UInt64) = (0, 0, 0)

@@ -25,7 +25,7 @@ final class ScriptControl: Sendable {
         set { holding.store(newValue, ordering: .relaxed) }
     }
 
-    /// A script takes long. Returns what `isKilled` asks for.
+    /// Registers a slow script. Returns the value to pass to `isKilled`.
     func begin() -> Int {
         running.add(1, ordering: .sequentiallyConsistent)
         return kills.load(ordering: .sequentiallyConsistent)
@@ -35,7 +35,7 @@ final class ScriptControl: Sendable {
 
     func isKilled(since beginning: Int) -> Bool { kills.load(ordering: .relaxed) != beginning }
 
-    /// Ends all that take long. False: there are none.
+    /// Kills all slow scripts. Returns false if there are none.
     func kill() -> Bool {
         guard running.load(ordering: .sequentiallyConsistent) > 0 else { return false }
         kills.add(1, ordering: .sequentiallyConsistent)

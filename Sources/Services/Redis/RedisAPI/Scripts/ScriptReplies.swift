@@ -4,7 +4,7 @@ import RedisCommands
 private let okText = Array("OK".utf8)
 
 extension LuaAnswer {
-    /// As scripts get replies: in the shapes of RESP2.
+    /// Converts a reply for a script, using RESP2's types.
     mutating func write(_ reply: Reply) {
         switch reply {
         case .ok: write(.line("OK"))
@@ -60,7 +60,7 @@ extension Reply {
     }
 }
 
-/// In the words of Redis 7, as far as it has them.
+/// These errors use Redis 7's wording where Redis has an equivalent.
 extension CommandError {
     static let noScript = CommandError("NOSCRIPT No matching script. Please use EVAL.")
     static let notBusy = CommandError("NOTBUSY No scripts in execution right now.")

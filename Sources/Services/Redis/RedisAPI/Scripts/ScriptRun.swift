@@ -34,7 +34,7 @@ final class ScriptRun {
     /// The keys that the script has written to, and what each held before.
     private var written = ArgumentList()
     private var replaced: [StoredEntry?] = []
-    /// Those of `written` behind the first `searchedMax`.
+    /// The keys in `written` after the first `searchedMax`.
     private var writtenLater: Set<[UInt8]> = []
     /// Calls of PUBLISH, which wait until the script is over.
     private var messages: [ArgumentList] = []
@@ -69,6 +69,7 @@ final class ScriptRun {
         for place in names where !DatabaseID.name(of: arguments[place]).isEmpty {
             declared.append(DatabaseID.name(of: arguments[place]))
         }
+
         guard declared.count > Self.searchedMax else { return }
         let list = declared
         let keys = (0..<list.count).map { list.arguments.bytes($0) }
@@ -94,11 +95,13 @@ final class ScriptRun {
         } else if hasMadeUpKeys || (executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags) {
             executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
         }
+
         hasMadeUpKeys = false
         needsAllLoops = false
         wasRefused = false
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
+
         if declared.count > Self.reusedMax { declared = ArgumentList() } else { declared.removeAll() }
         if written.count > Self.reusedMax {
             written = ArgumentList()
@@ -136,6 +139,7 @@ final class ScriptRun {
         guard !scope.isReadOnly || command.flags.isDisjoint(with: [.write, .mayReplicate]) else {
             throw .writeInReadOnlyScript
         }
+
         if trace.isFull { trace.report(to: LoopRedis.of(executor.loop), in: scope.database) }
         trace.count(row)
         if executor.redis.pubsub.hasMonitors { trace.show(command, words) }
@@ -286,6 +290,7 @@ final class ScriptRun {
             written.append(key)
             replaced.append(entry)
         }
+
         let reply = try command.keyedHandler(keyspace, words)
         guard reply.weight <= ScriptRunner.bytesMax else { throw .replyTooLarge }
         return reply

@@ -19,12 +19,12 @@ final class ScriptRunner {
     private let node: NodeContext
     private let loop: EventLoop
     private var texts = ScriptTexts() { didSet { latest = nil } }
-    /// The last one that was found by name. Comparing digits is cheaper than parsing and hashing them.
+    /// The script last found by name. Comparing digits is cheaper than parsing and hashing them.
     private var latest: Script?
-    /// Nil: no script has run yet, or the last one left something behind.
+    /// Nil until a script runs, and after one has left the state unfit for reuse.
     private var lua: LuaState?
     private let run: ScriptRun
-    /// Since when Lua takes long, and what `ScriptControl` said then; nil: it does not.
+    /// When the running script was first found to be slow, and the kill count at that time. Nil until then.
     private var watch: (start: UInt64, kills: Int)?
     private var isKilled = false
     /// `mustEnd` has been true.
@@ -43,7 +43,7 @@ final class ScriptRunner {
 
     static func of(_ loop: EventLoop) -> ScriptRunner { LoopRedis.of(loop).executor.scripts }
 
-    /// That of the loop whose thread this is.
+    /// The current loop's runner.
     static var current: ScriptRunner {
         guard let loop = EventLoop.current else { preconditionFailure("scripts run on loops") }
         return of(loop)
@@ -53,7 +53,7 @@ final class ScriptRunner {
 // MARK: - Running
 
 extension ScriptRunner {
-    /// Does what EVAL or one of its kin asks for.
+    /// Runs EVAL or one of its variants.
     func evaluate(
         _ arguments: Arguments, at bound: ScriptWords? = nil, _ scope: ScriptScope, on keyspace: any Keyspace
     ) throws(CommandError) -> Reply {
@@ -64,6 +64,7 @@ extension ScriptRunner {
         guard !scope.isReadOnly || !declaresWrites else { throw .scriptMayWrite }
         let isSpread = !executor.hasOneLoop && executor.coordinator.reachesByBeingAlone(scope.database)
         if isSpread, script.startsOnAllLoops, type(of: keyspace) != NodeKeyspace.self { throw .needsAllLoops }
+
         let lua = try state()
         run.begin(script.flags, scope, names: places.keys, of: arguments, on: keyspace)
         let text = script.text
@@ -87,6 +88,7 @@ extension ScriptRunner {
             isKilled = false
             isOverdue = false
         }
+
         if run.needsAllLoops {
             if ending == .outOfMemory || lua?.isStained == true { lua = nil }
             throw .needsAllLoops
@@ -179,7 +181,7 @@ extension ScriptRunner {
         return script
     }
 
-    /// The script with this text, which EVALSHA finds from now on if it can be read.
+    /// Returns the script with this text. A new one is compiled and cached for EVALSHA.
     private func see(_ text: Span<UInt8>) throws(CommandError) -> Script {
         let digest = SHA1Digest(of: text)
         if let script = texts[ScriptName(digest)] { return script }
@@ -199,7 +201,7 @@ extension ScriptRunner {
         return script
     }
 
-    /// Has all loops of this node know it.
+    /// Caches the script on all loops of this node.
     private func tell(_ script: Script) {
         guard texts.see(script) else { return }
         for other in node.group.loops where other !== loop {
@@ -224,8 +226,8 @@ extension ScriptRunner {
         "scoped-evalsha_ro": "scoped-eval_ro",
     ]
 
-    /// The words of EVAL or its kin for a node that may not know the script: with the text, if this one does and
-    /// `addsText` is set.
+    /// Prepares a script call for a node that may not know the script. With `addsText`, the text replaces the digest if
+    /// this node has it.
     func wordsForPeer(_ list: ArgumentList, addsText: Bool) -> ArgumentList {
         let arguments = list.arguments
         guard let command = Self.commandsWithText[arguments.text(0).lowercased()] else {
@@ -240,14 +242,14 @@ extension ScriptRunner {
 }
 
 extension Command {
-    /// Whether it may change entries: scripts say so only when they run.
+    /// Whether the command may change entries. Whether a script really does is known only when it runs.
     var mayWrite: Bool { flags.contains(.write) || (isScript && !flags.contains(.readonly)) }
 
-    /// Libraries name an empty key for what they do not use.
+    /// Whether this is an empty key, which libraries pass to scripts as a placeholder.
     func isBlank(_ key: Span<UInt8>) -> Bool {
         isScript && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
     }
 
-    /// Why it cannot be done if its keys are in several partitions.
+    /// The error for a call whose keys are in several partitions.
     var crossSlot: CommandError { isScript ? .scriptCrossSlot : .crossSlot }
 }

@@ -40,6 +40,7 @@ struct ScriptScope {
         guard let command = commandsByPlainName[queued.command.name] else {
             preconditionFailure("'\(queued.command.name)' is not a script")
         }
+
         let count = DecimalText(Int64(places.count + (database.isGroup ? 1 : 0)))
         var words = ArgumentList(roomFor: arguments, bytes: DatabaseID.prefixBytes * (places.count + 4), words: 2)
         let name = command.name

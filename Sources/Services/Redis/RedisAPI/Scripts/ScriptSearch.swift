@@ -6,7 +6,7 @@ import RedisCommands
 
 /// Commands about all keys, for a script that reaches the whole database. Unlike `KeySearch`, it never yields the loop.
 struct ScriptSearch {
-    /// Those that hold the database, in the order of their loops.
+    /// The shards that hold the database, in loop order.
     let shards: [CacheShard]
     let database: DatabaseID
     /// Says when the script's time is up. The runner then replaces whatever error the search has thrown.

@@ -25,7 +25,8 @@ package actor ScriptService: NodeService {
 
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
 
-    /// Members that only other nodes may reach: a node that starts gets its links one by one, and one link can fail.
+    /// The members that this node has no link to, but others may: a starting node links up gradually,
+    /// and links can fail.
     private var unlinked: [NodeID] {
         let snapshot = cluster.view.snapshot
         return snapshot.roster.nodes.map(\.id).filter { $0 != snapshot.own.id && links[$0] == nil }
@@ -83,7 +84,7 @@ package actor ScriptService: NodeService {
         }
     }
 
-    /// The script, once all of it is here. Several peers may be sending the same parts.
+    /// Returns the script once all its parts have arrived. Several peers may be sending the same parts.
     private func assemble(_ part: ScriptQuestion.Part) -> Script? {
         let digits = part.digits
         var text = arriving.removeValue(forKey: digits) ?? []
@@ -96,7 +97,7 @@ package actor ScriptService: NodeService {
         return nil
     }
 
-    /// One at a time, until the peer stops answering or the scripts are flushed.
+    /// Sends the scripts one at a time, until the peer stops answering or they are flushed.
     private func sendAll(_ scripts: ArraySlice<Script>, to peer: NodeID) {
         guard let script = scripts.first else { return }
         let digits = script.digits
@@ -134,7 +135,7 @@ package actor ScriptService: NodeService {
         }
     }
 
-    /// Nil: the peer did not answer in time, or does not know the question.
+    /// `completion` gets nil if the peer does not answer in time, or does not know the question.
     private func ask(_ peer: NodeID, _ question: ScriptQuestion, completion: @escaping (Bool?) -> Void) {
         cluster.ask(peer, .scripts, question.bytes) { answer in completion(answer?.first.map { $0 == 1 }) }
     }

@@ -1,14 +1,14 @@
-/// The scripts that one loop knows by name. All loops of a node know the same, but for the moment in which they tell
-/// each other. What SCRIPT LOAD has brought stays until SCRIPT FLUSH; of others the latest are kept.
+/// One loop's script cache. All loops of a node have the same scripts, apart from a brief delay. Scripts from SCRIPT
+/// LOAD stay until SCRIPT FLUSH; the others are evicted oldest first.
 struct ScriptTexts {
     private var scripts: [ScriptName: Script] = [:]
     private var loaded: Set<ScriptName> = []
     private var loadedBytes = 0
-    /// Those that nobody has loaded, the latest last.
+    /// The scripts that were cached without SCRIPT LOAD, oldest first.
     private var seen: [ScriptName] = []
     private var seenBytes = 0
 
-    /// Programs that write values into their scripts make new ones without end.
+    /// The cache needs limits, because programs that embed values in their scripts create new ones endlessly.
     static let seenMax = 500
     static let seenBytesMax = 16 << 20
     static let loadedBytesMax = 64 << 20
@@ -17,7 +17,7 @@ struct ScriptTexts {
 
     var allLoaded: [Script] { loaded.compactMap { scripts[$0] } }
 
-    /// False: it is known already.
+    /// Returns false if the script is already known.
     mutating func see(_ script: Script) -> Bool {
         guard scripts[script.name] == nil else { return false }
         scripts[script.name] = script

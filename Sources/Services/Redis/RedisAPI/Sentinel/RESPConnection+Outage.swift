@@ -6,8 +6,8 @@ import Reactor
 import RedisCommands
 import Replication
 
-// A node that cannot serve lets its clients go. Libraries ask the Sentinels again only when a connection closes. At an
-// error they stay for good, or their workers exit.
+// A node that cannot serve disconnects its clients. Libraries ask the Sentinels again only when a connection closes;
+// after an error reply they stay connected forever, or their workers exit.
 
 extension RESPLoopServer {
     func adopt(hasMajority: Bool) {
@@ -38,10 +38,10 @@ extension RESPConnection {
         leaveIfOutage(error)
     }
 
-    /// Closes the connection in place of the reply that is waited for, or after it.
+    /// If the error signals an outage, closes the connection instead of sending the reply, or just after it.
     func leaveIfOutage(_ error: CommandError) {
         guard followsMaster, isOutage(error) else { return }
-        // Without a majority, the connection was made after the others were closed. Its client learns why.
+        // Without a majority, this client connected after the others were closed, so it gets the error first.
         if server.hasMajority { hangUp() } else { end() }
     }
 

@@ -2,8 +2,8 @@ import Reactor
 
 /// The channels on which Redis Sentinel publishes its events.
 ///
-/// Clients subscribe to several in one command, so every token may subscribe to all of them. They take their password
-/// to an address that they hear there, so only the node itself may publish.
+/// Clients subscribe to several in one command, so every token may subscribe to all of them. Clients send their
+/// password to any address announced there, so only the node itself may publish.
 enum SentinelEvents {
     static let switchMaster = "+switch-master"
     static let masterDown = "+sdown"

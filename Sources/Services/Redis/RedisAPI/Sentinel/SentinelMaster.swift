@@ -8,7 +8,7 @@ struct SentinelMaster: Equatable {
     let host: String
     let port: Int
 
-    /// Nil: the node cannot say, because it has no majority or knows no master with an address in the roster.
+    /// Returns nil if the node has no majority, or knows no master with an address in the roster.
     init?(_ view: ClusterView) {
         guard view.hasMajority, let id = view.partitions.master, let node = view.snapshot.roster[id] else {
             return nil

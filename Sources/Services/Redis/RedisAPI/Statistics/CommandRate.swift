@@ -1,8 +1,8 @@
-/// How many commands a second there were of late, from a count that is looked at once in a while. Used on its loop.
+/// The recent rate of commands per second, from periodic samples of a counter. Used on its loop.
 final class CommandRate: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
-    /// Looks back at most so long and so many samples.
+    /// The rate is averaged over at most this many samples.
     private static let samplesMax = 16
     private var samples: [(time: UInt64, calls: UInt64)] = []
 

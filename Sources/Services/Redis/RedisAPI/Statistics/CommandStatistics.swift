@@ -7,7 +7,7 @@ import RedisCommands
 final class CommandStatistics: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
-    /// Since the start of the node; without calls.
+    /// The counts since the node started. Their `calls` stay zero.
     private(set) var counts: CommandCounts
 
     init(rows: Int) {
@@ -16,13 +16,13 @@ final class CommandStatistics: @unchecked Sendable {
 
     func add(microseconds: UInt64, to row: Int) { counts.rows[row].microseconds &+= microseconds }
 
-    /// A command was run and came to nothing.
+    /// Counts a command that ran and returned an error.
     func countFailure(_ error: CommandError, of row: Int) {
         counts.rows[row].failed &+= 1
         count(error)
     }
 
-    /// A command was not begun; nil: there is no such command.
+    /// Counts a command that was refused before it ran. `row` is nil for an unknown command.
     func countRejection(_ error: CommandError, of row: Int?) {
         if let row { counts.rows[row].rejected &+= 1 }
         count(error)
@@ -37,7 +37,7 @@ struct CommandCounts: Sendable {
         var calls: UInt64 = 0
         /// The total time of the measured calls.
         var microseconds: UInt64 = 0
-        /// Not begun: a wrong number of words, or not allowed.
+        /// Calls that were refused before they ran, for example for their arity or permissions.
         var rejected: UInt64 = 0
         var failed: UInt64 = 0
 
@@ -45,7 +45,7 @@ struct CommandCounts: Sendable {
     }
 
     var rows: [Row]
-    /// The codes are those of `CommandError`: a few.
+    /// Keyed by `CommandError.code`.
     var errors: [String: UInt64] = [:]
 
     init(rows: Int) {

@@ -6,12 +6,11 @@ import Reactor
 import RedisCommands
 import Settings
 
-/// The text of INFO, in the names that Redis has for what there is here. A name that would have nothing behind it is
-/// left out, unless clients stumble without it.
+/// The text of INFO, with Redis' field names. Fields that do not apply to Tribe are omitted unless clients need them.
 struct InfoPage {
     let node: NodeContext
     let readings: [ServerReading]
-    /// The one that the client has selected.
+    /// The client's selected database.
     let database: DatabaseID
     let hasPeers: Bool
 
@@ -70,7 +69,7 @@ extension InfoPage {
         ]
     }
 
-    /// Forty hexadecimal digits, as Redis has them: those of the node's UID, and zeros.
+    /// The node's UID, padded with zeros to Redis' 40 hexadecimal digits.
     private var runID: String {
         let digits = node.identity.uid.text.filter(\.isHexDigit).prefix(40)
         return digits + String(repeating: "0", count: 40 - digits.count)
@@ -109,7 +108,7 @@ extension InfoPage {
         ]
     }
 
-    /// Snapshots count as RDB saves. Nothing counts changes, so any key counts as one.
+    /// Snapshots count as RDB saves. Changes are not counted, so a non-empty cache reports one change.
     private var persistence: [Line] {
         let snapshots = readings[0].snapshots
         let savedAt = snapshots?.time ?? 0

@@ -1,7 +1,6 @@
 import DequeModule
 
-/// How long a loop was away, when that was longer than `latency-monitor-threshold`: what LATENCY shows. Used on its
-/// loop.
+/// A loop's stalls that reached `latency-monitor-threshold`, for LATENCY. Used on its loop.
 final class LatencyLog: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -11,7 +10,7 @@ final class LatencyLog: @unchecked Sendable {
         let milliseconds: UInt64
     }
 
-    /// The oldest first, one for a second.
+    /// At most one sample per second, oldest first.
     private(set) var samples = Deque<Sample>()
     /// The worst since the last reset.
     private(set) var worst: UInt64 = 0
@@ -36,7 +35,7 @@ final class LatencyLog: @unchecked Sendable {
         worst = 0
     }
 
-    /// The samples of several loops as those of one: the worst of each second, the newest `samplesMax` seconds.
+    /// Merges the samples of several loops, keeping the worst of each second and only the newest `samplesMax`.
     static func merged(_ lists: [[Sample]]) -> [Sample] {
         var bySecond: [UInt64: UInt64] = [:]
         for sample in lists.joined() { bySecond[sample.time] = max(bySecond[sample.time] ?? 0, sample.milliseconds) }

@@ -23,7 +23,7 @@ struct RecentRefusals {
         counts[now / Self.minute, default: [:]][Call(name: name, database: database.shown.number), default: 0] += 1
     }
 
-    /// Nil if there were none.
+    /// Returns nil if nothing was refused in the last hour.
     func warning(now: UInt64) -> String? {
         let totals = recent(now: now).values.reduce(into: [Call: Int]()) { $0.merge($1, uniquingKeysWith: +) }
         guard !totals.isEmpty else { return nil }

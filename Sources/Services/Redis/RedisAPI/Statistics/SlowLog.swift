@@ -24,7 +24,7 @@ final class SlowLog: @unchecked Sendable {
 
 /// A command that took long.
 struct SlowLogEntry: Sendable {
-    /// Counted over the node.
+    /// Unique across the node's loops.
     let id: UInt64
     /// Seconds since 1970.
     let time: UInt64

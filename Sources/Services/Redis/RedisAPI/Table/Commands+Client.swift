@@ -100,7 +100,7 @@ enum ClientCommands {
         return .ok
     }
 
-    /// As Redis 7.2 has it: libraries send it without asking which server they talk to.
+    /// Follows Redis 7.2. Libraries send this command without checking the server's version.
     static let setInfo: LocalHandler = { context, arguments throws(CommandError) in
         let session = try context.session()
         if arguments.has("lib-name", at: 2) {

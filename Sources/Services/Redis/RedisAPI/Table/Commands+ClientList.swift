@@ -44,6 +44,7 @@ extension ClientCommands {
                 throw CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL")
             }
         }
+
         let time = try arguments.integer(2, CommandError("ERR timeout is not an integer or out of range"))
         guard time >= 0 else { throw CommandError("ERR timeout is negative") }
         return (holdsAll, UInt64(min(time, ClientPause.timeMax)))
@@ -55,11 +56,11 @@ extension ClientCommands {
     }
 }
 
-/// Which connections CLIENT LIST or CLIENT KILL means.
+/// Selects the connections for CLIENT LIST or CLIENT KILL.
 struct ClientFilter: Sendable {
     enum Kind: Sendable {
         case normal, pubsub
-        /// Redis knows them; here there are none.
+        /// Valid types in Redis, which match no connection here.
         case master, replica
     }
 
@@ -73,7 +74,7 @@ struct ClientFilter: Sendable {
     /// Only connections that are at least so many seconds old.
     var ageMin: UInt64 = 0
     var skipsCaller = false
-    /// This one is not meant; 0: none.
+    /// The id of a client to skip, or 0 for none.
     var excluded: UInt64 = 0
 
     /// `CLIENT LIST [TYPE type | ID id …]`

@@ -4,9 +4,8 @@ import Reactor
 import RedisCommands
 import Web
 
-// A node answers for every key, so a client that knows about clusters is told that the node which it asks has all
-// slots: it needs no redirect. The others are its replicas, to which a client turns when the node is gone: there it is
-// told the same of them.
+// Every node serves every key, so it tells cluster clients that it owns all slots, and they need no redirects. It lists
+// the other nodes as its replicas. If it fails, clients turn to one of those, which claims all slots in turn.
 
 extension CommandTable {
     static let clusterCommands: [Command] = [
@@ -101,11 +100,11 @@ enum ClusterCommands {
     private static func view(_ context: CommandContext) -> ClusterView { LoopParts.of(context.loop).cluster.view }
 }
 
-/// A node as Redis Cluster names one.
+/// A node, described in Redis Cluster's terms.
 struct ClusterNode {
-    /// 40 hexadecimal digits: those of its UID, and zeros.
+    /// The node's UID, padded with zeros to 40 hexadecimal digits.
     let id: String
-    /// Empty: where the client already is.
+    /// If empty, the client uses the host that it is already connected to.
     let host: String
     let port: Int
     let peerPort: Int
@@ -113,13 +112,13 @@ struct ClusterNode {
     let state: MemberState
     let isOwn: Bool
 
-    /// This one, which `view` always has unless it was removed; then it still answers.
+    /// This node. It is described even after its removal from the cluster, since it still answers.
     static func own(_ view: ClusterView) -> ClusterNode {
         let own = view.snapshot.own
         return ClusterNode(own, .alive, isOwn: true, view)
     }
 
-    /// This one and those that were heard of.
+    /// This node, then all members whose identity is known.
     static func all(_ view: ClusterView) -> [ClusterNode] {
         [own(view)]
             + view.snapshot.members.compactMap { member in
@@ -128,7 +127,7 @@ struct ClusterNode {
             }
     }
 
-    /// This one, then those that a client can turn to instead.
+    /// This node, then the nodes that a client can fail over to.
     static func serving(_ view: ClusterView) -> [ClusterNode] {
         all(view).filter { $0.isOwn || ($0.state == .alive && !$0.host.isEmpty && $0.port != 0) }
     }
@@ -137,7 +136,7 @@ struct ClusterNode {
         id = Self.id(of: identity.uid)
         let (listens, port) = Self.split(view.addresses(of: identity.id).resp)
         let node = view.snapshot.roster[identity.id]
-        // Where it listens on all addresses, the roster says which of them is its own; without one the client knows.
+        // For a wildcard address, use the roster's host. Without one, the client keeps the host that it dialled.
         let isAnywhere = listens == "0.0.0.0" || listens == "::"
         let named = node.flatMap { $0.resp == 0 ? nil : $0.host } ?? ""
         host = isAnywhere ? named : listens
@@ -155,8 +154,8 @@ struct ClusterNode {
         return (String(address[..<end].drop { $0 == "[" }.prefix { $0 != "]" }), Int(address[end...].dropFirst()) ?? 0)
     }
 
-    /// As CLUSTER NODES has it: id, address, flags, primary, ping, pong, epoch, link, slots. `primary`: the id of this
-    /// node, whose replicas the others are.
+    /// A line of CLUSTER NODES: id, address, flags, primary, ping, pong, epoch, link, slots. `primary` is the id of the
+    /// answering node; all others are listed as its replicas.
     func line(primary: String) -> String {
         let flags =
             switch state {

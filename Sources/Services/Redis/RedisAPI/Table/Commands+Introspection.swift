@@ -51,7 +51,7 @@ extension CommandTable {
     ]
 }
 
-/// `COMMAND`: what the table says, in the shapes of Redis 7.
+/// `COMMAND`: describes the command table in Redis 7's format.
 enum IntrospectionCommands {
     /// The commands that this node offers.
     static func offered(_ context: CommandContext) -> [Command] {
@@ -62,7 +62,7 @@ enum IntrospectionCommands {
         context.node.settings.isDevelopment || !command.flags.contains(.devOnly)
     }
 
-    /// The command or subcommand with this name, in any case.
+    /// Returns the command or subcommand with this name, ignoring case.
     private static func named(_ name: Span<UInt8>, _ context: CommandContext) -> Command? {
         let text = String(copying: name).lowercased()
         let parts = text.split(separator: "|", maxSplits: 1, omittingEmptySubsequences: false)
@@ -92,14 +92,14 @@ enum IntrospectionCommands {
         .array(commands.filter(isWanted).map { .text($0.name) })
     }
 
-    /// Each may be asked for once: what is said of one is far longer than its name.
+    /// Limits the names to the number of commands, because a description is far longer than its name.
     private static func checkNames(_ arguments: Arguments) throws(CommandError) {
         guard arguments.count - 2 <= CommandTable.shared.rows.count else {
             throw CommandError("ERR more names than there are commands")
         }
     }
 
-    /// One entry for each name; null for one that there is not.
+    /// Returns one entry per name, which is null for an unknown command.
     static let info: LocalHandler = { context, arguments throws(CommandError) in
         guard arguments.count > 2 else { return .array(offered(context).map(\.description)) }
         try checkNames(arguments)
@@ -110,7 +110,7 @@ enum IntrospectionCommands {
         return .array(items)
     }
 
-    /// Names that there are not are left out.
+    /// Unknown names are left out.
     static let docs: LocalHandler = { context, arguments throws(CommandError) in
         guard arguments.count > 2 else { return .map(offered(context).flatMap(\.documentation)) }
         try checkNames(arguments)
@@ -158,6 +158,7 @@ enum IntrospectionCommands {
             guard let found = command.subcommands.first(where: { $0.name == name }) else { throw invalid }
             command = found
         }
+
         guard !command.keys.isNone else { throw CommandError("ERR The command has no key arguments") }
         guard command.takes(arguments.count) else {
             throw CommandError("ERR Invalid number of arguments specified for command")

@@ -1,7 +1,7 @@
 import RedisCommands
 
 extension Command {
-    /// As COMMAND INFO describes it: ten fields.
+    /// The ten fields that COMMAND INFO returns.
     var description: Reply {
         let fixed = keys.fixedPart
         return .array([
@@ -20,7 +20,7 @@ extension Command {
         return names
     }
 
-    /// As COMMAND DOCS documents it: its name and a map.
+    /// The name and map that COMMAND DOCS returns.
     var documentation: [Reply] {
         var fields: [Reply] = [
             .text("summary"), .text(summary), .text("since"), .text(since), .text("group"), .text(group.rawValue),
@@ -32,7 +32,7 @@ extension Command {
 }
 
 extension KeyUse {
-    /// Where the keys begin and how they go on.
+    /// The key specification: where the keys begin, and how to find the rest.
     fileprivate func description(in command: Command) -> Reply {
         let (begin, find) = specification(in: command)
         return .map([

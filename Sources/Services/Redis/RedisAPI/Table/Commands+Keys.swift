@@ -1,7 +1,7 @@
 import RedisCommands
 
-/// Commands about keys whatever stands under them. What concerns their expiry is in `Commands+KeysExpiry`, what looks
-/// inside in `Commands+KeysInspection`, and what concerns all keys at once in `Commands+Keyspace`.
+/// Commands on keys of any type. See `Commands+KeysExpiry` for expiry, `Commands+KeysInspection` for OBJECT and MEMORY,
+/// and `Commands+Keyspace` for commands on all keys.
 extension CommandTable {
     static let keyCommands: [Command] = [
         Command(

@@ -6,9 +6,9 @@ import Reactor
 import RedisCommands
 import Web
 
-/// Commands about all keys at once, of this node or of all nodes. They ask every loop or partition, one after the other
-/// or many together, in steps that hold none for long; so, other than in Redis, they are no snapshot: what is written
-/// meanwhile may be seen or not. With a partition that nobody answers for they fail: no answer is silently incomplete.
+/// Commands on all keys of the node or cluster. They visit every loop or partition in short steps, so unlike in Redis
+/// they see no snapshot: concurrent writes may or may not show. They fail if a partition is unavailable, so that no
+/// reply is silently incomplete.
 extension CommandTable {
     static let keyspaceCommands: [Command] = [
         Command(
@@ -50,7 +50,7 @@ enum KeyspaceCommands {
         filter.permitted = context.caller.patterns
         filter.setPattern(list.arguments[1])
         let walk = context.node.walk(home: context.loop, in: context.database, isReserved: context.isInTransaction)
-        // One byte more tells what fits from what does not.
+        // The extra byte distinguishes a reply that just fits from one that is too large.
         let search = try await KeySearch(walk, filter, KeySearch.Limits(bytes: keysBytesMax + 1))
         guard search.byteCount <= keysBytesMax else { throw tooManyKeys }
         return .array(search.keys)
@@ -113,19 +113,19 @@ struct ScanRequest {
         }
     }
 
-    /// A call ends after so many steps though it has not looked at `count` entries: each looks at thousands of slots,
-    /// so this takes many entries that have expired.
+    /// A call ends after this many steps even if it has seen fewer than `count` entries. Each step covers thousands of
+    /// slots, so that happens only if many entries have expired.
     func stepsMax(loops: Int) -> Int { loops + 16 + count / 64 }
 }
 
 extension KeyspacePosition {
-    /// The bits of a partition stand above those of a hash.
+    /// A cursor holds the partition above this many bits of hash.
     private static let hashBits: UInt64 = 32
 
-    /// The partition names the loop; zero is the start, to which no walk comes back.
+    /// The cursor for SCAN. The partition determines the loop. Zero is the start, which a walk never returns to.
     var scanCursor: UInt64 { UInt64(max(cursor.partition, loop)) << Self.hashBits | UInt64(cursor.hash) }
 
-    /// Any number is one: what is above the bits that we use is not looked at.
+    /// Every number is a valid cursor: unused high bits are ignored.
     init(scanCursor number: UInt64, loops: Int) {
         let partition = Int(number >> Self.hashBits % UInt64(PartitionID.count))
         let cursor = ScanCursor(partition: partition, hash: UInt32(truncatingIfNeeded: number))

@@ -75,7 +75,7 @@ private enum SentinelCommands {
 }
 
 extension CommandError {
-    /// A connection is closed in its place: node-redis and Lettuce believe the first Sentinel that answers at all.
+    /// The connection is closed instead of sending this: node-redis and Lettuce trust the first Sentinel that answers.
     static let noMaster = CommandError("ERR This node has no majority, or knows no master yet: ask another")
 }
 
@@ -96,13 +96,14 @@ private struct Sentinel {
         others = ClusterNode.serving(view).filter { !$0.isOwn }
         guard view.snapshot.roster.nodes.map(\.id) != [view.snapshot.own.id] else {
             let own = ClusterNode.own(view)
-            // Unlike cluster clients, these do not take an empty host for the one that they have dialled.
+            // Unlike cluster clients, Sentinel clients do not treat an empty host as the one that they dialled.
             let host = own.host.isEmpty ? ClusterNode.split(context.client?.localAddress ?? "").host : own.host
             address = SentinelMaster(host: host, port: own.port)
             runID = own.id
             isUp = NodeReadiness(context.node, view).isReady
             return
         }
+
         guard let master = SentinelMaster(view) else { throw .noMaster }
         let identity = view.snapshot.members.first { $0.id == view.partitions.master }?.identity
         address = master

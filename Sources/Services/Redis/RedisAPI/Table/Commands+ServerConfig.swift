@@ -53,7 +53,7 @@ enum ConfigCommands {
     /// Each pattern of a CONFIG GET is compiled and tried on every parameter, while the loop serves nobody else.
     static let patternsMax = 256
 
-    /// `CONFIG GET pattern …`: names and values, each name once; a name without wildcards as the client wrote it.
+    /// `CONFIG GET pattern …`: returns each matching name once, with its value. Exact names keep the client's spelling.
     static let get: LocalHandler = { context, arguments throws(CommandError) in
         guard arguments.count - 2 <= patternsMax else {
             throw CommandError("ERR CONFIG GET takes at most \(patternsMax) patterns")
@@ -81,6 +81,7 @@ enum ConfigCommands {
             if let change = try parameter.change(context.node, value) { changes.append(change) }
             if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
         }
+
         if let events {
             let keyEvents = context.node.redis.keyEvents
             let author = context.caller.userName
@@ -89,6 +90,7 @@ enum ConfigCommands {
                 throw registryFull
             }
         }
+
         for change in changes { change(context.node) }
         _ = await context.node.group.gather { LoopRedis.of($0).resp.adoptSettings() }
         return .ok

@@ -61,7 +61,7 @@ extension CommandTable {
 }
 
 extension ServerCommands {
-    /// Seconds since 1970, and the microseconds of the present one.
+    /// Returns the seconds since 1970, and the microseconds within the current second.
     static let time: LocalHandler = { _, _ in
         let now = WallClock.microseconds
         return .array([.text("\(now / 1_000_000)"), .text("\(now % 1_000_000)")])
@@ -73,7 +73,7 @@ extension ServerCommands {
 enum SlowLogCommands {
     private static let countDefault: Int64 = 10
 
-    /// `SLOWLOG GET [count]`: the newest first; -1: all.
+    /// `SLOWLOG GET [count]`: returns the newest entries first. A count of -1 returns all.
     static let get: StepsHandler = { context, list in
         guard list.count <= 3 else { throw CommandError.wrongWords(list.arguments, of: "SLOWLOG") }
         let error = CommandError("ERR count should be greater than or equal to -1")
@@ -84,10 +84,10 @@ enum SlowLogCommands {
 
     static let length: StepsHandler = { context, _ in .integer(await gather(context).count) }
 
-    /// The newest entries of all loops, as many as are kept, the newest first.
+    /// Returns up to `slowlog-max-len` entries from all loops, newest first.
     private static func gather(_ context: CommandContext) async -> [SlowLogEntry] {
-        // Not `Array(entries)`, which writes to the one empty array of the process if there are none: a data race to
-        // ThreadSanitizer.
+        // Avoids `Array(entries)`: without entries it writes to the shared empty array, which ThreadSanitizer reports
+        // as a data race.
         let found = await context.node.group.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
         return Array(found.joined().sorted { $0.id > $1.id }.prefix(context.node.live.slowLogLength))
     }
@@ -130,7 +130,7 @@ enum LatencyCommands {
             })
     }
 
-    /// `LATENCY RESET [event …]`: how many events had something to forget.
+    /// `LATENCY RESET [event …]`: returns the number of events that had samples.
     static let reset: StepsHandler = { context, list in
         let names = (2..<list.count).map { list.arguments.text($0) }
         guard names.isEmpty || names.contains(LatencyLog.event) else { return .integer(0) }
@@ -147,7 +147,7 @@ enum LatencyCommands {
 
 /// `DEBUG`, which only `tribe dev` has.
 enum DebugCommands {
-    /// Seconds that a client may ask to sleep, and clients of one loop that sleep.
+    /// The longest sleep in seconds, and the maximum number of sleeping clients per loop.
     static let sleepMax = 600.0
     static let sleepersMax = 1_000
 

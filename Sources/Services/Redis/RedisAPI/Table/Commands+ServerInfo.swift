@@ -16,7 +16,7 @@ enum ServerCommands {
     }
 }
 
-/// Sections of INFO, in the order in which they stand.
+/// The sections of INFO, in output order.
 enum InfoSection: String, CaseIterable {
     case server, clients, memory, persistence, stats, replication, cpu, modules, commandstats, errorstats, cluster
     case keyspace
@@ -31,7 +31,7 @@ enum InfoSection: String, CaseIterable {
     /// Shown only if it is asked for.
     private var isOnDemand: Bool { self == .commandstats }
 
-    /// Names that nobody knows choose nothing, as with Redis.
+    /// Unknown names are ignored, as in Redis.
     static func chosen(_ names: [String]) -> [InfoSection] {
         let names = names.isEmpty ? ["default"] : names
         return allCases.filter { section in

@@ -3,10 +3,10 @@ import Reactor
 import RedisCommands
 import Web
 
-// From replies to answers.
+// Converts Redis replies to HTTP responses.
 
 extension UpstashFront {
-    /// Answers one command, if anybody still waits for that.
+    /// Answers one command, if the client is still waiting.
     func answer(_ exchange: HTTPExchange, _ reply: Reply, _ format: UpstashFormat) {
         guard exchange.isAnswerable else { return }
         if case .error(let error) = reply { return answerError(exchange, error) }
@@ -38,7 +38,7 @@ extension UpstashFront {
         }
     }
 
-    /// Answers GET: in base64, which most clients ask for, straight from the table into the output.
+    /// Answers GET. In base64, which most clients ask for, a short value goes straight from the table to the output.
     func answerValue(of key: Span<UInt8>, _ exchange: HTTPExchange, _ format: UpstashFormat) {
         let isHit = executor.keyspace.show(key) { entry in
             guard !entry.isStructure else { return answerError(exchange, .wrongType) }
@@ -123,8 +123,8 @@ extension UpstashFront {
         response.jsonHeaders()
     }
 
-    /// On one node every request sees all that was written before it, so a token that comes back asks for nothing: it
-    /// only has to be another one after each write.
+    /// On one node every request sees all earlier writes, so tokens that clients send back are ignored. A token only
+    /// has to change after each write.
     func addSyncToken(to response: borrowing HTTPResponse) {
         response.header("Upstash-Sync-Token") { output in
             output.append(syncTokenPrefix)
@@ -134,7 +134,7 @@ extension UpstashFront {
 }
 
 extension Reply {
-    /// Bytes that it holds, about.
+    /// The reply's approximate size in bytes.
     var weight: Int {
         let own = 16
         switch self {
@@ -166,7 +166,7 @@ extension JSONWriter {
         }
     }
 
-    /// In the shapes of RESP2: a double is a string, a map the array of its keys and values.
+    /// Uses RESP2's types: a double becomes a string, and a map a flat array of keys and values.
     private mutating func write(_ reply: Reply, isBase64: Bool) {
         switch reply {
         case .ok: string("OK".utf8.span, isBase64: isBase64)
@@ -189,7 +189,7 @@ extension JSONWriter {
         }
     }
 
-    /// Bytes as text, each that begins no character as U+FFFD, or as base64.
+    /// Writes bytes as base64, or as text with U+FFFD in place of invalid UTF-8.
     mutating func string(_ bytes: Span<UInt8>, isBase64: Bool) {
         if isBase64 { string(base64Of: bytes) } else { string(utf8: bytes) }
     }

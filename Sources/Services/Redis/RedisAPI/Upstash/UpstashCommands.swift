@@ -15,8 +15,8 @@ extension UpstashFront {
         case later(Command)
     }
 
-    /// Runs a command if this loop can do so at once. `isBehindWrites`: those of its request that are under way may
-    /// change what it is about.
+    /// Runs a command if this loop can do so at once. `isBehindWrites` means that earlier writes of the same request
+    /// are in flight, and may change its keys.
     func step(_ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID, isBehindWrites: Bool = false)
         -> Step
     {
@@ -36,7 +36,7 @@ extension UpstashFront {
         }
     }
 
-    /// Shows a command to those who monitor.
+    /// Shows a command to all monitors.
     func show(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID) {
         guard executor.redis.pubsub.hasMonitors else { return }
         let address = exchange.peerAddress?.description ?? ""
@@ -52,7 +52,7 @@ extension UpstashFront {
         return executor.coordinator.mayRead(executor.shard.partition(of: key))
     }
 
-    /// The command that `arguments` call, if it can be had here and takes so many words.
+    /// Returns the command that `arguments` call. Throws if this front does not offer it, or the call is invalid.
     func resolve(_ arguments: Arguments, in database: DatabaseID) throws(CommandError) -> Command {
         guard arguments.count > 0 else { throw .emptyCommand }
         guard let place = executor.table.place(of: arguments[0]), isOffered[place] else {
@@ -64,19 +64,20 @@ extension UpstashFront {
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {
             throw .stringTooLong
         }
+
         guard (command.target(of: arguments) ?? database.shown) == database.shown else { throw .noSuchDatabase }
         if let refusal = executor.refusal(of: command, arguments, in: database) { throw refusal }
         executor.noteIfClusterWouldRefuse(command, arguments, in: database)
         return command
     }
 
-    /// Commands about a connection are not, since none outlives the request. A blocking command gets one try.
+    /// Connection commands are not offered, since no session outlives its request. A blocking command gets one try.
     static func isOffered(_ command: Command) -> Bool {
         if case .control = command.handler { return false }
         return command.flags.isDisjoint(with: [.connection, .noREST])
     }
 
-    /// A write makes the sync tokens from now on new ones.
+    /// Records a command's refusal, if any, and advances the sync token after a write.
     @inline(__always)
     func noteDone(_ command: Command, _ reply: Reply, in database: DatabaseID) {
         if case .error(let error) = reply { executor.noteRefusal(error, of: command, in: database) }

@@ -5,12 +5,11 @@ import Reactor
 import RedisCommands
 import Web
 
-/// One client that is sent events: what it subscribed, or every command of the node.
+/// An event stream to one client, for its subscriptions or for MONITOR.
 ///
-/// An event is one line of data, as Upstash writes it: `data: message,chat,hello`. Messages are sent as the bytes that
-/// they are; only a line break within one begins another line of data, since it would end the event (HTML Living
-/// Standard §9.2). What a client leaves unread is bounded by a `PushOutput`, as for the Redis protocol. Used on its
-/// loop.
+/// An event is one data line in Upstash's format: `data: message,chat,hello`. Messages are sent verbatim, except that a
+/// line break starts another data line, since it would end the event (HTML Living Standard §9.2). A `PushOutput` limits
+/// unread output, as for the Redis protocol. Used on its loop.
 final class UpstashEvents: Subscriber, CommandMonitor {
     let subscriberID: SubscriberID
     /// The client that receives the stream, and the command that opened it.
@@ -24,7 +23,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
     private var output: PushOutput?
     private var isEnded = false
 
-    /// `command`: what was asked for, with its words.
+    /// `command` and `words` are the call that opens the stream.
     init(front: UpstashFront, _ command: Command, _ words: ArgumentList, _ caller: Caller) {
         self.front = front
         self.command = command
@@ -34,13 +33,13 @@ final class UpstashEvents: Subscriber, CommandMonitor {
         subscriberID = SubscriberID(rawValue: front.executor.redis.makeClientID())
     }
 
-    /// Whether `caller` may have what is sent here.
+    /// Whether `caller` may receive this stream.
     func isPermitted(to caller: Caller) -> Bool {
         let words = words
         return caller.refusal(of: command, words.arguments, in: .zero) == nil
     }
 
-    /// Begins the answer to `exchange`, which ends with its client.
+    /// Starts the response, which lasts until the client leaves.
     func open(_ exchange: HTTPExchange) {
         exchange.endWithClient { [self] in end() }
         let response = exchange.respond(.ok)
@@ -52,7 +51,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
         if let connection = stream.connection { output = hub.openOutput(subscriberID, connection) }
     }
 
-    /// The client is gone, or is to be sent nothing more.
+    /// Ends the stream and its subscriptions.
     func end() {
         guard !isEnded else { return }
         isEnded = true
@@ -69,7 +68,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
 
     // MARK: Events
 
-    /// `count`: how many it had subscribed then.
+    /// `count` is the client's number of subscriptions after this one was added.
     func confirm(_ word: StaticString, _ name: [UInt8], _ count: Int) {
         var event = UpstashEvent(word)
         event.append(field: name.span)
@@ -112,7 +111,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
 struct UpstashEvent {
     private var text: [UInt8] = Array("data: ".utf8)
 
-    /// `word`: what it begins with.
+    /// `word` is the event's first field.
     init(_ word: StaticString) {
         text += Array(word.description.utf8)
     }
@@ -129,7 +128,7 @@ struct UpstashEvent {
             switch bytes[index] {
             case 0x0D:
                 text += Self.lineBreak
-                // A pair is one end of a line.
+                // CRLF counts as one line break.
                 if index + 1 < bytes.count, bytes[index + 1] == 0x0A { index += 1 }
             case 0x0A:
                 text += Self.lineBreak
@@ -148,7 +147,7 @@ struct UpstashEvent {
 // MARK: - The streams of a loop
 
 extension UpstashFront {
-    /// Answers a path that asks for events. False: it is another command, or asks for another type.
+    /// Handles a request for an event stream. Returns false for other commands, or if the client accepts no stream.
     func openEvents(_ exchange: HTTPExchange) throws(CommandError) -> Bool {
         let head = exchange.head
         guard head.method != .head, accepts(head, "text/event-stream"),
@@ -160,6 +159,7 @@ extension UpstashFront {
             answerError(exchange, HTTPStatus(503), "ERR the node is stopping") { $0.headers("Retry-After: 1\r\n") }
             return true
         }
+
         switch control {
         case .subscribe: try subscribe(exchange, command, "subscribe", .channel)
         case .psubscribe: try subscribe(exchange, command, "psubscribe", .pattern)
@@ -219,12 +219,12 @@ extension UpstashFront {
         heartbeat = nil
     }
 
-    /// The node stops: nobody is to wait for streams that have no end.
+    /// Ends all streams when the node stops, since they would otherwise hold up the drain.
     func endEvents() {
         for events in Array(streams.values) { events.end() }
     }
 
-    /// A stream for who asks for it, if he may. The words of the path are then those of the reader.
+    /// Creates a stream, or throws if the caller lacks permission. Leaves the path's words in `reader`.
     private func makeEvents(_ exchange: HTTPExchange, _ command: Command) throws(CommandError) -> UpstashEvents {
         let head = exchange.head
         try reader.readSegments(head.commandPath)

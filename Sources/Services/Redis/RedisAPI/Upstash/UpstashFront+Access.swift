@@ -10,8 +10,8 @@ extension UpstashFront {
     /// The caller of an admitted request.
     func caller(of exchange: HTTPExchange) -> Caller { access.caller(of: exchange) }
 
-    /// Whether the token in `Authorization` or `?_token=` is a right one, one use of which is taken; false after having
-    /// answered that not. A request that was admitted by its head is not looked at again.
+    /// Checks the token in `Authorization` or `?_token=`, and charges its rate limit. Responds and returns false if
+    /// either fails. A request that was already admitted by its head is not checked again.
     func isAuthorized(_ exchange: HTTPExchange) -> Bool {
         guard !access.isUnguarded else { return true }
         if case .token = access.caller(of: exchange) { return true }
@@ -54,14 +54,13 @@ extension UpstashFront {
         return nil
     }
 
-    /// One use more of the caller's token, for a command behind the first of a request. Not nil: it is used up.
+    /// Charges the token's rate limit for a command after a request's first. Returns an error if the limit is used up.
     func charge(_ exchange: HTTPExchange) -> CommandError? {
         guard !access.isUnguarded else { return nil }
         return caller(of: exchange).take(now: EventLoop.nanoseconds).map { .rateLimited($0) }
     }
 
-    /// Another table of tokens is in force: streams end whose tokens are not valid any more, or may no longer have what
-    /// they are sent.
+    /// After the tokens have changed, ends the streams whose token is invalid or no longer permits them.
     func reviewStreams() {
         for events in Array(streams.values) {
             let renewed = access.renewed(events.caller)

@@ -13,19 +13,19 @@ import Web
 /// write; and every error is `{"error":"…"}`. So `APIService` calls it before applying the rules of the other routes,
 /// for every request that the route table assigns to it or does not know.
 ///
-/// A command whose keys are on this loop is answered within the call, from buffers that are used again and again. Every
-/// other one keeps the exchange, which stays on its loop, and is run by the executor.
+/// A command whose keys are on this loop is answered synchronously, using reusable buffers. The executor runs all
+/// others, while the exchange stays on its loop.
 final class UpstashFront: HTTPFallback, @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
     let executor: CommandExecutor
     let access: LoopAccess
-    /// By the place of a command in the table: whether it can be had here.
+    /// Whether this front offers each command, by table index.
     let isOffered: [Bool]
     var reader: UpstashReader
-    /// Writes one answer after the other.
+    /// Reused for every response.
     var writer = JSONWriter()
-    /// The clients that are sent events, and what keeps their connections from looking idle.
+    /// The open event streams, and the timer that keeps their connections from looking idle.
     var streams: [SubscriberID: UpstashEvents] = [:]
     var heartbeat: LoopTimer?
     /// The prefix of this node's sync tokens.
@@ -42,17 +42,17 @@ final class UpstashFront: HTTPFallback, @unchecked Sendable {
 
     var node: NodeContext { executor.node }
 
-    /// Bytes of strings in one answer: as many as a client of the Redis protocol may leave unread, or one value.
+    /// The size limit of a response's strings: a Redis client's limit on unread output, or one value if that is larger.
     var answerMax: Int { max(node.live.outputMax, executor.cache.account.valueMax) + UpstashLimits.uncharged }
 }
 
-/// The forms of a request, but for those of the events, which are paths.
+/// The forms of a request. Event streams use `path`.
 enum UpstashForm: Sendable {
     /// `POST /` with one command as a JSON array.
     case command
-    /// `/pipeline` with an array of commands: one after the other.
+    /// `/pipeline` with an array of commands, which run in order.
     case pipeline
-    /// `/multi-exec` with an array of commands: as one.
+    /// `/multi-exec` with an array of commands, which run as a transaction.
     case transaction
     /// `/{command}/{argument}/…`
     case path
@@ -61,11 +61,11 @@ enum UpstashForm: Sendable {
 enum UpstashLimits {
     /// Commands of a pipeline or transaction.
     static let commandsMax = 100_000
-    /// So many commands of a pipeline are run before others on the loop have their turn.
+    /// A pipeline yields the loop after this many commands.
     static let commandsPerTurnMax = 1_000
-    /// And for so long, nanoseconds.
+    /// A pipeline also yields after this many nanoseconds.
     static let turnMax: UInt64 = 1_000_000
-    /// So many of a pipeline, at most, are under way at other loops and nodes.
+    /// The maximum number of a pipeline's commands in flight at other loops and nodes.
     static let commandsUnderWayMax = 128
     /// A word from this size on is stored without another copy.
     static let blobMin = 16 << 10
@@ -73,9 +73,9 @@ enum UpstashLimits {
     static let uncharged = 64 << 10
     /// A rendering buffer larger than this is not kept for the next answer.
     static let bufferKeptMax = 256 << 10
-    /// Between two comments in a stream of events, in milliseconds.
+    /// Milliseconds between the keepalive comments of an event stream.
     static let heartbeatInterval: UInt64 = 15_000
-    /// The settings of `upstashBodyMax` end here: a value's length.
+    /// The highest allowed `upstashBodyMax`, which is the size of the largest possible value.
     static let bodyMaxCeiling = NodeSettings.valueMaxCeiling
 }
 
@@ -86,10 +86,10 @@ extension UpstashFront {
 
     func claims(path: Span<UInt8>) -> Bool { form(ofPath: path) != nil }
 
-    /// The form of a request that is this front's. Its only path without a first segment is `POST /`.
+    /// Classifies a request for this front. Its only path without a first segment is `POST /`.
     private func form(of head: HTTPRequestHead) -> UpstashForm { form(ofPath: head.path) ?? .command }
 
-    /// The form of a request by a path that no other route has; nil: it is not this front's.
+    /// Classifies a path that no other route matches. Returns nil if it does not belong to this front.
     private func form(ofPath path: Span<UInt8>) -> UpstashForm? {
         let start = UpstashPath.prefixCount(of: path)
         guard start > 0 else { return form(ofCommandPath: path) }
@@ -107,8 +107,7 @@ extension UpstashFront {
         return executor.table.place(of: first) == nil ? nil : .path
     }
 
-    /// False after having answered that this request may not be made: by its method, by a page of another origin, or
-    /// without a right token.
+    /// Checks the request's method, origin and token. Responds with an error and returns false if it is not allowed.
     func admits(_ exchange: HTTPExchange, hosts: [String]) -> Bool {
         let head = exchange.head
         guard head.method != .options else { return refuseMethod(exchange) }
@@ -135,7 +134,7 @@ extension UpstashFront {
         return false
     }
 
-    /// Whether the command that a path begins with changes nothing and, as no script can promise, takes little time.
+    /// Whether the path's command is read-only. Scripts never count, because they may run for long.
     private func isReadOnly(_ head: HTTPRequestHead) -> Bool {
         guard let place = executor.table.place(of: head.firstSegment) else { return false }
         return executor.table.plans[place].has(.readonly) && !executor.table.commands[place].isScript
@@ -169,7 +168,7 @@ extension UpstashFront {
         }
     }
 
-    /// The database that the URL names, or else the caller's token.
+    /// The database that the URL names, or else the default of the caller's token.
     private func database(of exchange: HTTPExchange) throws(CommandError) -> DatabaseID {
         let head = exchange.head
         return executor.node.live.database(try UpstashPath.database(in: head.path) ?? caller(of: exchange).database)
@@ -187,6 +186,7 @@ extension UpstashFront {
         {
             return answerValue(of: arguments[1], exchange, format)
         }
+
         switch step(arguments, exchange, in: database) {
         case .reply(let reply):
             answer(exchange, reply, format)
@@ -198,7 +198,7 @@ extension UpstashFront {
         }
     }
 
-    /// Runs all of `batch` as one.
+    /// Runs `batch` as a transaction.
     private func runTransaction(
         _ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID
     ) {
@@ -217,6 +217,7 @@ extension UpstashFront {
                 return answerError(exchange, error.isRefusalOfAccess ? error : .aborted(because: error))
             }
         }
+
         let queued = commands
         let requester = Requester(caller: caller, database: database)
         executor.transact(queued, [], requester) { [self] outcome, _ in
@@ -224,7 +225,7 @@ extension UpstashFront {
             case .done(let replies, _):
                 for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
-                // A transaction is answered in JSON, whatever was asked: so say Upstash's documents.
+                // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
                 answer(exchange, list: replies, format == .resp2 ? .text : format)
             case .refused(let error): answerError(exchange, error)
             case .watchedKeyChanged: preconditionFailure("no key was watched")

@@ -3,16 +3,14 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// The commands of one pipeline request, in their order.
+/// Runs the commands of one pipeline request.
 ///
-/// Commands about one key each are under way at the same time, as those of a connection of the Redis protocol are; for
-/// one key they keep their order. Consecutive scripts are under way together if they can share no key, and go to a
-/// durable group as one batch. Every other command that is not answered at once waits for those before it, and those
-/// behind it wait for it.
+/// Single-key commands run concurrently, as on a Redis connection, but stay in order for each key. Consecutive scripts
+/// run concurrently if they cannot share a key, and go to a durable database as one batch. Any other command that
+/// cannot be answered at once runs alone.
 ///
-/// Not atomic: others have their turn in between whenever a command has to ask another loop, and after each
-/// `commandsPerTurnMax`. It goes on when its client is gone, as commands do that have been sent by the Redis protocol.
-/// Used on its loop.
+/// A pipeline is not atomic: other clients run whenever a command needs another loop, and after every
+/// `commandsPerTurnMax` commands. It continues if its client leaves, as over the Redis protocol. Used on its loop.
 final class UpstashPipeline: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -26,13 +24,13 @@ final class UpstashPipeline: @unchecked Sendable {
     /// The total size of the replies.
     private var weight = 0
     private var underWay = 0
-    /// Among those under way there may be a write.
+    /// A write may be in flight.
     private var hasWritesUnderWay = false
-    /// One is under way that those behind it wait for.
+    /// A running command is holding up later ones.
     private var isBarred = false
-    /// The hash tags of the scripts that were begun since nothing was under way.
+    /// The hash tags of the scripts that have started since the pipeline was last idle.
     private var scriptTags: Set<[UInt8]> = []
-    /// Scripts for a durable group that count as under way, and leave at the end of `goOn`.
+    /// Scripts for a durable database. They count as in flight, and are sent at the end of `goOn`.
     private var gathered: [(script: QueuedCommand, number: Int)] = []
     private var window = ScriptWindow()
     /// The next step is taken when a reply comes.
@@ -73,7 +71,7 @@ final class UpstashPipeline: @unchecked Sendable {
         front.executor.loop.execute { [self] in goOn() }
     }
 
-    /// With which others a command may be under way.
+    /// Decides which other commands may be in flight together with a command.
     private enum Way {
         case alone, oneKey, durableScript
         /// It can only reach the keys of this hash tag.
@@ -124,6 +122,7 @@ final class UpstashPipeline: @unchecked Sendable {
             front.noteDone(command, reply, in: database)
             received(reply, number)
         }
+
         let requester = Requester(caller: front.caller(of: exchange), database: database)
         let queued = QueuedCommand(command: command, list: list, database: database)
         switch way {
@@ -171,6 +170,7 @@ final class UpstashPipeline: @unchecked Sendable {
             scriptTags = []
             window.ended(at: EventLoop.nanoseconds, weight: weight)
         }
+
         guard isWaiting else { return }
         isWaiting = false
         goOn()

@@ -1,7 +1,7 @@
 import Reactor
 import RedisCommands
 
-/// Reads requests into the words of their commands. A pure core; its buffers serve one request after the other.
+/// Parses requests into command words. A pure core, whose buffers are reused between requests.
 struct UpstashReader: Sendable {
     private var json: JSONReader
     private let budget: any MemoryBudget
@@ -10,7 +10,7 @@ struct UpstashReader: Sendable {
     /// The buffer for decoding escaped words.
     private var scratch: [UInt8] = []
 
-    /// `budget`: what long words are charged to.
+    /// Long words are charged to `budget`.
     init(bodyMax: Int, budget: any MemoryBudget) {
         var limits = JSONLimits(bytesMax: bodyMax)
         limits.halfPairs = .replaced
@@ -83,8 +83,7 @@ extension UpstashReader {
         return batch.count == 0 ? .emptyPipeline : nil
     }
 
-    /// Makes the elements of an array words; not nil: why they are none. Numbers are taken as they are written, with
-    /// all their digits.
+    /// Appends an array's elements to `words`, or returns an error. Numbers are copied verbatim, with all their digits.
     private static func take(
         _ command: borrowing JSONValue, into words: inout ArgumentList, _ scratch: inout [UInt8],
         _ budget: any MemoryBudget
@@ -109,8 +108,7 @@ extension UpstashReader {
 // MARK: - Paths
 
 extension UpstashReader {
-    /// Reads a path, the body behind it as one word, and the query into `words`. `blob`: the body again, if it has a
-    /// block of its own.
+    /// Reads the path, then the body as one word, then the query into `words`. `blob` is the body's own block, if any.
     mutating func readPath(
         _ path: Span<UInt8>, query: Span<UInt8>, body: Span<UInt8>, blob: Blob?
     ) throws(CommandError) {
@@ -140,7 +138,7 @@ extension UpstashReader {
         }
     }
 
-    /// Takes `EX=100&NX` as EX, 100 and NX. The token is not for the command.
+    /// Reads `EX=100&NX` as EX, 100 and NX. Skips `_token`.
     private mutating func readQuery(_ query: Span<UInt8>) throws(CommandError) {
         var pairs = QueryPairs(query)
         while let (name, value) = pairs.nextPair() {
@@ -171,7 +169,7 @@ extension UpstashReader {
 }
 
 extension ArgumentList {
-    /// A long word becomes a block of its own, which is stored without another copy. False: there is no memory for it.
+    /// Appends a word. A long one becomes a blob, to be stored without another copy. Returns false if memory is short.
     fileprivate mutating func append(_ word: Span<UInt8>, chargedTo budget: any MemoryBudget) -> Bool {
         guard word.count >= UpstashLimits.blobMin else {
             append(word)
