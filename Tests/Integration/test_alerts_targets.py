@@ -7,8 +7,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 import tokens
+from alerting import ALERTS, ask, put_rule
 from cluster import Cluster
-from test_alerts import ALERTS, ask, put_rule
 from waiting import wait_until
 
 

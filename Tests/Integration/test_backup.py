@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import tokens
 from cluster import tribe
+from durable_groups import ask
 from expectations import expect_problem, put
 from http_client import Connection
 from job_clusters import (
@@ -23,30 +24,16 @@ from job_clusters import (
     wait_until_all_is_well,
 )
 from job_groups import groups, wait_until_settled
+from node_jobs import complete, lease, post
+from node_requests import request, run, succeed
 from receiver import Receiver, Reply
 from resp_client import RESPConnection
 from servers import TRIBE, Tribe
-from test_cluster_jobs import complete, lease, post
-from test_groups import ask
+from support_files import SUPPORT
 from waiting import wait_until
 
 ROOT = Path(__file__).parents[2]
 MIB = 1 << 20
-
-
-def request(node, method: str, path: str, body: bytes | None = None, **headers: str):
-    with Connection(node.port) as client:
-        return client.request(method, path, headers, body)
-
-
-def run(node, *words) -> subprocess.CompletedProcess:
-    return tribe(*map(str, words), "--url", node.url)
-
-
-def succeed(node, *words) -> dict:
-    done = run(node, *words, "--json")
-    assert done.returncode == 0, done.stderr
-    return json.loads(done.stdout)
 
 
 class Origin:
@@ -245,7 +232,7 @@ def test_only_an_unbound_admin_may_and_only_where_there_is_a_disk(tmp_path):
 
 def test_the_first_format_is_still_restored(tmp_path):
     """It was made by `tribe backup --cache` from one node with two job partitions."""
-    with tarfile.open(Path(__file__).with_name("backup_format_1.tar.xz")) as archive:
+    with tarfile.open(SUPPORT / "backup_format_1.tar.xz") as archive:
         (tmp_path / "old").write_bytes(archive.extractfile("shop.backup").read())
     with running(1, jobPartitions=2) as cluster:
         (node,) = cluster.nodes

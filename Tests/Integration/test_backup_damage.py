@@ -5,11 +5,10 @@ import re
 
 import pytest
 from cluster import ClusterMember, tribe
-from job_clusters import data, running, status_says
-from test_backup import run, succeed
-from test_cluster_jobs import enqueue, lease
-from test_groups import ask
-from test_jobs_membership import set_roster
+from durable_groups import ask
+from job_clusters import data, running, set_roster, status_says
+from node_jobs import enqueue, lease
+from node_requests import run, succeed
 
 SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
 

@@ -5,14 +5,14 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
+from durable_groups import ask, crash_and_restart
 from job_clusters import running
 from job_groups import wait_until_settled
+from node_requests import request, run, succeed
 from pushing import enqueue
 from receiver import Receiver, Reply, send
 from resp_client import OK, RESPConnection
 from servers import TRIBE
-from test_backup import request, run, succeed
-from test_groups import ask, crash_and_restart
 from waiting import wait_until
 
 JOBS = 10

@@ -4,24 +4,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
+from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
 from resp_client import OK
 from servers import REPOSITORY
 from test_snapshot import client, folder, said
 from waiting import wait_until
 
-# Enough for every pair of nodes to own some.
-COUNT = 60
 LENGTH = 500
-
-
-def saving(memory: str = "32MiB", **more) -> dict:
-    return {"jobPartitions": 1, "cache": {"memory": memory, "snapshot": {"every": "1h"}}} | more
-
-
-def ask_each_list(node, command: str, *words) -> list:
-    with client(node) as redis:
-        return redis.pipeline((command, f"list-{number}", *words) for number in range(COUNT))
 
 
 def saved_lists(node) -> int:

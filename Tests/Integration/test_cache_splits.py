@@ -2,11 +2,10 @@
 import pytest
 from expectations import post_json
 from http_client import Connection
-from job_clusters import planned
+from job_clusters import planned, set_roster
 from network import Network
+from node_requests import connect
 from resp_client import OK, Error
-from test_jobs_membership import set_roster
-from test_scripts_detours import connect
 from waiting import wait_until
 
 COUNTER, LIST, PAGE = "{shop}counter", "{shop}list", "{shop}page"

@@ -4,25 +4,14 @@ import time
 from contextlib import suppress
 
 import pytest
+from alerting import put_rule
+from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
-from expectations import metrics, total
 from http_client import Connection
+from node_status import condition, status
 from resp_client import OK
-from test_alerts import put_rule
-from test_cache_restarts import COUNT, ask_each_list, saving
 from test_snapshot import client, folder
 from waiting import wait_until
-
-
-def status(node, *more: str, code: int = 0) -> str:
-    result = tribe("status", "--url", node.url, *more)
-    assert result.returncode == code, result.stdout + result.stderr
-    return " ".join(result.stdout.split())
-
-
-def condition(node, name: str) -> float:
-    with Connection(node.port) as http:
-        return total(metrics(http), "tribe_condition", f'name="{name}"')
 
 
 def readiness(node) -> list[int]:

@@ -1,14 +1,12 @@
 """Jobs on three nodes: enqueued at any node, leased at any other, and still there when a node is killed."""
-import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import Cluster, tribe
 from http_client import Connection
 from job_groups import groups
+from node_jobs import QUEUES, complete, enqueue, lease, post
 from waiting import wait_until
-
-QUEUES = [f"queue-{number}" for number in range(12)]
 
 
 @pytest.fixture
@@ -19,27 +17,6 @@ def cluster():
         yield cluster
     finally:
         cluster.end()
-
-
-def post(node, path: str, body: dict):
-    with Connection(node.port, node.entry["host"]) as client:
-        return client.request("POST", path, {"content-type": "application/json"}, json.dumps(body).encode())
-
-
-def enqueue(node, queue: str, payload) -> str:
-    response = post(node, "/v1/jobs", {"type": "t", "queue": queue, "payload": payload})
-    assert response.status == 202, response
-    return response.json()["id"]
-
-
-def lease(node, *queues: str, wait: str = "0s", count: int = 100) -> list[dict]:
-    response = post(node, "/v1/lease", {"queues": list(queues), "max": count, "wait": wait, "lease": "60s"})
-    assert response.status == 200, response
-    return response.json()["jobs"]
-
-
-def complete(node, job: dict) -> int:
-    return post(node, f"/v1/jobs/{job['id']}/complete", {"token": job["token"]}).status
 
 
 def test_a_job_enqueued_at_one_node_is_leased_at_another_and_settled_at_a_third(shared_cluster):

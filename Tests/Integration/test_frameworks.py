@@ -1,13 +1,13 @@
 """Unmodified libraries that need scripts and databases: on one loop, on four, and on three nodes."""
 import os
 import subprocess
-from pathlib import Path
 
 import limits
 import pytest
 import redis
 from django.conf import settings
 from django_redis.cache import RedisCache
+from support_files import SUPPORT
 
 pytestmark = [pytest.mark.clustered, pytest.mark.libraries]
 
@@ -55,7 +55,7 @@ def test_django_redis_counts_locks_and_clears_only_its_database(node, key):
 
 @pytest.mark.parametrize("driver", ["phpredis", "predis"])
 def test_laravel_keeps_its_sessions_and_locks_when_it_clears_its_cache(node, driver):
-    program = Path(__file__).with_name("frameworks.php")
+    program = SUPPORT / "frameworks.php"
     assert output("php", "-d", "zend.assertions=1", program, str(node.resp_port), driver) == "passed"
 
 

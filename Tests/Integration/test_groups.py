@@ -1,61 +1,24 @@
 """With `groups.durable`, databases 8 to 15 lose nothing that they have answered (docs/durable-databases.md)."""
 import json
-import threading
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 
 import pytest
+from background import repeating
+from data_folders import MIB, size
+from durable_groups import (
+    READS,
+    WRITES,
+    ask,
+    crash_and_restart,
+    durable,
+    group,
+    primary,
+)
 from expectations import metrics, total
 from http_client import Connection
 from resp_client import OK, BrokenReply, Error, NullArray, RESPConnection, encode
 from servers import REPOSITORY
-from test_jobs_space import MIB, size
 from test_snapshot import folder
 from waiting import wait_until
-
-WRITES = [
-    ("SET", "text", "a" * 700_000), ("SET", "timed", 1, "PXAT", 4_000_000_000_000), ("SET", "gone", 1), ("DEL", "gone"),
-    ("RPUSH", "draft", *range(30_000)), ("LPOP", "draft", 7), ("RENAME", "draft", "list"), ("LSET", "list", 9, "x"),
-    ("HSET", "hash", *range(2_000)), ("HDEL", "hash", 2), ("SADD", "set", 1, 2), ("ZADD", "zset", *range(2_000)),
-    ("XADD", "stream", "1-1", "a", "b"), ("XGROUP", "CREATE", "stream", "g", 0), ("PFADD", "hll", "a", "b"),
-    ("XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"), ("COPY", "zset", "copy"), ("ZPOPMIN", "copy"),
-    ("EVAL", "redis.call('RPUSH', 'list', 'lua') return redis.call('INCR', 'count')", 0),
-    ("MULTI",), ("INCR", "count"), ("LMOVE", "list", "list", "LEFT", "RIGHT"), ("EXEC",)]
-READS = [
-    ("MGET", "text", "gone", "count"), ("PEXPIRETIME", "timed"), ("LRANGE", "list", 0, -1), ("HGETALL", "hash"),
-    ("SMEMBERS", "set"), ("ZRANGE", "zset", 0, -1, "WITHSCORES"), ("ZCARD", "copy"), ("XRANGE", "stream", "-", "+"),
-    ("XPENDING", "stream", "g"), ("PFCOUNT", "hll"), ("DBSIZE",)]
-
-
-def durable(**more) -> dict:
-    return {"jobPartitions": 2, "groups": {"durable": True}} | more
-
-
-def group(node, number: int = 8) -> RESPConnection:
-    connection = RESPConnection(node.entry["resp"], timeout=60)
-    assert connection.call("SELECT", number) == OK
-    return connection
-
-
-def ask(node, *commands, number: int = 8) -> list:
-    """Once the group is served. No reply is an error."""
-    with group(node, number) as redis:
-        wait_until(lambda: isinstance(redis.call("DBSIZE"), int), f"database {number} is served", 60)
-        replies = [redis.call(*command) for command in commands]
-    assert not [reply for reply in replies if isinstance(reply, Error)]
-    return replies
-
-
-def primary(cluster, number: int = 8):
-    asked = cluster.running()[0]
-    return cluster[wait_until(lambda: asked.get("/v1/cluster/partitions")["partitions"][number]["primary"],
-                              f"database {number} has a primary", 60)]
-
-
-def crash_and_restart(cluster):
-    for node in cluster.nodes:
-        node.kill()
-    cluster.start(settled=False)
 
 
 @pytest.fixture
@@ -63,25 +26,6 @@ def three(start_cluster):
     cluster = start_cluster(3, settings=durable())
     ask(cluster["n1"])
     return cluster
-
-
-@contextmanager
-def repeating(*steps):
-    """Calls each step again and again, on a thread of its own."""
-    is_over = threading.Event()
-
-    def repeat(step):
-        while not is_over.is_set():
-            step()
-
-    with ThreadPoolExecutor(len(steps)) as pool:
-        runs = [pool.submit(repeat, step) for step in steps]
-        try:
-            yield
-        finally:
-            is_over.set()
-            for run in runs:
-                run.result()
 
 
 @pytest.mark.parametrize("nodes, loops", [(1, 1), (1, 3), (3, 2)])

@@ -1,10 +1,10 @@
 """A durable database whose disk is short refuses every command that adds data, and can still be emptied."""
 import pytest
 from cluster import tribe
+from durable_groups import ask, durable, group
 from job_clusters import running
+from node_requests import request
 from resp_client import OK, Error
-from test_backup import request
-from test_groups import ask, durable, group
 from waiting import wait_until
 
 KEYS = [("SET", "text", "aaaa"), ("SET", "count", 1), ("HSET", "hash", "field", "a"), ("ZADD", "zset", 1, "a"),

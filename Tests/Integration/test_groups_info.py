@@ -1,7 +1,7 @@
 """INFO about durable databases, on nodes with several loops."""
 import re
 
-from test_groups import ask, durable, primary
+from durable_groups import ask, durable, primary
 from waiting import wait_until
 
 

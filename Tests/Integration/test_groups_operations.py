@@ -1,11 +1,19 @@
 """Durable groups at their limits, in backups, and in a damaged file."""
 import pytest
 from cluster import tribe
+from durable_groups import (
+    READS,
+    WRITES,
+    ask,
+    crash_and_restart,
+    durable,
+    group,
+    primary,
+)
 from job_clusters import data, running
+from node_requests import run, succeed
+from node_status import condition
 from resp_client import OK, Error
-from test_backup import run, succeed
-from test_cache_warnings import condition
-from test_groups import READS, WRITES, ask, crash_and_restart, durable, group, primary
 from waiting import wait_until
 
 ELEMENT = b"x" * 50_000

@@ -1,16 +1,15 @@
 """A standby that is cut off takes over the home of a durable database, but not its log (Group rule 10)."""
 import pytest
 from cluster import tribe
+from durable_groups import durable, primary
 from expectations import metrics, total
 from http_client import Connection
-from job_clusters import planned
+from job_clusters import planned, set_roster
 from job_groups import wait_until_settled
 from network import Network
+from node_requests import connect
 from placement import PARTITIONS, xxh3
 from resp_client import OK, Error
-from test_groups import durable, primary
-from test_jobs_membership import set_roster
-from test_scripts_detours import connect
 from waiting import wait_until
 
 

@@ -3,23 +3,11 @@ import os
 import random
 
 import pytest
-from cluster import tribe
-from expectations import metrics, total
-from http_client import Connection
-from test_groups import ask, durable, primary
-from test_redis_import import contents
+from durable_groups import ask, durable, figure, primary, settle
+from redis_contents import contents
 from waiting import wait_until
 
 ROUNDS = int(os.environ.get("TRIBE_STANDBY_ROUNDS", "2"))
-
-
-def figure(node, name: str) -> float:
-    with Connection(node.port) as client:
-        return total(metrics(client), name, 'database="8"')
-
-
-def settle(cluster):
-    assert tribe("status", "--wait", "all", "--timeout", "2m", "--url", cluster["n1"].url).returncode == 0
 
 
 def changes(rng: random.Random):

@@ -7,12 +7,12 @@ from contextlib import closing
 
 import pytest
 from cluster import tribe
+from data_folders import small_disk
+from durable_groups import ask, durable, group
 from job_clusters import data, planned, running, status_says, wait_until_all_is_well
+from node_requests import request, run, succeed
 from placement import xxh3
 from resp_client import OK, Error
-from test_backup import request, run, succeed
-from test_groups import ask, durable, group
-from test_jobs_space import small_disk
 from waiting import wait_until
 
 FILL = "for i = ARGV[1], ARGV[1] + 999 do redis.call('SET', 'session:' .. i, string.rep('x', ARGV[2])) end"

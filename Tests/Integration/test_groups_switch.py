@@ -4,12 +4,11 @@ import shutil
 from contextlib import suppress
 
 import pytest
+from background import repeating
+from cache_snapshots import saving
 from cluster import tribe
-from job_clusters import data, planned, status_says, wait_until_all_is_well
-from resp_client import BrokenReply, Error
-from test_cache_restarts import saving
-from test_cache_warnings import status
-from test_groups import (
+from data_folders import MIB, size
+from durable_groups import (
     READS,
     WRITES,
     ask,
@@ -17,9 +16,10 @@ from test_groups import (
     durable,
     group,
     primary,
-    repeating,
 )
-from test_jobs_space import MIB, size
+from job_clusters import data, planned, status_says, wait_until_all_is_well
+from node_status import status
+from resp_client import BrokenReply, Error
 from waiting import wait_until
 
 

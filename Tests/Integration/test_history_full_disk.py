@@ -1,14 +1,14 @@
 """The history of metrics on a disk that is full."""
 import subprocess
-from pathlib import Path
 
 from cluster import Cluster
+from support_files import SUPPORT
 from waiting import wait_until
 
 
 def test_the_log_names_the_full_disk(tmp_path):
     library = tmp_path / "failing_disk.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("failing_disk.c")], check=True)
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "failing_disk.c"], check=True)
     cluster = Cluster(1, settings={"jobPartitions": 1})
     node = cluster["n1"]
     node.prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={tmp_path}")

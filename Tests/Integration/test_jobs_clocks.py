@@ -2,7 +2,6 @@
 import subprocess
 import time
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
 import pytest
 from job_clusters import (
@@ -15,7 +14,8 @@ from job_clusters import (
     status_says,
     wait_until_all_is_well,
 )
-from test_cluster_jobs import lease
+from node_jobs import lease
+from support_files import SUPPORT
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -25,7 +25,7 @@ pytestmark = pytest.mark.full
 def ahead(tmp_path_factory):
     """Goes before the command of a node."""
     library = tmp_path_factory.mktemp("clock") / "wrong_clock.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("wrong_clock.c")], check=True)
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "wrong_clock.c"], check=True)
     return ("env", f"LD_PRELOAD={library}")
 
 

@@ -1,13 +1,12 @@
 """`tribe jobs`, `tribe queues` and `tribe worker` against a node."""
 import json
-import os
 import signal
-import subprocess
 
 import pytest
 from http_client import Connection
 from job_client import enqueue, look, new_queue, state
-from servers import STOP_SECONDS, TRIBE, Tribe
+from job_commands import start_worker, tribe
+from servers import STOP_SECONDS, Tribe
 from waiting import wait_until
 
 
@@ -20,19 +19,6 @@ def node():
 @pytest.fixture
 def queue() -> str:
     return new_queue()
-
-
-def tribe(node, *words: str, text: str | None = None) -> subprocess.CompletedProcess:
-    environment = os.environ | {"TRIBE_URL": f"http://127.0.0.1:{node.port}"}
-    return subprocess.run([TRIBE, *words], env=environment, input=text, capture_output=True, text=True, timeout=30,
-                          check=False)
-
-
-def start_worker(node, *words: str) -> subprocess.Popen:
-    environment = os.environ | {"TRIBE_URL": f"http://127.0.0.1:{node.port}"}
-    return subprocess.Popen(
-        [TRIBE, "worker", *words], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE, text=True)
 
 
 def test_a_job_is_enqueued_shown_listed_and_cancelled(node, queue):

@@ -4,9 +4,9 @@ import json
 import pytest
 from cluster import tribe
 from job_clusters import all_jobs, data, fill, running, status_says, wait_until_copied
+from node_jobs import post
+from node_requests import succeed
 from receiver import send
-from test_backup import succeed
-from test_cluster_jobs import post
 from waiting import wait_until
 
 SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}

@@ -14,6 +14,7 @@ from job_clusters import (
     fill,
     planned,
     running,
+    set_roster,
     status_says,
     takes_jobs,
     try_to_fill,
@@ -22,8 +23,7 @@ from job_clusters import (
 )
 from job_groups import groups, wait_until_settled
 from network import Network
-from test_cluster_jobs import enqueue, lease, post
-from test_jobs_membership import set_roster
+from node_jobs import enqueue, lease, post
 from waiting import wait_until
 
 pytestmark = pytest.mark.full

@@ -1,13 +1,13 @@
 """A disk that is full, fails or has damaged a file at one of three nodes: jobs go on, and the node says why."""
 import subprocess
-from pathlib import Path
 
 import pytest
 from cluster import Cluster, tribe
 from http_client import Connection
 from job_clusters import status_says
 from job_groups import groups, partition_of, wait_until_settled
-from test_cluster_jobs import enqueue, lease, post
+from node_jobs import enqueue, lease, post
+from support_files import SUPPORT
 from waiting import wait_until
 
 PAGE = 4_096
@@ -16,7 +16,7 @@ PAGE = 4_096
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     library = tmp_path_factory.mktemp("disk") / "failing_disk.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("failing_disk.c")], check=True)
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "failing_disk.c"], check=True)
     cluster = Cluster(3, settings={"jobPartitions": 2})
     for node in cluster.nodes:
         node.prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={node.folder}")

@@ -7,7 +7,7 @@ from http_client import Connection
 from job_client import settle
 from job_clusters import QUEUES, fill, running
 from job_groups import wait_until_settled
-from test_cluster_jobs import lease, post
+from node_jobs import lease, post
 from waiting import wait_until
 
 

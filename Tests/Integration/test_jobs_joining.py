@@ -4,12 +4,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from cluster import tribe
+from durable_groups import ask, group
 from http_client import Connection
 from job_clusters import QUEUES, all_jobs, data, fill, planned, takes_jobs, try_to_fill
+from node_jobs import lease
+from node_requests import succeed
 from resp_client import Error
-from test_backup import succeed
-from test_cluster_jobs import lease
-from test_groups import ask, group
 from waiting import wait_until
 
 

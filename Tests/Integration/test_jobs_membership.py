@@ -9,13 +9,15 @@ from pathlib import Path
 from threading import Event
 
 from cluster import Cluster, ClusterMember, tribe
+from job_clusters import set_roster
 from job_groups import groups, wait_until_settled
-from test_cluster_jobs import QUEUES, complete, enqueue, lease, post
+from node_jobs import QUEUES, complete, enqueue, lease, post
+from support_files import SUPPORT
 from waiting import wait_until
 
 # Data directories of n1 to n3 from before jobs were replicated, with the jobs that they hold. Their clock was set to
 # 2090, so that nothing in them grows old.
-UNREPLICATED = Path(__file__).with_name("unreplicated_jobs.tar.xz")
+UNREPLICATED = SUPPORT / "unreplicated_jobs.tar.xz"
 
 
 def leaders(node) -> set:
@@ -24,14 +26,6 @@ def leaders(node) -> set:
 
 def files(node) -> list[Path]:
     return sorted((node.folder / "data").glob("jobs-*.sqlite"))
-
-
-def set_roster(cluster, nodes):
-    """In the files of all nodes that are or were in it."""
-    everybody = {*cluster.nodes, *nodes}
-    cluster.nodes, cluster.generation = list(nodes), cluster.generation + 1
-    for node in everybody:
-        cluster.give_settings(node)
 
 
 @contextmanager

@@ -20,6 +20,7 @@ from pushing import (
     fault_of,
     job_in,
     leader_of,
+    pushed,
     pushing,
 )
 from receiver import Receiver, Reply, send
@@ -35,10 +36,6 @@ SECRET = "hunter2hunter2"
 def node():
     with pushing() as cluster:
         yield cluster.nodes[0]
-
-
-def pushed(node, url: str, **rules) -> str:
-    return configure(node, new_queue(), push={"url": url}, **rules)["name"]
 
 
 def test_a_job_is_posted_with_a_signature_of_each_key_and_the_answer_is_its_result(node):

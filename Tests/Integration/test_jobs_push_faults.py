@@ -5,9 +5,8 @@ import pytest
 from cluster import tribe
 from expectations import metrics, total
 from http_client import Connection
-from pushing import enqueue, job_in, pushing
+from pushing import enqueue, job_in, pushed, pushing
 from receiver import Receiver, Reply, send
-from test_jobs_push import pushed
 from waiting import wait_until
 
 

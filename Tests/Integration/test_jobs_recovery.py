@@ -4,7 +4,7 @@ import shutil
 import pytest
 from cluster import Cluster, tribe
 from job_groups import groups, wait_until_settled
-from test_cluster_jobs import QUEUES, enqueue, lease, post
+from node_jobs import QUEUES, enqueue, lease, post
 from waiting import wait_until
 
 

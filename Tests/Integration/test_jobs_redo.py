@@ -1,20 +1,21 @@
 """A busy partition syncs its writes to a redo file: kills, backups, damage and a full disk (docs/job-store.md)."""
-import sqlite3
 import subprocess
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
+from data_folders import stored
+from durable_groups import ask
 from http_client import BrokenAnswer
 from job_clusters import all_jobs, data, planned, running, status_says
 from job_groups import wait_until_settled
+from node_jobs import post
+from node_requests import run
 from resp_client import BrokenReply, RESPConnection
-from test_backup import run
-from test_cluster_jobs import post
-from test_groups import ask
+from support_files import SUPPORT
 from waiting import wait_until
 
 SETTINGS = {"jobPartitions": 1, "loops": 2, "groups": {"durable": True}}
@@ -23,12 +24,6 @@ BLOCK = 4_096
 
 def ring(node) -> Path:
     return data(node) / "jobs-00.sqlite-redo"
-
-
-def stored(node, query: str):
-    """From a stopped node's database, which is left as it is."""
-    with closing(sqlite3.connect(f"file:{data(node)}/jobs-00.sqlite?mode=ro", uri=True)) as database:
-        return database.execute(query).fetchone()[0]
 
 
 class Load:
@@ -148,7 +143,7 @@ def test_a_damaged_ring_is_never_taken_for_an_empty_one(damage):
 def frail(tmp_path):
     """A node whose disk has the faults that files in `tmp_path` name."""
     library = tmp_path / "failing_disk.so"
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("failing_disk.c")], check=True)
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "failing_disk.c"], check=True)
     with planned(1, **SETTINGS) as cluster:
         cluster["n1"].prefix = ("env", f"LD_PRELOAD={library}", f"DISK_FAULTS={tmp_path}")
         yield cluster.start()["n1"]

@@ -1,10 +1,9 @@
 """Job files give disk space back, and a node on a full disk still starts."""
 import sqlite3
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, suppress
-from pathlib import Path
+from contextlib import ExitStack, closing, suppress
 
+from data_folders import MIB, size, small_disk
 from expectations import put
 from http_client import Connection
 from job_clusters import (
@@ -20,32 +19,8 @@ from job_clusters import (
     try_to_fill,
 )
 from job_groups import wait_until_settled
-from privileges import require_root
-from test_cluster_jobs import complete, enqueue, lease, post
+from node_jobs import complete, enqueue, lease, post
 from waiting import wait_until
-
-MIB = 1 << 20
-
-
-@contextmanager
-def small_disk(node, size: str):
-    """Gives the node a tmpfs as its data directory, and yields the path by which this process sees it."""
-    require_root("a mount namespace")
-    data(node).mkdir()
-    mount = f'mount -t tmpfs -o size={size},mode=700 tmpfs "$0" && echo && exec cat'
-    command = ["unshare", "--mount", "sh", "-c", mount, data(node)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        assert holder.stdout.readline() == b"\n"
-        node.prefix = ("nsenter", f"--target={holder.pid}", "--mount")
-        yield Path(f"/proc/{holder.pid}/root{data(node)}")
-
-
-def size(folder: Path, pattern: str = "jobs-*") -> int:
-    total = 0
-    for file in folder.glob(pattern):
-        with suppress(FileNotFoundError):
-            total += file.stat().st_size
-    return total
 
 
 def test_a_purged_queue_makes_room_for_the_others():

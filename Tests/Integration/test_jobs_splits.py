@@ -12,6 +12,7 @@ from job_clusters import (
     fill,
     planned,
     running,
+    set_roster,
     status_says,
     takes_jobs,
     try_to_fill,
@@ -19,7 +20,6 @@ from job_clusters import (
     wait_until_copied,
 )
 from job_groups import groups, wait_until_settled
-from test_jobs_membership import set_roster
 from waiting import wait_until
 
 pytestmark = pytest.mark.full

@@ -4,15 +4,14 @@ from contextlib import closing
 
 import pytest
 from cluster import ClusterMember
+from data_folders import stored
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle
-from job_clusters import data, planned, running, wait_until_copied
+from job_clusters import data, planned, running, set_roster, wait_until_copied
 from job_groups import groups, partition_of
+from node_requests import run, succeed
 from servers import Tribe
-from test_backup import run, succeed
-from test_jobs_membership import set_roster
-from test_jobs_redo import stored
 from waiting import wait_until
 
 

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from http_client import Connection
 from job_client import enqueue, look, new_queue, state
+from job_commands import start_worker, tribe
 from pushing import configure
 from receiver import send
 from servers import TRIBE, Tribe, free_port
-from test_jobs_command import start_worker, tribe
 from waiting import wait_until
 
 # Two processes that ignore SIGTERM, one of them in a session of its own.

@@ -1,12 +1,12 @@
 """The page of the cluster, in a browser, as people use it."""
-import os
 from pathlib import Path
 from urllib.parse import quote
 
 import busy_shop
+import dashboard
 import pytest
 import tokens
-from browser import Browser, Page
+from dashboard import click, judge, open_page, show
 from expectations import is_served
 from http_client import Connection
 from pushing import configure, enqueue, pushing
@@ -15,27 +15,11 @@ from resp_client import Error, RESPConnection
 from servers import Tribe
 from waiting import wait_until
 
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
+
 pytestmark = pytest.mark.full
 
 VIEWS = ["overview", "jobs", "cache", "breakers", "alerts", "cluster"]
-# Set it to a folder to look at every view by eye.
-PICTURES = os.environ.get("TRIBE_PICTURES")
-JUDGE = """axe.run(document, {resultTypes: ['violations']}).then((result) => result.violations.map((violation) =>
-    `${violation.id}: ${violation.nodes.map((node) => node.html.slice(0, 200)).join(' ')}`))"""
-
-
-@pytest.fixture(scope="module")
-def browser():
-    with Browser() as found:
-        yield found
-
-
-@pytest.fixture(autouse=True)
-def close_pages(browser):
-    """An open page redraws every second, at the expense of later tests."""
-    yield
-    for page in list(browser.pages.values()):
-        page.close()
 
 
 @pytest.fixture(scope="module")
@@ -46,40 +30,9 @@ def shop():
         yield node
 
 
-@pytest.fixture(scope="module")
-def axe() -> str:
-    import axe_playwright_python
-    return (Path(axe_playwright_python.__file__).parent / "axe.min.js").read_text()
-
-
-def open_page(browser: Browser, port: int, view: str = "overview", width: int = 1280, dark: bool = False) -> Page:
-    page = browser.open(f"http://127.0.0.1:{port}/#/{view}", width, 800, dark)
-    page.wait("document.querySelector('.link small')", "figures have come")
-    return page
-
-
-def show(page: Page, view: str):
-    """Goes to a view and waits until it has all that it loads."""
-    page.evaluate(f"location.hash = '#/{view}'")
-    name = view.split("/")[0].split("?")[0]
-    page.wait(f"""document.querySelector('main.{name}') && !document.querySelector('.waiting')
-        && !/Loading…/.test(document.querySelector('main').textContent)""", f"{view} is complete")
-
-
 def failed_job(shop: Tribe) -> str:
     with Connection(shop.port) as client:
         return client.request("GET", "/v1/jobs?state=dead").json()["items"][0]["id"]
-
-
-def judge(page: Page, view: str):
-    """The page must have axe."""
-    for width, dark in ((1280, False), (1280, True), (390, False), (390, True)):
-        page.look(width, 800, dark)
-        assert page.evaluate("document.documentElement.scrollWidth") <= width, f"{view} is wider than the screen"
-        assert page.evaluate(JUDGE) == [], (view, width, dark)
-        if PICTURES:
-            name = view.split("?")[0].replace("/", "-").replace(":", "")
-            page.screenshot(Path(PICTURES) / f"{name}-{width}-{'dark' if dark else 'light'}.png")
 
 
 def test_everybody_can_use_every_view(browser, shop, axe):
@@ -121,18 +74,6 @@ def test_a_job_is_retried_by_keyboard_alone(browser, shop):
     with Connection(shop.port) as client:
         assert client.request("GET", f"/v1/jobs/{job}").json()["state"] == "ready"
     assert page.errors == []
-
-
-def click(page: Page, name: str, **fields: str):
-    """Presses a button, then fills in and confirms its dialog if there are `fields`."""
-    button = f"[...document.querySelectorAll('button')].find((one) => (one.ariaLabel ?? one.textContent) === {name!r})"
-    page.wait(button, f"there is a button {name}")
-    page.evaluate(f"{button}.click()")
-    for field, text in fields.items():
-        page.wait(f"document.activeElement.name === {field!r}", f"the dialog asks for {field}")
-        page.type(text)
-    if fields:
-        page.press("Enter")
 
 
 @pytest.mark.parametrize("database", [0, 8])

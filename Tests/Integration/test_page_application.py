@@ -8,8 +8,8 @@ import busy_shop
 import pytest
 from browser import Browser, Page
 from busy_shop import MARKUP
+from dashboard import click, judge, open_page, show
 from http_client import Connection
-from test_page import click, judge, open_page, show
 
 pytestmark = pytest.mark.full
 

@@ -1,16 +1,16 @@
 """The browser that the dashboard's tests use."""
 from collections.abc import Callable
 
+import dashboard
 import pytest
-import test_page
 from browser import Browser
+from dashboard_jobs import open_page
 from network import Network
 from servers import Tribe
-from test_page_jobs import open_page
 
 pytestmark = pytest.mark.full
-browser = test_page.browser
-close_pages = test_page.close_pages
+browser = dashboard.browser
+close_pages = dashboard.close_pages
 
 # Chromium opens six connections to a host, so some of these requests have to wait for one.
 FETCH = "Promise.all(Array.from({length: 12}, () => fetch('/livez', {cache: 'no-store'})))"

@@ -2,20 +2,19 @@
 from functools import partial
 
 import busy_shop
+import dashboard
 import pytest
-import test_page
 import tokens
 from browser import Page
 from busy_shop import MARKUP
+from dashboard import assert_tables_fit, click, judge, show
+from dashboard_jobs import open_page, rows, save, wait_for_text
 from http_client import Connection
 from job_client import enqueue, lease, settle
 from receiver import send
-from test_page import click, judge, show
-from test_page_jobs import open_page, rows, wait_for_text
-from test_page_queue import save
 
 pytestmark = pytest.mark.full
-axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 
 ERROR = {"class": "TypeError", "message": f"Cannot read {MARKUP} of /srv/{'catalogue' * 12}.js"}
 
@@ -33,13 +32,6 @@ def fail_jobs(client: Connection, queue: str, count: int, **members: object) -> 
 
 def cells(page: Page, table: str) -> list[list[str]]:
     return page.evaluate(f"{rows(table)}.map((row) => [...row.cells].map((cell) => cell.textContent))")
-
-
-def assert_tables_fit(page: Page) -> None:
-    for width in (1280, 390):
-        page.look(width, 800, False)
-        assert page.evaluate("""[...document.querySelectorAll('.scroll')]
-            .filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.ariaLabel)""") == [], width
 
 
 def test_the_overview_counts_retrying_jobs_and_lists_their_queue_first(browser, node, client, axe):

@@ -2,19 +2,20 @@
 import json
 from functools import partial
 
+import dashboard
 import pytest
-import test_page
 from application import Application
-from browser import Browser, Page
+from browser import Page
 from busy_shop import MARKUP
+from dashboard import click, judge, show
+from dashboard_jobs import confirm, open_page, rows, wait_for_text
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, settle, state
 from job_clusters import fill, running
-from test_page import click, judge, show
 
 pytestmark = pytest.mark.full
-axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 
 ERROR = {"class": "SMTPError", "message": f"550 mailbox unavailable {MARKUP}", "detail": "at send (smtp.js:7)"}
 
@@ -24,37 +25,15 @@ def node(start_node):
     return start_node()
 
 
-def open_page(browser: Browser, port: int, view: str = "overview") -> Page:
-    """Its waits are long enough for a busy machine."""
-    page = browser.open(f"http://127.0.0.1:{port}/#/{view}")
-    page.wait = partial(page.wait, seconds=60)
-    page.wait("document.querySelector('.link small')", "figures have come")
-    return page
-
-
-def rows(table: str) -> str:
-    return f"[...document.querySelectorAll('[role=group][aria-label=\"{table}\"] tbody tr')]"
-
-
 def wait_for_jobs(page: Page, ids: list[str]):
     shown = f"{rows('Jobs')}.map((row) => row.querySelector('code').textContent).sort().join()"
     page.wait(f"{shown} === {','.join(sorted(ids))!r}", "the jobs are listed")
-
-
-def wait_for_text(page: Page, text: str, within: str = "main"):
-    page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text)
 
 
 def bury(client: Connection, queue: str, payload: object = None, type: str = "send_email") -> str:
     job = enqueue(client, queue, type, payload=payload)
     assert settle(client, lease(client, queue, worker="mailer-1")[0], "fail", error=ERROR, retry=False).status == 200
     return job
-
-
-def confirm(page: Page, name: str):
-    click(page, name)
-    page.wait("document.querySelector('dialog .main')", "the dialog is open")
-    page.evaluate("document.querySelector('dialog .main').click()")
 
 
 def test_a_waiting_booking_shows_its_steps_and_run_now_completes_it(browser, node, client, axe):

@@ -1,21 +1,19 @@
 """The dashboard's databases, its deletions, and its figures of disks, backups and certificates."""
+import dashboard
 import pytest
-import test_page
 from certificates import Certificate
 from cluster import tribe
+from dashboard import assert_tables_fit, click, judge, show
+from dashboard_jobs import confirm, open_page, save, submit, wait_for_text
 from http_client import Connection
 from job_client import enqueue, lease, settle
 from job_clusters import planned, running
 from receiver import send
 from resp_client import RESPConnection
-from test_page import click, judge, show
-from test_page_incident import assert_tables_fit
-from test_page_jobs import confirm, open_page, wait_for_text
-from test_page_queue import save, submit
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
-axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 DATABASES = '[aria-label="Databases in use"]'
 
 

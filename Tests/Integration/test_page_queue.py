@@ -1,38 +1,25 @@
 """The dashboard's page of one queue: its chart, its limits and its push target."""
-import json
 from collections.abc import Iterator
 from urllib.parse import quote
 
+import dashboard
 import pytest
-import test_page
-from browser import Page
 from busy_shop import MARKUP
 from cluster_node import ClusterNode
+from dashboard import click, judge, show
+from dashboard_jobs import confirm, open_page, save, submit, wait_for_text
 from pushing import configure, enqueue, pushing
 from receiver import Receiver, Reply, send
-from test_page import click, judge, show
-from test_page_jobs import confirm, open_page, wait_for_text
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
-axe, browser, close_pages = test_page.axe, test_page.browser, test_page.close_pages
+axe, browser, close_pages = dashboard.axe, dashboard.browser, dashboard.close_pages
 
 
 @pytest.fixture
 def node() -> Iterator[ClusterNode]:
     with pushing() as cluster:
         yield cluster.nodes[0]
-
-
-def submit(page: Page, **fields: str) -> None:
-    for name, text in fields.items():
-        page.evaluate(f"document.querySelector('dialog [name={name}]').value = {json.dumps(text)}")
-    click(page, "Save")
-
-
-def save(page: Page, **fields: str) -> None:
-    submit(page, **fields)
-    page.wait("!document.querySelector('dialog')", "it is saved")
 
 
 def rules(node: ClusterNode) -> dict[str, object]:

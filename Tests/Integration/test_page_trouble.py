@@ -9,10 +9,10 @@ import busy_shop
 import pytest
 from browser import Browser, Page
 from cluster import tribe
+from dashboard import click, judge, open_page, show
 from http_client import Connection
 from job_groups import wait_until_settled
 from servers import Nginx
-from test_page import click, judge, open_page, show
 from waiting import wait_until
 
 pytestmark = pytest.mark.full

@@ -12,7 +12,7 @@ from servers import REPOSITORY, TRIBE
 
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
-WORLD = REPOSITORY / "Tests/Integration/production_world.sh"
+WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
 FENCE = re.compile(r"^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # Prints its URL, then notes what is posted to it.

@@ -7,10 +7,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from example_shop import ask
 from expectations import is_served
 from servers import REPOSITORY, TRIBE, Server
 from test_demo import free_range
-from test_shop import ask
 from waiting import wait_until
 
 README = (REPOSITORY / "README.md").read_text()

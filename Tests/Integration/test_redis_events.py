@@ -1,5 +1,6 @@
 """Keyspace events, beside Redis, and across nodes."""
 import pytest
+from keyspace_events import Listener, configure
 from resp_client import OK, Error, RESPConnection
 from servers import Redis
 from waiting import wait_until
@@ -33,24 +34,6 @@ XTRIM st MAXLEN 1; XSETID st 3; XGROUP CREATE st g 0; XGROUP CREATE new g 0 MKST
 XGROUP CREATECONSUMER st g c; XGROUP CREATECONSUMER st g c; XREADGROUP GROUP g c STREAMS st >; XACK st g 3
 XGROUP DELCONSUMER st g c; XGROUP DELCONSUMER st g c; XGROUP DESTROY st g; XDEL st 9; XDEL st 3
 """.strip().replace("\n", ";").split(";")
-
-
-class Listener(RESPConnection):
-    def __init__(self, port: int, pattern: str = "__key*"):
-        super().__init__(port, timeout=5)
-        self.call("PSUBSCRIBE", pattern)
-
-    def take(self, count: int) -> list[tuple[bytes, bytes]]:
-        return [tuple(self.read()[2:]) for _ in range(count)]
-
-    def take_all(self) -> list[tuple[bytes, bytes]]:
-        """Of Redis, which publishes before it answers."""
-        self.send(b"PING\r\n")
-        return [tuple(reply[2:]) for reply in iter(self.read, [b"pong", b""])]
-
-
-def configure(db: RESPConnection, letters: str):
-    assert db.call("CONFIG", "SET", "notify-keyspace-events", letters) == OK
 
 
 @pytest.mark.parametrize("letters, database", [("KEA", 0), ("EAn", 8), ("Klz", 1)])

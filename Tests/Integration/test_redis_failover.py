@@ -5,11 +5,10 @@ import time
 from contextlib import contextmanager
 
 import pytest
-from job_clusters import planned, wait_until_all_is_well
+from job_clusters import planned, set_roster, wait_until_all_is_well
 from network import Network
-from test_jobs_membership import set_roster
-from test_redis_libraries import LIBRARIES, PROGRAMS, Worker, produce
-from test_redis_sentinel import DURABLE, connect, find_master
+from queue_libraries import LIBRARIES, PROGRAMS, Worker, produce
+from sentinels import DURABLE, connect, find_master
 from waiting import wait_until
 
 pytestmark = pytest.mark.full

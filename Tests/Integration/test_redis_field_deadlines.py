@@ -1,11 +1,11 @@
 """Deadlines of hash fields, which the Redis 7.0 of the differential tests lacks."""
 import pytest
 from cluster import Cluster, tribe
+from durable_groups import ask, durable, primary
+from keyspace_events import Listener, configure
+from node_requests import succeed
+from redis_contents import pairs, run, run_import, url
 from resp_client import OK, Error, RESPConnection
-from test_backup import succeed
-from test_groups import ask, durable, primary
-from test_redis_events import Listener, configure
-from test_redis_import import pairs, run, run_import, url
 from waiting import wait_until
 
 pytestmark = pytest.mark.clustered

@@ -6,12 +6,14 @@ from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
+from background import repeating
 from cluster import HOST, ClusterMember, tribe
+from durable_groups import durable, primary
 from expectations import metrics
 from http_client import Connection
 from resp_client import OK, RESPConnection
 from servers import Server
-from test_groups import durable, primary, repeating
+from support_files import SUPPORT
 from waiting import wait_until
 
 pytestmark = pytest.mark.full
@@ -36,7 +38,7 @@ class PHP(Server):
 
     def command(self) -> list[str]:
         settings = [f"-d{name}={value}" for name, value in self.settings.items()]
-        return ["php", *settings, "-q", "-S", f"{HOST}:{self.port}", str(Path(__file__).with_name("sessions.php"))]
+        return ["php", *settings, "-q", "-S", f"{HOST}:{self.port}", str(SUPPORT / "sessions.php")]
 
     def visit(self):
         with closing(HTTPConnection(HOST, self.port, timeout=VISIT_SECONDS)) as browser:

@@ -4,10 +4,10 @@ import re
 from collections import Counter
 
 import pytest
+from durable_groups import ask, durable, group
+from node_requests import request
+from node_status import condition, status
 from resp_client import Error
-from test_backup import request
-from test_cache_warnings import condition, status
-from test_groups import ask, durable, group
 from waiting import wait_until
 
 SCRIPT = "EVAL or EVALSHA"

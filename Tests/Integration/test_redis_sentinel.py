@@ -5,53 +5,20 @@ import pytest
 import redis
 import tokens
 from cluster import tribe
-from resp_client import OK, BrokenReply, Error, NullArray, RESPConnection, encode
-from test_backup import request
-from test_groups import ask, primary
-from test_redis_import import pairs
+from durable_groups import ask, primary
+from node_requests import request
+from redis_contents import pairs
+from resp_client import OK, Error, NullArray, RESPConnection, encode
+from sentinels import CLOSED, DURABLE, address, connect, find_master, read, sentinel
 from waiting import wait_until
 
-DURABLE = {"groups": {"durable": True}, "jobPartitions": 1, "loops": 2}
 CHANNEL = b"+switch-master"
-CLOSED = "closed"
-
-
-def connect(node, database: int = 0) -> RESPConnection:
-    connection = RESPConnection(node.entry["resp"], node.entry["host"], timeout=40)
-    assert connection.call("SELECT", database) == OK
-    return connection
 
 
 def listen(node) -> RESPConnection:
     connection = connect(node)
     assert connection.call("SUBSCRIBE", CHANNEL)[0] == b"subscribe"
     return connection
-
-
-def read(connection: RESPConnection):
-    try:
-        return connection.read()
-    except (ConnectionError, BrokenReply) as fault:
-        assert isinstance(fault, ConnectionError) or str(fault) == "closed after b''"
-        return CLOSED
-
-
-def sentinel(node, *words):
-    with RESPConnection(node.resp_port, getattr(node, "entry", {}).get("host", "127.0.0.1")) as connection:
-        connection.send(encode("SENTINEL", *words))
-        return read(connection)
-
-
-def address(node) -> list[bytes]:
-    return [node.entry["host"].encode(), b"%d" % node.entry["resp"]]
-
-
-def find_master(askers, candidates=None):
-    """The one that they all name."""
-    def look():
-        named = [sentinel(asker, "GET-MASTER-ADDR-BY-NAME", "test") for asker in askers]
-        return next((node for node in candidates or askers if named == [address(node)] * len(askers)), None)
-    return wait_until(look, "the nodes name one master", 30, 0.1)
 
 
 @pytest.fixture

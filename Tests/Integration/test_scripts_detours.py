@@ -4,15 +4,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from expectations import metrics, total
 from http_client import Connection
-from job_clusters import planned
+from job_clusters import planned, set_roster
 from network import Network
-from resp_client import OK, RESPConnection
-from test_jobs_membership import set_roster
+from node_requests import connect
+from resp_client import OK
 from waiting import wait_until
-
-
-def connect(node):
-    return RESPConnection(node.resp_port, node.entry["host"])
 
 
 def is_linked(node, peer):

@@ -9,11 +9,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import receiver
+from alerting import Recorder
 from cluster import Cluster, tribe
+from example_shop import Shop, ask
 from job_clusters import planned
 from job_groups import wait_until_settled
-from test_alerts import Recorder
-from test_shop import Shop, ask
 from waiting import wait_until
 
 pytestmark = pytest.mark.full

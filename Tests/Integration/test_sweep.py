@@ -13,12 +13,11 @@ from urllib.parse import quote, urlencode
 import pytest
 import receiver
 from cluster import Cluster
+from durable_groups import ask, durable, figure, primary, settle
 from http_client import BrokenAnswer, Connection, render_request
 from job_client import enqueue
 from resp_client import OK, QUEUED, BrokenReply, Error, NullArray, RESPConnection
 from sweep_commands import Call, every_call
-from test_groups import ask, durable, primary
-from test_groups_standby import figure, settle
 from waiting import wait_until
 
 ROLES = ["primary", "standby"]

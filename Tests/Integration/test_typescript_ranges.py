@@ -1,10 +1,10 @@
 """Both ends of each option's range. `useTestTribe` takes and refuses the same values as a real node."""
+import imitation
 import pytest
-import test_typescript_imitation
-from test_typescript_imitation import Run
+from imitation import Run
 
-application = test_typescript_imitation.application
-run = test_typescript_imitation.run
+application = imitation.application
+run = imitation.run
 
 HELPERS = """
     const text = length => 'x'.repeat(length)

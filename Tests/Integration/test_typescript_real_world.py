@@ -1,10 +1,10 @@
 """The client with a node, and with services and programs that behave as real ones do."""
 import pytest
 import tokens
+from alerting import ask
 from application import Application, JavaScriptError
 from cluster import Cluster
 from job_client import new_queue
-from test_alerts import ask
 from waiting import wait_until
 
 pytestmark = [

@@ -1,10 +1,10 @@
 """Jobs with steps in the client. Each test runs against `useTestTribe` and against a real node."""
+import imitation
 import pytest
-import test_typescript_imitation
 from application import Application
-from test_typescript_imitation import PRELUDE, Run, in_time
+from imitation import PRELUDE, Run, in_time
 
-application = test_typescript_imitation.application
+application = imitation.application
 
 # `once` gives the test's job one run, and returns its state. `note` makes the function of a step.
 STEPS = """

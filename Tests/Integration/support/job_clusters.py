@@ -6,7 +6,7 @@ from pathlib import Path
 
 from cluster import Cluster, tribe
 from job_groups import groups, wait_until_settled
-from test_cluster_jobs import post
+from node_jobs import post
 from waiting import wait_until
 
 # Few partitions make a start quick; these queues reach all of them.
@@ -108,3 +108,11 @@ def copy_data(node, to: Path):
         shutil.copytree(data(node), to)
     finally:
         node.resume()
+
+
+def set_roster(cluster, nodes):
+    """In the files of all nodes that are or were in it."""
+    everybody = {*cluster.nodes, *nodes}
+    cluster.nodes, cluster.generation = list(nodes), cluster.generation + 1
+    for node in everybody:
+        cluster.give_settings(node)

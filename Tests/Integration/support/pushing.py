@@ -2,6 +2,7 @@
 from contextlib import contextmanager
 
 import receiver
+from job_client import new_queue
 from job_clusters import planned
 from receiver import send
 from waiting import wait_until
@@ -42,3 +43,7 @@ def fault_of(answer) -> tuple[str, str]:
     assert answer.status == 422, answer
     (fault,) = answer.json()["errors"]
     return fault.get("pointer") or fault["parameter"], fault["detail"]
+
+
+def pushed(node, url: str, **rules) -> str:
+    return configure(node, new_queue(), push={"url": url}, **rules)["name"]
