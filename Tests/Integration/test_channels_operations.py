@@ -29,6 +29,7 @@ def test_a_listener_resumes_through_each_death_and_is_told_when_the_majority_is_
         for node in cluster.others(first):
             node.kill()
         assert (Listener(first, granted).opening, staying.next()) == ("unavailable", "unavailable")
+        wait_until(lambda: "events for listeners cannot be read" in first.output(), "the log says why", 30)
 
 
 def test_listeners_leave_a_quarter_of_the_connections_and_end_at_a_stop():

@@ -38,8 +38,8 @@ struct PushCall: Sendable {
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
         request.timeout = Int(order.timeout)
-        // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
+        // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.cutsLongBody = true
         return request
     }

@@ -24,6 +24,7 @@ package actor ChannelService: NodeService {
         let waker: Waker
         var listenedAt: UInt64
         var oldest = ""
+        var isFailing = false
     }
 
     /// Triggers an early read when an append is announced. Polling is still needed, since announcements can get lost.
@@ -128,12 +129,24 @@ extension ChannelService {
         isReading = true
         let number = readsBegun.add(1, ordering: .sequentiallyConsistent).newValue
         loop.run { [store = ChannelStore(on: loop)] in
-            await self.take(try? await store.page(after: position), read: number)
+            do throws(Problem) {
+                await self.take(try await store.page(after: position), read: number)
+            } catch {
+                await self.noteFailure(error, read: number)
+            }
         }
+    }
+
+    private func noteFailure(_ problem: Problem, read number: UInt64) {
+        if following?.isFailing == false {
+            logger.warning("events for listeners cannot be read", metadata: ["reason": "\(problem.detail)"])
+        }
+        take(nil, read: number)
     }
 
     private func take(_ page: ChannelPage?, read number: UInt64) {
         isReading = false
+        following?.isFailing = page == nil
         if listeners.value > 0 { following?.listenedAt = loop.monotonicNow }
         guard let now = following else { return }
         guard loop.monotonicNow < now.listenedAt + Self.lingerTime else {
