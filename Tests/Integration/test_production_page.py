@@ -13,6 +13,8 @@ from servers import REPOSITORY, TRIBE
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
 WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
+REDIS = (REPOSITORY / "docs/redis.md").read_text()
+CLUSTER_MODE = REDIS.split("## Failover in cluster mode")[1].partition("\n## ")[0]
 FENCE = re.compile(r"^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 # Prints its URL, then notes what is posted to it.
@@ -26,7 +28,7 @@ with Receiver(lambda call: notes.write(call.body) and Reply()) as slack:
     signal.pause()
 """
 
-# After the page's own lines for redis-py, with the application's variables: a script runs, the node that it uses dies,
+# After the lines of redis.md for redis-py, with the application's variables: a script runs, the node that it uses dies,
 # then certbot renews the certificate.
 CHECKS = """
 import signal, ssl, subprocess
@@ -59,7 +61,7 @@ def steps() -> list[str]:
     fourth is added and replaced. The application comes last, because it kills a node."""
     commands = [f"read -r SLACK_URL < <({sys.executable} -c {shlex.quote(SLACK)} 2>&1); export SLACK_URL"]
     application = []
-    for language, path, text in FENCE.findall(PAGE):
+    for language, path, text in FENCE.findall(PAGE + CLUSTER_MODE):
         assert not path.startswith("/etc/tribe") and ("tribe init" not in text or len(text.splitlines()) == 4)
         if path:
             commands.append(f"cat > {path} <<'FILE'\n{text}FILE\n")
