@@ -16,7 +16,9 @@ from waiting import wait_until
 README = (REPOSITORY / "README.md").read_text()
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
-PATH_LINE, INSTALL, CODE, ANY_NODE, SHOP = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
+PATH_LINE, INSTALL, CODE, ANY_NODE, GROW = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
+(SHOP,) = re.findall(r"`(node \S+)`", README)
+(FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', README)
 
 STAND_INS = """
 const database = { findTours: async () => ['Bruges'] }
@@ -50,7 +52,7 @@ class Terminal(Server):
 
 @pytest.fixture(scope="module")
 def ports() -> tuple[int, ...]:
-    return tuple(free_range(3) for _ in range(3))
+    return tuple(free_range(4) for _ in range(3))
 
 
 @pytest.fixture(scope="module")
@@ -70,8 +72,8 @@ def running(ports, tmp_path_factory):
 @pytest.fixture(scope="module")
 def moved(ports, running):
     """A function that puts the ports of the running nodes into a text."""
-    first = {"808": ports[0], "638": ports[1]}
-    return lambda text: re.sub(r"\b(808|638)([012])\b", lambda port: str(first[port[1]] + int(port[2])), text)
+    first = {"808": ports[0], "638": ports[1], "740": ports[2]}
+    return lambda text: re.sub(r"\b(808|638|740)([0-3])\b", lambda port: str(first[port[1]] + int(port[2])), text)
 
 
 def test_it_opens_with_the_two_commands():
@@ -87,7 +89,7 @@ def test_the_printed_line_and_that_of_the_readme_put_tribe_on_the_path(running):
         assert found == f"{program}\n"
 
 
-def test_the_application_caches_mails_schedules_falls_back_and_is_counted(moved, tmp_path):
+def test_the_application_caches_mails_schedules_publishes_falls_back_and_is_counted(moved, tmp_path):
     (tmp_path / "package.json").write_text("{}")
     (tmp_path / ".npmrc").write_text("audit=false\nupdate-notifier=false\nnoproxy=localhost\ncache=npm-cache\n")
     (tmp_path / "app.mjs").write_text(STAND_INS + CODE + VISIT)
@@ -109,8 +111,25 @@ def test_any_node_answers_for_a_key(moved):
 
 
 def test_the_shop_mails_a_booking(moved):
-    """Comes last, because the shop has the queue pushed to itself."""
     with Terminal(f"exec {SHOP}", "circuit-breakers", PORT="0", TRIBE_URL=moved("http://localhost:8080")) as shop:
         bookings, order, mails = re.search(r"curl (\S+/bookings) -d '(.*)'\n +curl (\S+)\n", shop.output()).groups()
         assert ask(bookings, json.loads(order))[0] == 201
         wait_until(lambda: ask(mails)[1], "the mail is sent", 30)
+
+
+def test_a_fourth_node_joins_and_has_the_metrics_of_the_cluster(running, moved):
+    """Comes last, because it leaves a stopped node in the roster."""
+    file = Path(re.search(r"Settings: (.*)", running.output())[1])
+    settings = json.loads(file.read_text())
+    settings["generation"] = int(re.search(r"raise `generation` to (\d+)", README)[1])
+    settings["nodes"].append(json.loads(moved(FOURTH_NODE)))
+    file.write_text(json.dumps(settings))
+    # Users count for five minutes, and only the first node hears of this one.
+    assert ask(moved("http://localhost:8080/v1/metrics/events"), {"events": [{"kind": "user", "id": 1}]})[1]["accepted"]
+
+    commands = moved(GROW).replace("FILE", shlex.quote(str(file)))
+    script = f"trap 'kill -9 $!' EXIT\n{PATH_LINE}{commands}"
+    clone = Path(running.variables["TRIBE_BINARY"]).parents[2]
+    output = subprocess.check_output(["bash", "-ec", script], cwd=clone, env=running.environment(), text=True)
+    assert re.findall(r"(?m)^(n\d) +alive", output) == ["n1", "n2", "n3", "n4"] and "all is well" in output
+    assert json.loads(output.splitlines()[-1])["metrics"]["activeUsers"] >= 1
