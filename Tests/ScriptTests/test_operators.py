@@ -88,8 +88,8 @@ def test_other_text_is_not_a_step(text: str) -> None:
     (Shape(2), "upgrade kill-two remove-dead replace-empty replace-lone"),
     (Shape(3), "upgrade"),
     (Shape(5), "upgrade add to-five"),
-    (Shape(3, previous=3), "loops"),
-    (Shape(3, previous=1), "loops restore")])
+    (Shape(3, previous=3), ""),
+    (Shape(3, previous=1), "restore")])
 def test_all_steps_are_drawn_that_the_state_allows(shape: Shape, left_out: str) -> None:
     assert KINDS.keys() - {step.name for step in drawn(shape)} == set(left_out.split())
 
@@ -102,8 +102,8 @@ def test_the_operator_knows_every_step() -> None:
     assert all(hasattr(Operator, name.replace("-", "_")) for name in KINDS)
 
 
-def test_loads_count_only_while_the_log_keeps_its_majority_on_this_release() -> None:
+def test_loads_count_only_while_the_log_keeps_its_majority() -> None:
     assert spares_primaries(Step("cut", 1), Shape(3), victims=1)
     assert not spares_primaries(Step("cut", 1), Shape(2), victims=1)
     assert not spares_primaries(Step("kill-two", 1), Shape(5), victims=2)
-    assert not spares_primaries(Step("cut", 1), Shape(3, previous=1), victims=1)
+    assert spares_primaries(Step("cut", 1), Shape(3, previous=1), victims=1)

@@ -84,7 +84,7 @@ def write_section(document: str, name: str, text: str):
 
 
 def write_result(document: str, name: str, is_good: bool, text: str):
-    """Puts verdict, date and the first paragraph of `text` into the last cell of the row `name` in a table of docs/."""
+    """Puts verdict, commit and the first paragraph of `text` into the last cell of row `name` in a table of docs/."""
     file = REPOSITORY / "docs" / document
     lines = file.read_text().splitlines()
     rows = [number for number, line in enumerate(lines) if line.startswith(f"| `{name}` |")]
@@ -92,7 +92,7 @@ def write_result(document: str, name: str, is_good: bool, text: str):
         raise RuntimeError(f"docs/{document} has {len(rows)} rows for {name}")
     summary = "" if text.startswith("|") else " " + " ".join(text.partition("\n\n")[0].split())
     verdict = "passed" if is_good else "**failed**"
-    result = f"{verdict} on {datetime.date.today().isoformat()} at `{revision()}`.{summary}"
+    result = f"{verdict} at `{revision()}`.{summary}"
     cells = lines[rows[0]].split(" | ")
     lines[rows[0]] = " | ".join([*cells[:-1], result]) + " |"
     file.write_text("\n".join(lines) + "\n")

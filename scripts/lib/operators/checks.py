@@ -41,9 +41,9 @@ def primaries(fleet: Fleet) -> list[Primary]:
 
 
 def spares_primaries(step: Step, before: Shape, victims: int) -> bool:
-    """A primary may load if its log was without a majority (Group rule 4). In 0.3.0 it also loads after a cut."""
+    """A primary may load if its log was without a majority (Group rule 4)."""
     keeps_majority = victims <= (1 if before.nodes >= REDUNDANT_MIN else 0)
-    return keeps_majority and before.previous == 0 and not KINDS[step.name].moves_primaries
+    return keeps_majority and not KINDS[step.name].moves_primaries
 
 
 def needless_loads(spared: list[Primary]) -> Iterator[str]:

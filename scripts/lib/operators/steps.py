@@ -45,8 +45,7 @@ KINDS = {
     "to-one": Kind(1, lambda shape: shape.nodes > 1, moves_primaries=True),
     "to-five": Kind(1, lambda shape: shape.nodes < NODES_MAX, moves_primaries=True),
     "replicas": Kind(2, moves_primaries=True),
-    # INFO crashes a node of 0.3.0 that has several loops.
-    "loops": Kind(2, lambda shape: shape.previous == 0),
+    "loops": Kind(2),
     "memory": Kind(1),
     # A release need not read the backups of a later one.
     "restore": Kind(2, lambda shape: shape.previous in (0, shape.nodes), moves_primaries=True),
