@@ -53,9 +53,15 @@ def main() -> int:
     raise_descriptor_limit()
     result, targets = BENCHES[arguments.name].measure(arguments)
     words = [word for word in sys.argv[1:] if word != "--write"]
-    text = report.section(" ".join(["scripts/bench", *words]), result, report.verdicts(targets))
+    command = " ".join(["scripts/bench", *words])
+    text = report.section(command, result, report.verdicts(targets))
     print(text)
-    if arguments.write:
+    if arguments.write and arguments.name in COMPARISONS:
+        # Their targets only repeat or divide their tables.
+        sections = bench_groups.sections(result) if arguments.name == "groups" else {arguments.name: result}
+        for name, part in sections.items():
+            report.write_section(page(arguments.name), name, report.section(command, part))
+    elif arguments.write:
         report.write_section(page(arguments.name), arguments.name, text)
     return 0 if all(target.is_met for target in targets) else 1
 

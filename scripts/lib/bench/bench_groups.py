@@ -31,6 +31,15 @@ PAUSES = {100_000: 0.5, 1_000_000: 0.5}
 # Of SET on three nodes, by connections. Other writes aim at half of Redis.
 WRITE_GOALS = {1: 0.85, 50: 1.0}
 MIB = 1 << 20
+PAUSE_HEADING = "longest pause between two writes"
+
+
+def sections(result: str) -> dict[str, str]:
+    """The tables by their markers in docs/benchmarks.md, which keeps all pauses together."""
+    tables: dict[str, list[str]] = {}
+    for table in result.split("\n\n"):
+        tables.setdefault("group-pauses" if PAUSE_HEADING in table else "groups", []).append(table)
+    return {name: "\n\n".join(found) for name, found in tables.items()}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -132,7 +141,7 @@ def failover(arguments: argparse.Namespace) -> Part:
         for what, pauses in zip(("`kill -9`", "restart"), zip(*runs, strict=True), strict=True):
             targets.append(Target(f"{what} of the primary, {keys:,} keys", median(pauses), aim, True, " s"))
     rows = [[target.what, f"{target.value:.2f}"] for target in targets]
-    return report.table(["longest pause between two writes", "seconds"], rows), targets
+    return report.table([PAUSE_HEADING, "seconds"], rows), targets
 
 
 def wait_for_standbys(cluster: Cluster) -> None:

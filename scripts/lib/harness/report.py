@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from condensed import condensed
+from condensed import condensed, with_origin_in_sections, with_shared_origin
 from servers import REPOSITORY, TRIBE
 
 
@@ -76,11 +76,11 @@ def write_section(document: str, name: str, text: str):
     """Replaces what stands between the two markers of `name` in a file of docs/, in a shorter form."""
     file = REPOSITORY / "docs" / document
     begin, end = f"<!-- begin {name} -->", f"<!-- end {name} -->"
-    before, found_begin, rest = file.read_text().partition(begin)
+    before, found_begin, rest = with_origin_in_sections(file.read_text()).partition(begin)
     _, found_end, after = rest.partition(end)
     if not found_begin or not found_end:
         raise RuntimeError(f"docs/{document} has no markers {begin} and {end}")
-    file.write_text(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}")
+    file.write_text(with_shared_origin(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}"))
 
 
 def write_result(document: str, name: str, is_good: bool, text: str):
