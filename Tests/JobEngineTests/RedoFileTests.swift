@@ -67,9 +67,7 @@ final class RedoFileTests {
         case "missing": HostFile.remove(file.ring)
         case "short": try HostFile.replace(file.ring, with: Array(try file.readRing().prefix(5 * 4_096)))
         case "header": try flipByte(inBlock: 0)
-        case "generation":
-            try file.makeRingDraft()
-            _ = try file.makeRing(of: 10)
+        case "generation": try ring.write(RedoBatch.header(of: 10).bytes, at: 0)
         default: try flipByte(inBlock: 5)
         }
         let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }

@@ -90,7 +90,8 @@ import Testing
             let role = try #require(roles[id] ?? roles[String(id.dropLast(4))])
             let names = role == .authenticated ? [[]] : role.names.map { [$0] }
             #expect(security == names.map { ["token": $0] })
-            #expect((responses["401"] != nil) == !role.contains(.open))
+            let needsGrant = ["listen", "listenHead"].contains(id)
+            #expect((responses["401"] != nil) == (needsGrant || !role.contains(.open)))
         }
     }
 

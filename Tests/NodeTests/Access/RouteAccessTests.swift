@@ -29,6 +29,11 @@ import Testing
         return Self.node.context.api.routes[match.route].route.operation.role
     }
 
+    /// No token takes the place of a grant.
+    private func needsGrant(_ method: HTTPMethod, _ path: String) -> Bool {
+        path == "/v1/listen" && demanded(method, path) != nil
+    }
+
     private func status(_ method: HTTPMethod, _ path: String, token: String?) throws -> HTTPAnswer {
         let client = try Self.node.client()
         let body = method == .post || method == .put ? "" : nil
@@ -42,7 +47,7 @@ import Testing
         for path in Self.paths {
             for method in Self.methods {
                 // If GET is open on a path, any caller may learn which methods the path allows.
-                let isOpen = (demanded(method, path) ?? demanded(.get, path)) == .open
+                let isOpen = (demanded(method, path) ?? demanded(.get, path)) == .open && !needsGrant(method, path)
                 for field in [nil, "nobody"] {
                     // The table of failed logins is not what is tested here.
                     if field != nil {
@@ -86,7 +91,7 @@ import Testing
                     let isAllowed = demanded.map {
                         $0.contains(.open) || $0.contains(.authenticated) || $0.contains(role.role)
                     }
-                    #expect(answer.status != 401, "\(method.name) \(path) as \(role)")
+                    #expect((answer.status == 401) == needsGrant(method, path), "\(method.name) \(path) as \(role)")
                     if path == "/get/key" {
                         let mayRead = role == .read && [.get, .head, .post, .put].contains(method)
                         #expect((answer.status == 200) == mayRead, "\(method.name) \(path) as \(role)")
