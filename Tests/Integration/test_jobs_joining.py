@@ -1,6 +1,7 @@
 """A server that has run alone takes writes among unseen peers only if the cluster begins with its data."""
 import json
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 from cluster import tribe
@@ -9,7 +10,7 @@ from http_client import Connection
 from job_clusters import QUEUES, all_jobs, data, fill, planned, takes_jobs, try_to_fill
 from node_jobs import lease
 from node_requests import succeed
-from resp_client import Error
+from resp_client import BrokenReply, Error
 from waiting import wait_until
 
 
@@ -32,12 +33,19 @@ def grow(cluster, node):
     wait_until(lambda: len(node.states()) == 3, "the roster has grown")
 
 
+def try_to_lock(node) -> list:
+    """Has no reply if the connection closes, as it does when the node learns that it has no majority."""
+    with suppress(BrokenReply, ConnectionError), group(node) as redis:
+        return [redis.call("SET", "lock", "bob", "NX")]
+    return []
+
+
 def assert_refuses(node):
-    with group(node) as redis, ThreadPoolExecutor() as pool:
-        lock = pool.submit(redis.call, "SET", "lock", "bob", "NX")
+    with ThreadPoolExecutor() as pool:
+        lock = pool.submit(wait_until, lambda: try_to_lock(node), "the lock gets a reply", 30)
         (problem,) = try_to_fill(node)
         assert problem["status"] == 503 and "tribe jobs begin --without n2 --without n3" in problem["detail"]
-        assert isinstance(lock.result(), Error)
+        assert isinstance(lock.result()[0], Error)
 
 
 def test_a_server_that_was_tried_under_another_name_waits_until_it_is_confirmed(cluster):

@@ -12,6 +12,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 import receiver
+from channels import grant
 from cluster import Cluster
 from durable_groups import ask, durable, figure, primary, settle
 from http_client import BrokenAnswer, Connection, render_request
@@ -43,7 +44,7 @@ PARAMETERS = {
     "database": 8, "plain": "", "verbose": "", "majority": "",
 }
 # The parameters of the query without which a route refuses, though the document calls them optional.
-NEEDED = {"/v1/schedules/next": ["cron"], "/v1/metrics/history": ["series"]}
+NEEDED = {"/v1/schedules/next": ["cron"], "/v1/metrics/history": ["series"], "/v1/listen": ["grant"]}
 # The node lists neither the routes of QStash nor the streams of Upstash.
 UNLISTED = ["/v2/queues", "/v2/queues/sweep", "/v2/schedules", "/v2/dlq", "/v2/events", "/v2/logs",
             "/v2/flowControl/sweep", "/v2/globalParallelism", "/v2/keys"]
@@ -188,7 +189,7 @@ def create_resources(node) -> dict:
                 ("POST", "/v2/queues", {"queueName": "sweep"})]:
             answer = client.request(method, path, {"Content-Type": "application/json"}, json.dumps(body).encode())
             assert answer.status in (200, 201, 204), answer
-        return PARAMETERS | {"jobs/id": enqueue(client, "sweep")}
+        return PARAMETERS | {"jobs/id": enqueue(client, "sweep"), "grant": grant(node, "sweep")}
 
 
 def targets(path: str, operation: dict, known: dict) -> list[str]:
