@@ -8,6 +8,7 @@ import bench_connections
 import bench_count
 import bench_forwarding
 import bench_groups
+import bench_hits
 import bench_http
 import bench_jobs
 import bench_memory
@@ -28,9 +29,9 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
-           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels}
+           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses"}
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits"}
 
 
 def page(name: str) -> str:
