@@ -12,10 +12,9 @@ struct ReplicaMemoryTests {
         _ = try network.write(.put(1))
         #expect(!network[0].replica.dropsLeaveTombstones)
         network.end(1, .evicted)
-        network[1].store.pressure = 104
         network.run(for: 50)
         #expect(network[1].store.held.isEmpty)
-        #expect(network[0].replica.isFollowerPressed)
+        #expect(network.nodes.indices.filter { network[0].replica.isFollowed(by: network[$0].copy.node) } == [1])
         #expect(network.entriesMoved == 0)
     }
 

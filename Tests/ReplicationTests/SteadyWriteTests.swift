@@ -54,10 +54,10 @@ struct SteadyWriteTests {
             let replies = outbox.take()
             #expect(times == [record.entries[0].version.time, nil])
             #expect(replies.map(\.payload) == expected.map(\.payload) && copy.store.digestRoot == store.digestRoot)
-            guard case .acknowledge(let place, let pressure) = try message(in: replies[0]) else {
+            guard case .acknowledge(let place, _) = try message(in: replies[0]) else {
                 throw WireFault.invalid
             }
-            _ = primary.replica.acknowledgedSteadily(place, pressure: pressure, by: copy.copy, into: &ended, at: moment)
+            _ = primary.replica.acknowledgedSteadily(place, by: copy.copy, into: &ended, at: moment)
         }
         #expect(ended.map(\.token) == [token] && ended.map(\.end) == [.held(copies: 3)])
     }

@@ -60,8 +60,8 @@ extension PartitionReplica {
         _ body: ReplicationMessage.Body, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         switch body {
-        case .acknowledge(let stream, let sequence, let pressure):
-            acknowledged(sequence, of: stream, pressure: pressure, by: copy)
+        case .acknowledge(let stream, let sequence, _):
+            acknowledged(sequence, of: stream, by: copy)
         case .gap: dismissFollower(copy)
         case .equal(let session): answeredEqual(session, copy)
         case .differs(let session):

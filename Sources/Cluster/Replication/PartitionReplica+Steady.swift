@@ -16,7 +16,7 @@ extension PartitionReplica {
         return isInServingPhase && record.reign >= reigning.since && !hasUnawareCopies && view.copies > 1
             && !writes.followers.isEmpty
             && writes.followers.allSatisfy { follower in
-                follower.base == nil && follower.hasStarted && !follower.isLagging && !follower.isPressed
+                follower.base == nil && follower.hasStarted && !follower.isLagging
                     && record.isComplete(follower.copy) && reigning.equal.contains(follower.copy.node)
             }
     }
@@ -61,14 +61,14 @@ extension PartitionReplica {
 
     /// Adds the writes that all followers now have to `ended`, and returns the next deadline.
     package mutating func acknowledgedSteadily(
-        _ position: StreamPosition, pressure: UInt8, by copy: CopyID,
+        _ position: StreamPosition, by copy: CopyID,
         into ended: inout [(token: WriteToken, end: WriteEnd)], at moment: Moment
     ) -> UInt64? {
-        guard steadyReign(at: moment) == position.reign, pressure <= Follower.pressureMax, writes.areAllUsual,
+        guard steadyReign(at: moment) == position.reign, writes.areAllUsual,
             let index = writes.follower(copy.node), writes.followers[index].copy == copy,
             writes.followers[index].stream == position.stream, position.sequence <= writes.followers[index].sent
         else { return nil }
-        writes.followers[index].acknowledge(position.sequence, pressure: pressure)
+        writes.followers[index].acknowledge(position.sequence)
         writes.releaseHeld(into: &ended)
         return max(now + 1, min(reviewAt, writes.pending.first?.patientUntil ?? .max))
     }

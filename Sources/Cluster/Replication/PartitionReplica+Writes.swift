@@ -60,8 +60,8 @@ extension PartitionReplica {
         return !view.order.allSatisfy(isAccountedFor) || view.peers.contains { $0.isLeaving && !isAccountedFor($0.id) }
     }
 
-    /// Whether a follower's memory is over its budget, so that the primary evicts for it (Cache rule 22).
-    package var isFollowerPressed: Bool { writes.followers.contains(where: \.isPressed) }
+    /// Whether this node serves the partition and streams its writes to `node`.
+    package func isFollowed(by node: NodeID) -> Bool { isServing && writes.follower(node) != nil }
 
     mutating func append(_ record: ReplicaRecord) {
         if let receipt = record.receipt { recent.insert(receipt, now: now) }
@@ -132,13 +132,13 @@ extension PartitionReplica {
             in: reign)
     }
 
-    mutating func acknowledged(_ sequence: UInt64, of stream: UInt64, pressure: UInt8, by copy: CopyID) {
+    mutating func acknowledged(_ sequence: UInt64, of stream: UInt64, by copy: CopyID) {
         guard let index = writes.follower(copy.node) else { return }
         let before = writes.followers[index]
         guard before.copy == copy, before.stream == stream, sequence <= before.sent else { return }
         var follower = before
-        follower.acknowledge(sequence, pressure: pressure)
-        if (before.isLagging && !follower.isLagging) || before.isPressed != follower.isPressed { isReviewDue = true }
+        follower.acknowledge(sequence)
+        if before.isLagging, !follower.isLagging { isReviewDue = true }
         writes.followers[index] = follower
         grantIfHeld(index)
     }

@@ -182,8 +182,6 @@ struct Follower: Hashable, Sendable {
     /// After the follower was late, writes do not wait for it while `acknowledged < catchesUpAt`. The target is a fixed
     /// number rather than `sent`, because under load another record is always in flight.
     var catchesUpAt: UInt64 = 0
-    /// The memory use of the follower's node, in percent of its budget.
-    var pressure: UInt8 = 0
 
     /// When the follower last asked for a part of a tree.
     var pulledAt: UInt64 = 0
@@ -192,13 +190,8 @@ struct Follower: Hashable, Sendable {
 
     func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
 
-    static let pressureMax: UInt8 = 100
-
-    var isPressed: Bool { pressure > Self.pressureMax }
-
-    mutating func acknowledge(_ sequence: UInt64, pressure: UInt8) {
+    mutating func acknowledge(_ sequence: UInt64) {
         acknowledged = max(acknowledged, sequence)
-        self.pressure = pressure
         pullingSince = nil
     }
 

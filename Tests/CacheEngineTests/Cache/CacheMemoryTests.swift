@@ -30,7 +30,7 @@ import Testing
         let best = try Self.fill(&fresh, "b", length: 3_000, count: 20_000)
         #expect(large >= best * 9 / 10)
         #expect(again >= small * 9 / 10)
-        #expect(harness.account.used <= harness.account.limit)
+        #expect(harness.account.used <= harness.account.limits.limit)
     }
 
     @Test(.optimisedOnly) func entryCostsAtMostSixtyFourBytesMoreThanItsKeyValueAndSharedIndex() throws {
@@ -80,7 +80,7 @@ import Testing
         _ = try Self.fill(&harness, "a", length: 200, count: 60_000)
         harness.account.budget = 31 << 20
         _ = try Self.fill(&harness, "b", length: 200, count: 2_000)
-        #expect(harness.account.used <= harness.account.limit)
+        #expect(harness.account.used <= harness.account.limits.limit)
     }
 
     @Test func refusingTableKeepsWhatItHas() throws {
@@ -145,7 +145,7 @@ import Testing
 
     @Test func arrivalsTakeWhatIsFreeAndBeyondThatTheirPart() {
         let account = MemoryAccount(budget: 64 << 20, shards: 1)
-        let part = account.budget / MemoryAccount.arrivingFraction
+        let part = account.limits.arrivingMax
         // While nothing else is there, they may have all of it.
         #expect(account.reserveArriving(part, held: 0, expected: part))
         #expect(account.reserveArriving(2 * part, held: 0, expected: 2 * part))
@@ -196,13 +196,13 @@ import Testing
     /// A client that has sent little has no room made for what it announces.
     @Test func roomIsWantedInProportionToWhatHasCome() {
         let account = MemoryAccount(budget: 256 << 20, shards: 1)
-        account.charge(account.limit)
+        account.charge(account.limits.limit)
         #expect(account.reserveArriving(16 << 10, held: 0, expected: 64 << 20) == false)
-        account.charge(-account.limit)
+        account.charge(-account.limits.limit)
         #expect(account.isShort(of: account.budget - (64 << 20)) == false)
-        account.charge(account.limit)
+        account.charge(account.limits.limit)
         #expect(account.reserveArriving(4 << 20, held: 4 << 20, expected: 64 << 20) == false)
-        account.charge(-account.limit)
+        account.charge(-account.limits.limit)
         #expect(account.isShort(of: account.budget - (64 << 20) + 1))
     }
 
@@ -231,7 +231,7 @@ import Testing
             try fill(&busy, 1_000)
             _ = idle.table.maintain(now: idle.now)
             _ = busy.table.maintain(now: busy.now)
-            #expect(account.used <= account.limit)
+            #expect(account.used <= account.limits.limit)
         }
         #expect(idle.table.use.total <= account.budget / 2 + (1 << 20))
         #expect(account.used == idle.table.use.total + busy.table.use.total)

@@ -152,7 +152,7 @@ import Testing
                 continue
             }
             #expect(value == expected)
-            #expect(harness.account.used <= harness.account.limit)
+            #expect(harness.account.used <= harness.account.limits.limit)
         }
         harness.table.audit()
         #expect(harness.account.used == harness.table.use.total)

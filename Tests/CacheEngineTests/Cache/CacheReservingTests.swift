@@ -76,7 +76,7 @@ import Testing
             // Indexes, digests and ghosts are charged without leave.
             let tables = 256 << 10
             #expect(harness.account.used <= before + room + tables, "seed \(seed), turn \(turn)")
-            #expect(harness.account.used <= harness.account.limit + tables, "seed \(seed), turn \(turn)")
+            #expect(harness.account.used <= harness.account.limits.limit + tables, "seed \(seed), turn \(turn)")
         }
         #expect(policy == .evict || refused > 0)
         harness.table.audit()

@@ -96,7 +96,7 @@ import Testing
         cache.on("key") { shard in for caller in 11..<1_000 { callers.ask(caller, "key", on: shard) } }
         let refused = callers.outcomes.now.filter { $0.outcome == .overloaded }
         #expect(refused.count > 700)
-        #expect(cache.account.arriving <= cache.account.budget / MemoryAccount.arrivingFraction)
+        #expect(cache.account.arriving <= cache.account.limits.arrivingMax)
         let (_, token) = try #require(callers.granted.first)
         cache.account.charge(before - cache.account.budget)
         #expect(cache.on("key") { $0.settle(token, "key", "loaded") })

@@ -208,7 +208,7 @@ private struct History: ~Copyable {
         var history = try History(seed: seed, budget: budget, keys: 20_000)
         for turn in 0..<40_000 {
             try history.turn()
-            #expect(history.harness.account.used <= history.harness.account.limit, "seed \(seed) turn \(turn)")
+            #expect(history.harness.account.used <= history.harness.account.limits.limit, "seed \(seed) turn \(turn)")
             if turn % 10_000 == 9_999 {
                 history.harness.table.audit()
                 #expect(history.harness.account.used == history.harness.table.use.total)

@@ -34,7 +34,10 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func whenUpkeepChanges(_ run: @escaping () -> Void) {}
 
-    func evict(upTo count: Int, of partitions: Set<PartitionID>) -> Int { 0 }
+    func countFollowed(_ change: Int) {}
+    var pressure: UInt8 { 0 }
+    var evictableBytes: Int { 0 }
+    func evictShare(of partitions: [PartitionID], floor: Int) -> Int? { nil }
 
     var isOverfull: Bool { false }
     func takeOverfull() -> [PartitionID] { [] }

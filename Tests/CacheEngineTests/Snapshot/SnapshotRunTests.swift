@@ -154,7 +154,7 @@ import Testing
         let copy = try TestCache(loops: 4, memory: 24 << 20)
         let loading = try read(into: copy)
         #expect(loading.tally.entries > 800 && loading.tally.entries + loading.tally.unfitting == 3_000)
-        #expect(copy.account.used <= copy.account.limit)
+        #expect(copy.account.used <= copy.account.limits.limit)
         #expect(copy.entryCount == loading.tally.entries)
         copy.put("another", "value")
         #expect(copy.get("another") == "value")

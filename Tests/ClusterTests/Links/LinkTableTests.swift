@@ -52,7 +52,7 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...8)
+        #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...9)
     }
 
     @Test(arguments: [Hello.versionOldest, Hello.versionWithGate])
@@ -75,7 +75,7 @@ struct LinkTableTests {
         #expect(table.outdatedPeers == (required == 7 ? [c] : []))
         _ = table.closeLinks(to: b, at: moment)
         greet(c, 6, 4...8)
-        #expect(table.peers(below: 8).isEmpty && table.versions == 4...8)
+        #expect(table.peers(below: 8).isEmpty && table.versions == 4...9)
     }
 
     /// The secret of a link goes, at one end or at both at once.

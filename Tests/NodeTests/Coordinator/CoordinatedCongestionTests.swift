@@ -31,7 +31,7 @@ import Testing
         let (kept, deleted) = (try setValue("kept", at: 1), try setValue("deleted", at: 1))
         let client = try RESPLineClient(cluster.nodes[0])
         let account = cluster.nodes[0].context.cache.account
-        let rest = account.limit - account.used
+        let rest = account.limits.limit - account.used
         #expect(account.reserve(rest))
         defer { account.release(rest) }
         #expect(try client.ask("GET", kept).hasPrefix("-OOM"))

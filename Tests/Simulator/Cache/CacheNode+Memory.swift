@@ -1,3 +1,4 @@
+import Cluster
 import Replication
 
 // MARK: - Memory, in simple form
@@ -23,8 +24,10 @@ extension CacheNode {
         guard !replicas.isEmpty else { return }
         notePressure()
         let pressure = pressure
+        let full = pressures.filter { $0.value > 100 }.keys
+        pressures = [:]
         let pressed = replicas.indices.filter { place in
-            let (isServing, isFollowerPressed) = ask(place) { ($0.isServing, $0.isFollowerPressed) }
+            let (isServing, isFollowerPressed) = ask(place) { ($0.isServing, full.contains(where: $0.isFollowed)) }
             return (isServing || mutation.evictsCopies) && (pressure > 100 || isFollowerPressed)
         }
         evict(of: pressed)

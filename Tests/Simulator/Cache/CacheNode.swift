@@ -67,6 +67,8 @@ final class CacheNode {
     var entriesMoved: UInt64 = 0
     /// Since when the memory is used up far beyond its budget.
     var fullSince: UInt64?
+    /// The pressures that followers have acknowledged since the last look at memory.
+    var pressures: [NodeID: UInt8] = [:]
 
     /// A loop is looked at so often, if nothing else comes.
     private static let pulseInterval: UInt64 = 250
@@ -173,9 +175,8 @@ final class CacheNode {
             else { return false }
             perform(.merge(time: time), at: place)
         case .acknowledge(let position, let pressure):
-            guard
-                let due = replicas[place].acknowledgedSteadily(
-                    position, pressure: pressure, by: sender, into: &ended, at: moment)
+            pressures[sender.node] = pressure
+            guard let due = replicas[place].acknowledgedSteadily(position, by: sender, into: &ended, at: moment)
             else { return false }
             deadlines[place] = due
         case nil: return false

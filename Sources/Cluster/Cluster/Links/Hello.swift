@@ -27,13 +27,15 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, version 7 adds
-    /// the steps of jobs, and version 8 their checksums and events. Never raise the lower bound: a peer takes a bound
-    /// of 5 or more to mean that the cluster has switched to durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...8
+    /// the steps of jobs, version 8 their checksums and events, and version 9 is that of 0.6.0. Never raise the lower
+    /// bound: a peer takes a bound of 5 or more to mean that the cluster has switched to durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...9
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 7
     package static let versionWithGate: UInt16 = 8
+    /// From this version on, a follower reports no pressure that eviction cannot relieve.
+    package static let versionWithRelief: UInt16 = 9
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

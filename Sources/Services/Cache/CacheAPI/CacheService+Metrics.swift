@@ -39,7 +39,7 @@ extension CacheService {
             MetricFamily("tribe_cache_memory_used_bytes", .gauge, "Memory that the cache uses.", account.used),
             MetricFamily(
                 "tribe_cache_kept_max_bytes", .gauge, "Memory that data which is never evicted may use on a node.",
-                account.keptMax, merging: .highest),
+                account.limits.keptMax, merging: .highest),
             uses,
         ]
     }

@@ -8,7 +8,6 @@ import Web
 extension CacheService {
     /// Seconds after a start for which an incomplete snapshot is reported.
     private static let lossNoticeTime = 3_600
-    private static let keptWarningPercent = 90
 
     package var warnings: [String] {
         var warnings: [String] = []
@@ -26,8 +25,8 @@ extension CacheService {
         }
         if isKeptNearlyFull {
             warnings.append(
-                "has used over \(Self.keptWarningPercent)% of its memory for never-evicted entries, and refuses "
-                    + "additions with OOM when that is full: remove keys, or raise cache.memory")
+                "has used over \(MemoryLimits.keptWarningPercent)% of its memory for never-evicted entries, and "
+                    + "refuses additions with OOM when that is full: remove keys, or raise cache.memory")
         }
         return warnings + groupWarnings
     }
@@ -45,7 +44,7 @@ extension CacheService {
     }
 
     private var isKeptNearlyFull: Bool {
-        directory.account.kept > directory.account.keptMax / 100 * Self.keptWarningPercent
+        directory.account.kept > directory.account.limits.keptWarning
     }
 
     private var orphanCount: Int { replication.orphanCount }

@@ -87,7 +87,7 @@ package final class CacheRestore: RestoreSink {
             guard let place, keepsTagged || !place.hasTags else { continue }
             if node.live.hasDurableGroups, let partition = place.database.durable.partition {
                 deferredBytes += entry.count
-                guard place.isKept, deferredBytes <= node.cache.account.keptMax else { continue }
+                guard place.isKept, deferredBytes <= node.cache.account.limits.keptMax else { continue }
                 later[partition, default: []].append(CacheShard.madeDurable(entry))
             } else if place.isKept {
                 kept[place.partition, default: []].append(entry)

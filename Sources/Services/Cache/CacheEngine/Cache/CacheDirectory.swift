@@ -19,7 +19,7 @@ package struct CacheDirectory: Sendable {
         let secret = HashSecret(using: &random)
         account = MemoryAccount(budget: memory, shards: group.loops.count, valueMax: valueMax)
         self.seed = seed
-        memoryMax = max(memory, Self.reservation(memory: memory) / 21 * 20)
+        memoryMax = max(memory, MemoryLimits.budgetMax(within: Self.reservation(memory: memory)))
         var shards: [CacheShard] = []
         for loop in group.loops {
             let settings = CacheTable.Settings(

@@ -9,6 +9,10 @@ extension CacheTable {
     /// The most entries requeued before one is evicted regardless of its frequency. Without this limit, the first
     /// eviction after a long run of hits would walk the main queue three times.
     private static let visitsMax = 64
+    /// A round for a follower evicts one in this many entries.
+    private static let shareFraction = 100
+    /// Own partitions count as emptier than copies below this percentage of their entries. Less is chance.
+    private static let emptierPercent = 95
 
     /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
     /// entries may have been evicted or moved, which invalidates refs.
@@ -28,12 +32,12 @@ extension CacheTable {
         let isOwn = account.used + blobBytes + pageCost(for: sizeClass) > account.budget
         var units = isOwn ? Self.roomUnits : Self.wantedUnits
         while units > 0, mustShed(extra: blobBytes + pageCost(for: sizeClass)) {
-            let spent = shed(units: units, now: now)
+            let spent = shed(units: units, for: blobBytes + pageCost(for: sizeClass), now: now)
             guard spent > 0 else { break }
             units -= spent
         }
         let extra = blobBytes + pageCost(for: sizeClass)
-        let most = policy == .evict ? account.limit : account.budget
+        let most = policy == .evict ? account.limits.limit : account.budget
         guard account.used + extra <= most else {
             account.want(extra)
             counts.refused += 1
@@ -48,11 +52,20 @@ extension CacheTable {
     }
 
     /// Takes one step to free memory: moves some records off a surplus page, or evicts one entry. Returns the units of
-    /// work done, or 0 if nothing can be freed.
-    mutating func shed(units: Int, now: UInt64) -> Int {
+    /// work done, or 0 if nothing can be freed. `extra` is the size of the write that needs the room.
+    mutating func shed(units: Int, for extra: Int, now: UInt64) -> Int {
         if arena.evacuating != CacheArena.noPage { return evacuate(units: units) }
         if let sizeClass = arena.roomiestClass(slack: 0) { return beginEvacuation(of: sizeClass, units: units) }
-        return policy == .evict ? evict(units: units, now: now) : 0
+        guard policy == .evict else { return 0 }
+        return isEmptierThanCopies && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
+    }
+
+    /// Whether this node has already evicted more than the other primaries. It then overdraws, so that they see its
+    /// pressure. Otherwise the node with the least room would evict its own keys for everybody's writes.
+    private var isEmptierThanCopies: Bool {
+        let own = queues.evictableCount - foreignCount
+        return followedPartitions > 0
+            && own * followedPartitions * 100 < foreignCount * ownPartitions * Self.emptierPercent
     }
 
     /// Evicts one entry and returns how many it checked. Entries of other primaries are always requeued, so it gives up
@@ -71,16 +84,23 @@ extension CacheTable {
         return kept + foreign
     }
 
-    /// Evicts up to `count` entries from the `wanted` partitions that this node is primary of, even if it has room,
-    /// because a follower is short of memory (Cache rule 22). Checks at most `count * visitsMax` entries. Returns the
-    /// number evicted.
-    mutating func evict(upTo count: Int, of wanted: Set<PartitionID>, now: UInt64) -> Int {
-        guard queues.evictableCount > foreignCount, policy == .evict else { return 0 }
+    /// Evicts a hundredth of the entries of own partitions whose follower is short of memory (Cache rule 22), while the
+    /// table has more than `floor` evictable bytes. Returns the number evicted, or nil if none may be.
+    mutating func evictShare(of followed: [PartitionID], floor: Int, now: UInt64) -> Int? {
+        var wanted = [Bool](repeating: false, count: partitions.count)
+        var entries = 0
+        for partition in followed where isOwn(partition) {
+            let place = partitions.place(of: partition)
+            wanted[place] = true
+            entries += evictableEntries(at: place)
+        }
+        guard policy == .evict, entries > 0, queues.bytes > floor else { return nil }
+
+        let count = max(1, entries / Self.shareFraction)
         var gone = 0
-        var visits = 0
-        while gone < count, visits < count * Self.visitsMax, queues.evictableCount > 0 {
-            visits += 1
+        for _ in 0..<FollowerRelief.visitsMax {
             if evictNext(now: now, mustGo: false, of: wanted) == .gone { gone += 1 }
+            if gone == count || queues.bytes <= floor { break }
         }
         return gone
     }
@@ -92,18 +112,21 @@ extension CacheTable {
         case foreign
     }
 
-    /// Checks the next eviction candidate. Evicts only from this node's own partitions, limited to `wanted` if given.
-    private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: Set<PartitionID>? = nil) -> Verdict {
-        let isSmall = queues.isSmallNext || (foreignCount >= queues.main.count && queues.small.count > 0)
+    /// Checks the next eviction candidate. Evicts only from own partitions, and if `wanted` is given, from its places.
+    private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: [Bool]? = nil) -> Verdict {
+        let isMainBarren = max(foreignCount, skippedInARow) >= queues.main.count
+        let isSmall = queues.isSmallNext || (isMainBarren && queues.small.count > 0)
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
         let record = arena.record(ref)
         let key = key(record.key)
-        let isOwn = isOwn(partitions.place(of: key.partition))
-        guard isOwn, wanted?.contains(key.partition) ?? true else {
-            // Other primaries' entries go to the main queue. The small one is for entries whose accesses count here.
-            requeue(ref, isMain: !isSmall || !isOwn)
+        let place = partitions.place(of: key.partition)
+        guard isOwn(place), wanted?[place] ?? true else {
+            // In the small queue these would keep it over its share, and only new keys would ever go.
+            requeue(ref, isMain: true)
+            skippedInARow += 1
             return .foreign
         }
+        skippedInARow = 0
         if record.isGone(now) {
             drop(ref, key, .expired, record.version)
             return .gone

@@ -89,13 +89,15 @@ extension CacheTable {
         var units = Self.roomUnits * (words.count / 2)
         var need = exactNeed(forPairsOf: words)
         while units > 0, mustShed(extra: need) {
-            let spent = shed(units: units, now: now)
+            let spent = shed(units: units, for: need, now: now)
             guard spent > 0 else { break }
             units -= spent
         }
         // Shedding may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
-        guard need == 0 || account.reserveRoom(need, most: settings.policy == .evict ? account.limit : account.budget)
+        guard
+            need == 0
+                || account.reserveRoom(need, most: settings.policy == .evict ? account.limits.limit : account.budget)
         else {
             account.want(need)
             counts.refused += 1

@@ -94,7 +94,7 @@ extension CacheTable {
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits
         while units > 0, mustShed(extra: 0) {
-            let spent = shed(units: units, now: now)
+            let spent = shed(units: units, for: 0, now: now)
             guard spent > 0 else { break }
             units -= spent
         }

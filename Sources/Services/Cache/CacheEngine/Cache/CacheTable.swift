@@ -66,9 +66,15 @@ package struct CacheTable: ~Copyable {
     let copies: PartitionCopies
     /// The number of evictable entries in partitions with another primary. This node must not evict or expire them.
     var foreignCount = 0
+    /// The cache partitions that this node is the primary of, and those of which it has a complete copy instead:
+    /// `ownPartitions + followedPartitions <= partitions.cacheCount`.
+    var ownPartitions: Int
+    var followedPartitions = 0
     /// The places of partitions that had no room for a replicated entry.
     var overfull: Set<Int> = []
     var queues = EvictionQueues()
+    /// Eviction candidates passed over since the last that could go. After a whole main queue, the small one is next.
+    var skippedInARow = 0
     var ghosts = GhostQueue()
     /// The memory that this table has charged to the account.
     var use = MemoryUse()
@@ -113,6 +119,7 @@ package struct CacheTable: ~Copyable {
         arena = try CacheArena(reserving: settings.reservation)
         partitions = PartitionSet(loop: settings.loop, loopCount: settings.loopCount)
         copies = PartitionCopies(count: partitions.count)
+        ownPartitions = partitions.cacheCount
         for place in 0..<copies.count where partitions.isDurable(place) {
             copies.change(place) { $0.isPrimary = false }
         }

@@ -6,19 +6,8 @@ import Synchronization
 /// Everything that grows with use is charged: pages, index tables, ghosts, digests and blobs. A blob is charged for its
 /// whole lifetime, so a value that a slow client is still reading counts after the table has dropped it.
 package final class MemoryAccount: MemoryBudget {
-    /// Above `budget x 21/20`, a shard sheds even if it is within its share, and further reservations are refused.
-    private static let overdraftFraction = 20
-    /// The overdraft of a small budget, so that a few pages can be in flight.
-    private static let overdraftMin = 4 * CacheArena.pageBytes
     /// How long room is held for a refused request, in milliseconds: twice the `Retry-After` that the client gets.
     private static let wantedFor: UInt64 = 2_000
-
-    /// Incoming bodies may displace entries from at most a quarter of the budget.
-    static let arrivingFraction = 4
-    /// Groups and structures may keep this much of the budget, so that the rest can still work as a cache.
-    private static let keptPercentMax = 75
-    /// While a snapshot loads, never-evicted entries may raise the use to this much of the budget.
-    private static let loadingPercentMax = 125
     /// Room is made for a refused body only up to this multiple of its bytes so far. The rest of its announced size is
     /// just a claim, which must not evict entries.
     private static let wantedFactor = 8
@@ -70,16 +59,30 @@ package final class MemoryAccount: MemoryBudget {
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
 
-    /// The budget plus the overdraft. Requests may not push memory use above it.
-    package var limit: Int {
-        let budget = budget
-        return budget + max(budget / Self.overdraftFraction, Self.overdraftMin)
+    package var limits: MemoryLimits { MemoryLimits(budget: budget) }
+
+    /// Memory use as a percentage of the budget, capped at 255.
+    var pressure: UInt8 { limits.pressure(of: used) }
+
+    /// The pressure that a follower reports. Its primaries would empty the cache for one that eviction cannot help.
+    var acknowledgedPressure: UInt8 {
+        let pressure = pressure
+        return pressure <= MemoryLimits.fullPressure || canEvictionHelp ? pressure : MemoryLimits.fullPressure
     }
+
+    /// Whether the node can take `extra` more bytes while it waits for other primaries to evict.
+    func mayDeferEviction(extra: Int) -> Bool {
+        used + extra + wantedBytes.load(ordering: .relaxed) <= limits.deferralMax && canEvictionHelp
+    }
+
+    private var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
+
+    private var bodies: Int { used - heldBytes.load(ordering: .relaxed) }
 
     /// Reserves memory for a body. Shards do not ask first: they make room and then call `charge`.
     package func reserve(_ bytes: Int) -> Bool {
         let (_, used) = usedBytes.wrappingAdd(bytes, ordering: .relaxed)
-        if used <= limit { return true }
+        if used <= limits.limit { return true }
         release(bytes)
         want(bytes)
         return false
@@ -108,10 +111,10 @@ package final class MemoryAccount: MemoryBudget {
     package func reserveArriving(_ bytes: Int, held: Int, expected: Int) -> Bool {
         let arriving = arrivingBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
         let used = usedBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
-        let part = budget / Self.arrivingFraction
+        let part = limits.arrivingMax
         let isAlone = arriving == held + bytes
         if arriving <= part || isAlone {
-            if used <= limit {
+            if used <= limits.limit {
                 takeWanted(bytes)
                 return true
             }
@@ -183,14 +186,13 @@ package final class MemoryAccount: MemoryBudget {
 
     /// Bytes that count against `keptMax`.
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
-    package var keptMax: Int { budget / 100 * Self.keptPercentMax }
 
-    package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= keptMax }
+    package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= limits.keptMax }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
     /// come first in the file, so never-evicted ones may overdraw. Eviction pays that back (Cache rule 36).
     func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
-        isKept ? used + bytes <= budget / 100 * Self.loadingPercentMax : !isShort(of: bytes)
+        isKept ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
     }
 
     /// Whether `extra` more bytes would exceed the budget, or take room that is held for a refused request.
@@ -203,11 +205,9 @@ package final class MemoryAccount: MemoryBudget {
     /// either this shard has more than its share of what bodies and groups leave, or the overdraft is used up too.
     func mustShed(held: Int, extra: Int) -> Bool {
         guard isShort(of: extra) else { return false }
-        let used = used
         let wanted = wantedBytes.load(ordering: .relaxed)
-        let bodies = used - heldBytes.load(ordering: .relaxed)
         let shared = budget - bodies - wanted - keptBytes.load(ordering: .relaxed)
-        return (held + extra) * shards > shared || used + extra + wanted > limit
+        return (held + extra) * shards > shared || used + extra + wanted > limits.limit
     }
 }
 

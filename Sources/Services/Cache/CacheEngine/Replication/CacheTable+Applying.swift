@@ -79,7 +79,7 @@ extension CacheTable {
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
         while units > 0, mustShed(extra: bytes) {
-            let spent = shed(units: units, now: now)
+            let spent = shed(units: units, for: bytes, now: now)
             guard spent > 0 else { return }
             units -= spent
         }

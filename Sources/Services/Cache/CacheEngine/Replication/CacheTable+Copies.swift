@@ -26,6 +26,7 @@ extension CacheTable {
     mutating func setReign(at place: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[place].isPrimary != isPrimary {
             foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
+            if !partitions.isDurable(place) { ownPartitions += isPrimary ? 1 : -1 }
         }
         copies.change(place) {
             $0.isPrimary = isPrimary

@@ -75,10 +75,5 @@ package struct PartitionStore: ReplicaStore {
 
     package var tombstoneCount: Int { box.contents.table.partitions[place].tombstones }
 
-    package var pressure: UInt8 { shard.account.pressure }
-}
-
-extension MemoryAccount {
-    /// Memory use as a percentage of the budget, capped at 255.
-    package var pressure: UInt8 { UInt8(clamping: used / max(budget / 100, 1)) }
+    package var pressure: UInt8 { shard.account.acknowledgedPressure }
 }

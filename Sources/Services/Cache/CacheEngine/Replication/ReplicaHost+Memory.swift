@@ -1,13 +1,11 @@
 import Cluster
+import Reactor
 import Replication
 
 /// Responds to memory pressure on this node and on its followers (Cache rule 22).
 extension ReplicaHost {
-    /// Above this percentage of the memory budget, the node gives up copies (Cache rule 22).
-    private static let pressureMax: UInt8 = 110
-    private static let reliefInterval: UInt64 = 1_000
-    /// Entries evicted per check for followers that are short of memory. This takes under a millisecond.
-    private static let evictions = 500
+    /// Milliseconds between two looks for an excess of tombstones or copies.
+    private static let excessInterval: UInt64 = 1_000
 
     func lookAtMemory() {
         guard ranAt >= memorySeenAt + Self.pulseInterval, !replicas.isEmpty else { return }
@@ -17,12 +15,27 @@ extension ReplicaHost {
             if !ask(place, { $0.isPrimary }) { step(place) { $0.surrender(&$1, at: $2) } }
         }
         isOverfull = false
-        isNearlyFull = shard.store(of: partition(at: 0)).pressure > Self.samplingPressure
-        if !pressed.isEmpty, shard.evict(upTo: Self.evictions, of: pressed) > 0 { commitDrops() }
-        guard ranAt >= relievedAt + Self.reliefInterval else { return }
-        relievedAt = ranAt
+        isNearlyFull = shard.pressure > MemoryLimits.samplingPressure
+        guard ranAt >= excessSeenAt + Self.excessInterval else { return }
+        excessSeenAt = ranAt
         if shard.hasTooManyTombstones { voidAbsent() }
         surrenderExcess()
+    }
+
+    /// Answers the pressure that a follower has acknowledged: at once, or as soon as its next round is due.
+    func note(_ pressure: UInt8, of node: NodeID) {
+        guard relief.note(pressure, of: node, bytes: shard.evictableBytes) else { return }
+        relieveFollower()
+        setTimer(now: ranAt)
+    }
+
+    func relieveFollower() {
+        guard let (node, floor) = relief.takeRound(now: loop.monotonicNow, versions: view?.versions ?? [:]) else {
+            return
+        }
+        let followed = replicas.indices.filter { reviews[$0].isServing && ask($0) { $0.isFollowed(by: node) } }
+        if shard.evictShare(of: followed.map(partition), floor: floor) == 0 { relief.repeatRound(for: node) }
+        commitDrops()
     }
 
     /// Stops waiting for absent nodes, so that tombstones can be dropped (Cache rule 19).
@@ -34,10 +47,13 @@ extension ReplicaHost {
     }
 
     /// A node far over its budget gives up copies, largest first. It sheds only half of the excess, because they take a
-    /// moment to go.
+    /// moment to go. It needs two looks in a row, because a list that is being renamed is briefly charged twice.
     private func surrenderExcess() {
-        let pressure = Int(shard.store(of: partition(at: 0)).pressure)
-        guard pressure > Self.pressureMax else { return }
+        let pressure = Int(shard.pressure)
+        let hasExcess = pressure > MemoryLimits.pressureMax
+        defer { hadExcess = hasExcess }
+        guard hasExcess, hadExcess else { return }
+
         let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
         var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2
         let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }

@@ -15,9 +15,6 @@ extension ReplicaHost {
         static let bytesMax = 16 << 20
     }
 
-    /// Above this percentage of the memory budget, eviction is near and the primary has to see which keys are read.
-    static let samplingPressure: UInt8 = 90
-
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
         guard let giver = reviews[place(of: partition)].leaseGiver else { return false }
         let moment = moment

@@ -44,11 +44,9 @@ extension ReplicaHost: ReplicaService {
             endTurn()
             // The copy may have evicted entries of other partitions.
             commitDrops()
-        case .acknowledge(let position, let pressure):
+        case .acknowledge(let position, _):
             let place = place(of: position.partition)
-            guard
-                let due = replicas[place].acknowledgedSteadily(
-                    position, pressure: pressure, by: sender, into: &ended, at: moment)
+            guard let due = replicas[place].acknowledgedSteadily(position, by: sender, into: &ended, at: moment)
             else { return false }
             deadlines.set(place, at: due)
         }

@@ -43,8 +43,6 @@ package final class ReplicaHost: @unchecked Sendable {
     private let orphans = Atomic(0)
     /// See `PartitionReplica.isOrphan`. From any loop.
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
-    /// Partitions that this node evicts from for a follower that is short of memory.
-    private(set) var pressed: Set<PartitionID> = []
     /// The standings of the partitions loaded at startup, held until the replicas exist.
     var standings: [PartitionID: ReplicaStanding]
     /// The durable groups whose homes are on this loop, once the cluster has switched them on.
@@ -58,7 +56,10 @@ package final class ReplicaHost: @unchecked Sendable {
     private var isComparing = false
     // See `+Memory`.
     var memorySeenAt: UInt64 = 0
-    var relievedAt: UInt64 = 0
+    var excessSeenAt: UInt64 = 0
+    /// The last look found the node far over its budget.
+    var hadExcess = false
+    var relief = FollowerRelief()
     // See `+Reads`.
     @safe @exclusivity(unchecked) var readLeases: ReadLeases
     /// Some copy lacks a write because memory ran out, and has not been given up yet.
@@ -94,6 +95,8 @@ package final class ReplicaHost: @unchecked Sendable {
     struct Review {
         var isServing = false
         var leavesTombstones = true
+        /// This node has a complete copy, and does not serve it.
+        var isFollowing = false
         var isSolo = false
         var grant = StructureGrant()
         var isOrphan = false
@@ -186,6 +189,7 @@ extension ReplicaHost {
         guard new != view else { return }
         let before = view
         view = new
+        relief.keep(new.peers.map(\.id))
         readLeases.viewChanged(new, now: ranAt)
         comparisons.isNodeLeaving = new.isLeaving || new.peers.contains { $0.isLeaving }
         guard before != nil else { return begin(new) }
@@ -218,6 +222,7 @@ extension ReplicaHost {
         guard !replicas.isEmpty else { return }
         if let message = ReplicationCodec.steadyMessage(in: bytes) {
             if !takeSteadily(message, from: sender) { received(message.general, from: sender) }
+            if case .acknowledge(_, let pressure) = message { note(pressure, of: sender.node) }
         } else if let message = ReplicationCodec.readLease(in: bytes) {
             received(message, from: sender)
         } else if let message = try? ReplicationCodec.decode(bytes) {
@@ -295,6 +300,7 @@ extension ReplicaHost {
         }
         comparisons.wake(now: ranAt)
         goOnComparing()
+        relieveFollower()
         lookAtMemory()
         for group in groups.values { group.advanceAtEndOfTurn() }
         tell()
@@ -303,9 +309,10 @@ extension ReplicaHost {
         setTimer(now: ranAt, delayMin: count == Self.duePerTurnMax ? 1 : 0)
     }
 
-    private func setTimer(now: UInt64, delayMin: UInt64 = 0) {
+    func setTimer(now: UInt64, delayMin: UInt64 = 0) {
         guard !isClosed, !isTicking else { return }
-        let due = min(deadlines.next, comparisons.nextDeadline, now + Self.pulseInterval - now % Self.pulseInterval)
+        let pulse = now + Self.pulseInterval - now % Self.pulseInterval
+        let due = min(min(deadlines.next, pulse), comparisons.nextDeadline, relief.nextDeadline)
         guard due < timerAt else { return }
         timerAt = due
         // libuv counts from the beginning of the turn.
@@ -353,7 +360,8 @@ extension ReplicaHost {
         let wanted = copiesWanted
         let after = ask(place) {
             Review(
-                isServing: $0.isServing, leavesTombstones: $0.dropsLeaveTombstones, isSolo: $0.isSolo,
+                isServing: $0.isServing, leavesTombstones: $0.dropsLeaveTombstones,
+                isFollowing: !$0.isServing && $0.record?.complete.contains(own) == true, isSolo: $0.isSolo,
                 grant: $0.structureGrant,
                 isOrphan: $0.isOrphan, steadyRoute: $0.steadyRoute, compared: $0.compared,
                 leaseGiver: $0.leaseGiver.flatMap(readLeases.index))
@@ -364,11 +372,7 @@ extension ReplicaHost {
         }
         if after.isOrphan != before.isOrphan { orphans.add(after.isOrphan ? 1 : -1, ordering: .relaxed) }
         soloCount += (after.isSolo ? 1 : 0) - (before.isSolo ? 1 : 0)
-        if after.isServing, ask(place, { $0.isFollowerPressed }) {
-            pressed.insert(partition)
-        } else {
-            pressed.remove(partition)
-        }
+        if after.isFollowing != before.isFollowing { shard.countFollowed(after.isFollowing ? 1 : -1) }
         let (isShort, postponed) = ask(place) { (($0.record?.complete.count ?? wanted) < wanted, $0.postponed) }
         comparisons.changed(
             place, from: before.compared, to: after.compared, isShort: isShort, postponed: postponed, now: ranAt)

@@ -28,9 +28,17 @@ package protocol ReplicaShard: AnyObject {
     /// Registers `run` to be called on the loop after changes that no request caused.
     func whenUpkeepChanges(_ run: @escaping () -> Void)
 
-    /// Evicts up to `count` entries of these partitions, because a follower is short of memory. Returns the number
-    /// evicted.
-    func evict(upTo count: Int, of partitions: Set<PartitionID>) -> Int
+    /// Counts a partition that this node has begun (1) or ceased (-1) to follow with a complete copy.
+    func countFollowed(_ change: Int)
+
+    /// The node's memory use, as a percentage of its budget. Acknowledgements may report less.
+    var pressure: UInt8 { get }
+
+    /// The size of the entries that this node or their primaries may evict.
+    var evictableBytes: Int { get }
+
+    /// See `CacheTable.evictShare`.
+    func evictShare(of partitions: [PartitionID], floor: Int) -> Int?
 
     /// Takes the partitions whose local copies have missed an entry for lack of memory since the last call.
     func takeOverfull() -> [PartitionID]

@@ -66,11 +66,15 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.clock.reading(now: loop.now)
     }
 
-    /// Evicts up to `count` entries of these partitions, which this node is primary of, because a follower is short of
-    /// memory (Cache rule 22). Logs the evictions as changes and returns their number.
-    package func evict(upTo count: Int, of partitions: Set<PartitionID>) -> Int {
+    package func countFollowed(_ change: Int) { box.contents.table.followedPartitions += change }
+
+    package var pressure: UInt8 { account.pressure }
+
+    package var evictableBytes: Int { box.contents.table.queues.bytes }
+
+    package func evictShare(of partitions: [PartitionID], floor: Int) -> Int? {
         loop.assertInLoop()
-        return box.contents.table.evict(upTo: count, of: partitions, now: loop.now)
+        return box.contents.table.evictShare(of: partitions, floor: floor, now: loop.now)
     }
 
     /// Takes the partitions that had no memory at all for a replicated entry. This node's copies of them are incomplete

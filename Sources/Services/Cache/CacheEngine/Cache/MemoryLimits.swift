@@ -1,0 +1,58 @@
+/// Every threshold that follows from the cache's budget, in bytes unless it is a pressure.
+///
+///     of the budget   beyond it
+///      75 %           never-evicted entries get no additions                   `keptMax`
+///      90 %           copies forward some reads                                `samplingPressure`
+///     100 %           entries are evicted, or writes refused                   `budget`
+///     103 %           a node evicts without waiting for other primaries        `deferralMax`
+///     105 %           new work is refused                                      `limit`
+///     110 %           work that has begun is refused, and copies are given up  `ceiling`, `pressureMax`
+///     125 %           a snapshot's never-evicted entries are skipped           `loadingMax`
+package struct MemoryLimits: Sendable {
+    package let budget: Int
+
+    /// Above this pressure, eviction is near and the primary has to see which keys are read.
+    static let samplingPressure: UInt8 = 90
+    /// Above this pressure, a follower's primaries evict for it (Cache rule 22).
+    static let fullPressure: UInt8 = 100
+    /// Above this pressure, a node gives up copies (Cache rule 22).
+    static let pressureMax: UInt8 = 110
+    /// The status warns above this percentage of `keptMax`.
+    package static let keptWarningPercent = 90
+
+    private static let overdraftFraction = 20
+    /// The overdraft of a small budget, so that a few pages can be in flight.
+    private static let overdraftMin = 4 * CacheArena.pageBytes
+
+    package init(budget: Int) { self.budget = budget }
+
+    /// The largest budget whose `limit` fits into `bytes`.
+    static func budgetMax(within bytes: Int) -> Int { bytes / (overdraftFraction + 1) * overdraftFraction }
+
+    /// Incoming bodies may displace entries from at most this much.
+    var arrivingMax: Int { budget / 4 }
+
+    /// Groups and structures may keep this much, so that the rest can still work as a cache.
+    package var keptMax: Int { percent(75) }
+
+    package var keptWarning: Int { keptMax / 100 * Self.keptWarningPercent }
+
+    /// With more than this in never-evicted entries and bodies, eviction cannot help a node.
+    var unevictableMax: Int { percent(85) }
+
+    var deferralMax: Int { budget + overdraft * 3 / 5 }
+
+    package var limit: Int { budget + overdraft }
+
+    /// A higher ceiling would make nodes give up copies.
+    package var ceiling: Int { budget + 2 * overdraft }
+
+    var loadingMax: Int { percent(125) }
+
+    /// `used` as a percentage of the budget, capped at 255.
+    func pressure(of used: Int) -> UInt8 { UInt8(clamping: used / max(percent(1), 1)) }
+
+    private var overdraft: Int { max(budget / Self.overdraftFraction, Self.overdraftMin) }
+
+    private func percent(_ count: Int) -> Int { budget / 100 * count }
+}

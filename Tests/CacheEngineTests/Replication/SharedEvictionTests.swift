@@ -1,0 +1,83 @@
+import Cluster
+import Testing
+
+@testable import CacheEngine
+
+/// Cache rule 22: all primaries share the eviction.
+struct SharedEvictionTests {
+    private let a = NodeID("a")!
+    private let b = NodeID("b")!
+    private let value = [UInt8](repeating: 1, count: 500)
+
+    @Test func eachFollowerGetsARoundEveryTenMillisecondsAndATurnHasOne() {
+        var relief = FollowerRelief()
+        var rounds: [NodeID: [UInt64]] = [:]
+        for now in 100..<125 as Range<UInt64> {
+            for node in [a, b] {
+                _ = relief.note(101, of: node, bytes: 0)
+                if let round = relief.takeRound(now: now, versions: [:]) { rounds[round.node, default: []].append(now) }
+            }
+        }
+        #expect(rounds == [a: [100, 110, 120], b: [101, 111, 121]])
+        #expect(relief.nextDeadline == 130)
+        for node in [a, b] { _ = relief.note(100, of: node, bytes: 0) }
+        #expect(relief.nextDeadline == .max)
+    }
+
+    @Test(arguments: [(8, [500, 500, nil, 300]), (9, [0, 0, nil, 0])] as [(UInt16, [Int?])])
+    func anOlderFollowerCostsAtMostHalfUntilItFits(version: UInt16, floors: [Int?]) {
+        var relief = FollowerRelief()
+        let steps: [(pressure: UInt8, bytes: Int)] = [(120, 1_000), (115, 700), (100, 600), (101, 600)]
+        let found = steps.enumerated().map { index, step in
+            _ = relief.note(step.pressure, of: a, bytes: step.bytes)
+            return relief.takeRound(now: UInt64(index) * 10, versions: [a: version])?.floor
+        }
+        #expect(found == floors)
+    }
+
+    @Test(arguments: [0, 75])
+    func roundsEvictOnlyFollowedPartitionsAndStopAtTheFloor(floorPercent: Int) throws {
+        var harness = try TableHarness()
+        for number in 0..<2_000 { try harness.put(bytes("key:\(number)"), value) }
+        let others = Set(harness.keys().filter { TableHarness.partition(of: $0).rawValue >= 512 })
+        let followed = (0..<512).map { PartitionID(rawValue: $0) }
+        let floor = harness.table.queues.bytes * floorPercent / 100
+        let rounds = (0..<1_000).map { _ in harness.table.evictShare(of: followed, floor: floor, now: harness.now) }
+        let left = Set(harness.keys())
+        #expect(rounds[0] == (2_000 - others.count) / 100 && rounds[999] == nil)
+        #expect(left.isSuperset(of: others) && left.count == max(others.count, 20 * floorPercent))
+    }
+
+    /// Of 1,024 partitions it serves 200, follows 200 and does not hold the others.
+    @Test func aNodeThatIsEmptierThanItsCopiesOverdrawsByThreePercent() throws {
+        var harness = try TableHarness()
+        for number in 0..<40_000 {
+            let key = bytes("key:\(number)")
+            let partition = TableHarness.partition(of: key).rawValue
+            if partition < 400, partition >= 200 || number < 30_000 { try harness.put(key, value) }
+        }
+        for place in 200..<1_024 { harness.table.setReign(at: place, isPrimary: false, leavesTombstones: false) }
+        harness.table.followedPartitions = 200
+        let (account, entries) = (harness.account, harness.table.entries)
+
+        account.budget = account.used * 100 / 102
+        while harness.table.maintain(now: harness.now) {}
+        let kept = harness.table.entries
+        #expect(kept == entries && account.acknowledgedPressure > 100)
+
+        account.budget = account.used * 100 / 110
+        while harness.table.maintain(now: harness.now) {}
+        #expect(account.used > account.budget && account.used <= account.limits.deferralMax)
+    }
+
+    @Test(arguments: [(85, 0, true), (86, 0, false), (75, 11, false)])
+    func aFollowerThatEvictionCannotHelpAsksForNone(kept: Int, bodies: Int, isHelped: Bool) {
+        let unit = 1 << 20
+        let account = MemoryAccount(budget: 100 * unit, shards: 1)
+        account.charge((102 - bodies) * unit)
+        account.keep(kept * unit, unlogged: 0)
+        #expect(account.reserve(bodies * unit) && account.pressure == 102)
+        #expect(account.acknowledgedPressure == (isHelped ? 102 : 100))
+        #expect(account.mayDeferEviction(extra: 0) == isHelped)
+    }
+}
