@@ -17,6 +17,9 @@ import { commands } from '../redis.js'
  * @property {number} [bytes]
  */
 
+/** Each never-evicted key counts with this much index, as in MemoryLimits.swift. */
+const INDEX_BYTES = 23
+
 /** The figures that the live document lacks, by what they are of. @type {Map<string, Resource>} */
 const resources = new Map()
 
@@ -47,11 +50,12 @@ function withFigures(database) {
 }
 
 /** @param {Database & { isEstimate?: boolean }} database */
-function size({ durable, bytes: used, isEstimate }) {
+function size({ durable, bytes: stored, keys, isEstimate }) {
   const { cache, members } = live.now
   const copies = Math.min(cache.replicas, members.filter((member) => member.answers).length)
   const limit = durable ? cache.keptMax : cache.memoryBudget / copies
-  if (used == null) return '–'
+  if (stored == null) return '–'
+  const used = durable ? stored + (keys ?? 0) * INDEX_BYTES : stored
   // A cache is meant to be full.
   return meter(used / limit, `${isEstimate ? '≈ ' : ''}${bytes(used)} of ${bytes(limit)}`, durable ? 0.9 : 2)
 }

@@ -79,6 +79,8 @@ extension CacheShard {
         let metadata = CacheMetadata(
             kind: parts.kind, deadlines: deadlines, contentType: parts.contentType,
             contentEncoding: parts.contentEncoding, tags: tags.span)
+        box.contents.table.isRestoring = true
+        defer { box.contents.table.isRestoring = false }
         guard parts.part != nil else {
             return (try? put(parts.key, .bytes(parts.value), metadata, condition: .ifAbsent)) != nil
         }

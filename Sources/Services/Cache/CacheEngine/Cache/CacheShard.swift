@@ -36,7 +36,7 @@ package actor CacheShard: LoopActor {
     /// busy step.
     private static let upkeepInterval: UInt64 = 100
     private static let upkeepSoonInterval: UInt64 = 2
-    /// Entries checked for expiry in one step, which takes well under a millisecond.
+    /// Entries checked for expiry in one step, and as many for their tags. That takes well under a millisecond.
     private static let expiryVisits = 2_000
     /// Tag stamps folded in one step.
     private static let tagFolds = 1_000
@@ -226,13 +226,14 @@ extension CacheShard {
 
     private func keepUp() {
         let expired = box.contents.table.expireSome(now: loop.now, visits: Self.expiryVisits)
+        let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: loop.now)
         settleUpkeep()
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)
         if hasFolded { settleCharge() }
-        let isBusy = isUnfinished || hasFolded || expired * Self.busyFraction > Self.expiryVisits
+        let isBusy = isUnfinished || hasFolded || max(expired, invalid) * Self.busyFraction > Self.expiryVisits
         if isBusy {
             upkeepTimer?.start(after: Self.upkeepSoonInterval)
         } else {

@@ -26,14 +26,24 @@ extension CacheTable {
     /// The growth in kept bytes if an entry of this shape replaces the one at `ref` (zero for none).
     func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
         let isInline = !shape.hasBlob && shape.bytes == shape.prefixBytes + valueLength
-        let old = ref != 0 && arena.record(ref).flags.isKept ? footprint(ref) : 0
-        return shape.bytes + (isInline ? 0 : valueLength) - old
+        let bytes = shape.bytes + (isInline ? 0 : valueLength)
+        return ref != 0 && arena.record(ref).flags.isKept ? bytes - footprint(ref) : bytes + MemoryLimits.keptIndexBytes
+    }
+
+    /// The limits that a batch in `database` finds exceeded if it begins now.
+    func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
+        var limits: WriteBatch.Limits = []
+        if !account.hasRoomToKeep(1) || databases[database.index].refusesGrowth { limits.insert(.keptShare) }
+        if policy == .refuse, account.used > account.budget { limits.insert(.budget) }
+        return limits
     }
 
     mutating func checkRoomToKeep(_ growth: Int, in database: DatabaseID) throws(CacheFault) {
-        guard growth > 0, !hasReservedRoom, !batch.hasChanged else { return }
+        guard growth > 0, !hasReservedRoom else { return }
         try checkDisk(of: database)
-        guard !account.hasRoomToKeep(growth) || databases[database.index].refusesGrowth else { return }
+        let fits = isRestoring ? account.hasRoomToRestore(growth) : account.hasRoomToKeep(growth)
+        let isClosed = databases[database.index].refusesGrowth && !batch.isLifted
+        guard isClosed || (!fits && batch.enforces(.keptShare)) else { return }
         counts.refused += 1
         throw .full
     }
@@ -49,14 +59,20 @@ extension CacheTable {
     /// Reports this table's kept bytes to the account.
     @inline(__always)
     mutating func settleKept() {
-        guard queues.kept.bytes != keptReported else { return }
-        account.keep(queues.kept.bytes - keptReported, unlogged: queues.unloggedBytes - unloggedReported)
+        guard queues.kept.bytes != keptReported || queues.kept.count != keptEntriesReported else { return }
+        account.keep(
+            queues.kept.bytes - keptReported, entries: queues.kept.count - keptEntriesReported,
+            unlogged: queues.unloggedBytes - unloggedReported)
         keptReported = queues.kept.bytes
+        keptEntriesReported = queues.kept.count
         unloggedReported = queues.unloggedBytes
     }
 
     /// Kept entries are not part of this table's share: all tables make room for them.
-    func mustShed(extra: Int) -> Bool { account.mustShed(held: use.total - keptReported, extra: extra) }
+    func mustShed(extra: Int) -> Bool {
+        account.mustShed(
+            held: use.total - keptReported - keptEntriesReported * MemoryLimits.keptIndexBytes, extra: extra)
+    }
 
     // MARK: Flushing on a single node
 

@@ -37,13 +37,19 @@ extension CacheTable {
             units -= spent
         }
         let extra = blobBytes + pageCost(for: sizeClass)
-        let most = policy == .evict ? account.limits.limit : account.budget
-        guard account.used + extra <= most else {
+        guard account.used + extra <= usedMax else {
             account.want(extra)
             counts.refused += 1
             throw .full
         }
         return true
+    }
+
+    /// The next write may not raise the node's memory use above this.
+    var usedMax: Int {
+        let limits = account.limits
+        guard batch.enforces(.budget) else { return limits.ceiling }
+        return policy == .evict ? limits.limit : limits.budget
     }
 
     private func pageCost(for sizeClass: Int?) -> Int {

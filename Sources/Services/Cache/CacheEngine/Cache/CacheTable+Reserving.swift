@@ -95,10 +95,7 @@ extension CacheTable {
         }
         // Shedding may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
-        guard
-            need == 0
-                || account.reserveRoom(need, most: settings.policy == .evict ? account.limits.limit : account.budget)
-        else {
+        guard need == 0 || account.reserveRoom(need, most: usedMax) else {
             account.want(need)
             counts.refused += 1
             throw .full

@@ -17,25 +17,7 @@ extension CacheTable {
         var left = visits
         var removed = 0
         while left > 0 {
-            let place = partitions.firstPlace(from: expiryCursor.partition)
-            guard place < partitions.count else {
-                expiryCursor = .start
-                left -= 1
-                continue
-            }
-            let ahead = place..<place + min(left, partitions.count - place)
-            let due = ahead.first { mayExpire(at: $0) } ?? ahead.upperBound
-            guard due == place else {
-                expiryCursor = Self.cursor(after: partitions.id(at: due - 1))
-                left -= due - place
-                continue
-            }
-            let id = partitions.id(at: place)
-            let here = ScanCursor(
-                partition: Int(id.rawValue),
-                hash: expiryCursor.partition == Int(id.rawValue) ? expiryCursor.hash : 0)
-            let next = step(from: here, .partitions(first: id, last: id), entriesMax: left, visits: &left)
-            expiryCursor = next ?? Self.cursor(after: id)
+            expiryCursor = sweep(from: expiryCursor, visits: &left) { $0.mayExpire(at: $1) }
             for ref in collected {
                 let record = arena.record(ref)
                 if record.isGone(now) {
@@ -49,6 +31,50 @@ extension CacheTable {
             }
         }
         return removed
+    }
+
+    /// Like `expireSome`, for entries that were deleted by tag. It has its own cursor, since it has to look at every
+    /// partition, which would delay expiry.
+    mutating func dropSomeInvalid<Tags: TagLookup & ~Copyable>(tags: borrowing Tags, visits: Int) -> Int {
+        var left = visits
+        var removed = 0
+        repeat {
+            invalidCursor = sweep(from: invalidCursor, visits: &left) { table, place in
+                table.partitions[place].index.count > 0 && table.isOwn(place)
+            }
+            for ref in collected where arena.record(ref).isInvalid(tags) {
+                let record = arena.record(ref)
+                drop(ref, key(record.key), .invalidated, record.version)
+                removed += 1
+            }
+        } while left > 0 && invalidCursor != .start
+        return removed
+    }
+
+    /// Takes one step of an endless walk over the partitions for which `isDue` holds. Leaves the entries that it has
+    /// passed in `collected`, and returns the next cursor.
+    @inline(__always)
+    private mutating func sweep(
+        from cursor: ScanCursor, visits left: inout Int, isDue: (borrowing CacheTable, _ place: Int) -> Bool
+    ) -> ScanCursor {
+        collected.removeAll(keepingCapacity: true)
+        let place = partitions.firstPlace(from: cursor.partition)
+        guard place < partitions.count else {
+            left -= 1
+            return .start
+        }
+
+        let ahead = place..<place + min(left, partitions.count - place)
+        let due = ahead.first { isDue(self, $0) } ?? ahead.upperBound
+        guard due == place else {
+            left -= due - place
+            return Self.cursor(after: partitions.id(at: due - 1))
+        }
+
+        let id = partitions.id(at: place)
+        let here = ScanCursor(partition: Int(id.rawValue), hash: cursor.partition == Int(id.rawValue) ? cursor.hash : 0)
+        let next = step(from: here, .partitions(first: id, last: id), entriesMax: left, visits: &left)
+        return next ?? Self.cursor(after: id)
     }
 
     private func mayExpire(at place: Int) -> Bool {

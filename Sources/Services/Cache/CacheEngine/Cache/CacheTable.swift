@@ -82,6 +82,8 @@ package struct CacheTable: ~Copyable {
     var hotKeys = HotKeys()
     /// Room for the current writes is already reserved; see `CacheTable+Reserving`.
     var hasReservedRoom = false
+    /// The current write comes from a backup.
+    var isRestoring = false
     var batch = WriteBatch()
     /// A command has edited, stored, replaced or removed a structure since this was last reset.
     var hasTouchedStructure = false
@@ -100,8 +102,9 @@ package struct CacheTable: ~Copyable {
     var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.storedCount)
     /// The latest `clearedAt` of any database, so that newer entries need only one comparison.
     var clearedAt = Version.zero
-    /// The bytes of `queues.kept` that the account knows about.
+    /// The bytes and entries of `queues.kept` that the account knows about.
     var keptReported = 0
+    var keptEntriesReported = 0
     var unloggedReported = 0
     /// A hash with deadlines for its fields has been here, so `expireSome` has to look at every partition.
     var hasFieldDeadlines = false
@@ -109,6 +112,8 @@ package struct CacheTable: ~Copyable {
     var dueHashes: Set<[UInt8]> = []
     /// Where `expireSome` resumes.
     var expiryCursor = ScanCursor.start
+    /// Where `dropSomeInvalid` resumes.
+    var invalidCursor = ScanCursor.start
     /// The place of the partition that `maintain` looks at next.
     var upkeepPlace = 0
 
@@ -141,7 +146,7 @@ package struct CacheTable: ~Copyable {
         }
         account.charge(use.blobs - use.total)
         account.hold(-use.blobs)
-        account.keep(-keptReported, unlogged: -unloggedReported)
+        account.keep(-keptReported, entries: -keptEntriesReported, unlogged: -unloggedReported)
     }
 
     package var statistics: CacheStatistics {

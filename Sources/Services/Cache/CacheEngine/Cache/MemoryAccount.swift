@@ -13,6 +13,8 @@ package final class MemoryAccount: MemoryBudget {
     private static let wantedFactor = 8
 
     package let shards: Int
+    /// Replies that found no room and could not be dropped. In `used`, one of them could cost the node its copies.
+    package let owed = MemoryDebt()
     private let budgetBytes: Atomic<Int>
     private let usedBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that is in tables. The rest is bodies on their way in or out.
@@ -23,6 +25,8 @@ package final class MemoryAccount: MemoryBudget {
     private let unloggedBytes = Atomic<Int>(0)
     /// Durable groups that other nodes serve. This one may have to take over all of them.
     private let elsewhereBytes = Atomic<Int>(0)
+    /// The entries behind `keptBytes` and `elsewhereBytes`, which include `MemoryLimits.keptIndexBytes` for each.
+    private let keptEntries = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
     /// The largest recently refused request. Shards make room for it, so that a retry succeeds.
@@ -58,6 +62,9 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
+
+    /// Whether work that could add to `owed` must not begin.
+    package var owesTooMuch: Bool { owed.bytes > budget }
 
     package var limits: MemoryLimits { MemoryLimits(budget: budget) }
 
@@ -173,13 +180,17 @@ package final class MemoryAccount: MemoryBudget {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// Adjusts the bytes of never-evicted entries.
-    func keep(_ bytes: Int, unlogged: Int) {
+    /// Adjusts the size and number of never-evicted entries. `bytes` is without their indexes.
+    func keep(_ bytes: Int, entries: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
-        keptBytes.wrappingAdd(bytes, ordering: .relaxed)
+        keptBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
+        if entries != 0 { keptEntries.wrappingAdd(entries, ordering: .relaxed) }
     }
 
-    func keepElsewhere(_ bytes: Int) { elsewhereBytes.wrappingAdd(bytes, ordering: .relaxed) }
+    func keepElsewhere(_ bytes: Int, entries: Int) {
+        elsewhereBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
+        keptEntries.wrappingAdd(entries, ordering: .relaxed)
+    }
 
     /// Whether there are never-evicted entries that only a snapshot saves.
     package var hasUnloggedEntries: Bool { unloggedBytes.load(ordering: .relaxed) > 0 }
@@ -188,6 +199,11 @@ package final class MemoryAccount: MemoryBudget {
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
 
     package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= limits.keptMax }
+
+    /// The same for a new entry of a backup. Indexes do not count, as in older releases, so that their backups fit.
+    func hasRoomToRestore(_ growth: Int) -> Bool {
+        kept + growth - (keptEntries.load(ordering: .relaxed) + 1) * MemoryLimits.keptIndexBytes <= limits.keptMax
+    }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
     /// come first in the file, so never-evicted ones may overdraw. Eviction pays that back (Cache rule 36).

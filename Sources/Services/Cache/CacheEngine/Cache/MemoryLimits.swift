@@ -20,6 +20,9 @@ package struct MemoryLimits: Sendable {
     /// The status warns above this percentage of `keptMax`.
     package static let keptWarningPercent = 90
 
+    /// A never-evicted entry counts with this many bytes for its two indexes, or tiny keys would crowd out the cache.
+    static let keptIndexBytes = 23
+
     private static let overdraftFraction = 20
     /// The overdraft of a small budget, so that a few pages can be in flight.
     private static let overdraftMin = 4 * CacheArena.pageBytes

@@ -72,6 +72,11 @@ struct ShardContents: ~Copyable {
         body(entry.value)
     }
 
+    /// It goes on for as long as there are stamps, because a failover or a snapshot can bring invalid entries later.
+    mutating func dropSomeInvalid(visits: Int) -> Int {
+        tags.hasInvalidated ? table.dropSomeInvalid(tags: tags, visits: visits) : 0
+    }
+
     /// The version of the last change.
     var latestVersion: Version { Version(time: clock.latest, node: clock.node) }
 
@@ -80,13 +85,17 @@ struct ShardContents: ~Copyable {
         keepsDeadlines: Bool = false, now: UInt64
     ) throws(CacheFault) -> PutOutcome {
         if metadata.kind != .bytes { waitingRoom?.noteChange(of: key) }
-        return try table.put(
+        let outcome = try table.put(
             table.key(key), value, metadata, condition: condition, keepsDeadlines: keepsDeadlines, now: now,
             version: clock.stamp(now: now), tags: tags)
+        if case .failed = outcome { return outcome }
+        table.batch.noteWrite()
+        return outcome
     }
 
     mutating func putPlain(_ key: Span<UInt8>, _ value: CacheValue, now: UInt64) throws(CacheFault) {
         try table.putPlain(table.key(key), value, now: now, version: clock.stamp(now: now), tags: tags)
+        table.batch.noteWrite()
     }
 
     mutating func touch(_ key: Span<UInt8>, _ deadlines: Deadlines, now: UInt64) throws(CacheFault) -> Bool {
@@ -98,15 +107,19 @@ struct ShardContents: ~Copyable {
     mutating func increment(
         _ key: Span<UInt8>, by amount: Int64, deadlines: Deadlines, now: UInt64
     ) throws(CacheFault) -> Int64 {
-        return try table.increment(
+        let sum = try table.increment(
             table.key(key), by: amount, deadlines: deadlines, now: now, version: clock.stamp(now: now), tags: tags)
+        table.batch.noteWrite()
+        return sum
     }
 
     mutating func overwrite(
         _ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>, now: UInt64
     ) throws(CacheFault) -> Int {
-        return try table.overwrite(
+        let length = try table.overwrite(
             table.key(key), from: offset, with: bytes, now: now, version: clock.stamp(now: now), tags: tags)
+        table.batch.noteWrite()
+        return length
     }
 
     mutating func edit(

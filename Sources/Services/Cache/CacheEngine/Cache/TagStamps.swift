@@ -114,6 +114,9 @@ package struct TagStamps: TagLookup, Sendable {
         if count > limit { _ = foldSome(Self.foldsMax) }
     }
 
+    /// Whether any entry could be void.
+    var hasInvalidated: Bool { count > 0 || floor > 0 }
+
     /// Whether an entry with these tags and this version is void.
     package func isInvalid(_ tags: Span<UInt64>, _ version: Version) -> Bool {
         guard version.time <= newest else { return false }

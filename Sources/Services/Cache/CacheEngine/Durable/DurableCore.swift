@@ -177,6 +177,7 @@ package struct DurableCore<Waiter> {
         let loaded = table.size(of: database)
         report.size = phase == .serving ? loaded : known?.state.size ?? DurableSize()
         report.bytesElsewhere = max(0, report.size.bytes - loaded.bytes)
+        report.keysElsewhere = max(0, report.size.keys - loaded.keys)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
         report.isStandby = phase == .following && load?.isDone == true
         report.isCold = isCold(now: now) && hasAsked

@@ -146,7 +146,8 @@ final class DurableHost {
         }
         let new = inPlace(&core) { $0.report(keyspace.box.contents.table, now: loop.monotonicNow) }
         if new != report {
-            keyspace.account.keepElsewhere(new.bytesElsewhere - report.bytesElsewhere)
+            keyspace.account.keepElsewhere(
+                new.bytesElsewhere - report.bytesElsewhere, entries: new.keysElsewhere - report.keysElsewhere)
             reportChanged(core.database, report, new)
             report = new
             board[core.database] = new

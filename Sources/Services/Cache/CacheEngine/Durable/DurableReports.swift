@@ -33,6 +33,8 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var appends = 0
     /// The part of `size.bytes` that this node's table does not hold.
     var bytesElsewhere = 0
+    /// The same for `size.keys`.
+    var keysElsewhere = 0
 
     /// This node should serve the group and does not, although it may have keys or a log that cannot be loaded.
     package var isDown: Bool { trouble.map { $0.isUnloadable || (!isServedHere && !isKnownEmpty) } ?? false }

@@ -38,6 +38,10 @@ extension ForwardingKeyspace {
         try keyspace(of: key).store(key, entry)
     }
 
+    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault) {
+        try keyspace(of: key).store(key, moved: entry)
+    }
+
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try keyspace(of: key).checkDisk(for: key) }
 
     package func remove(_ key: Span<UInt8>) -> Bool { keyspace(of: key).remove(key) }

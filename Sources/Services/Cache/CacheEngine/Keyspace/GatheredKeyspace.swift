@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 package import Reactor
 package import Structures
 
@@ -27,6 +27,12 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
+    /// No limit counts as exceeded for it, since `reserveRoom` judges the sum of the changes.
+    package let batch = WriteBatch()
+    /// Some change adds data, instead of moving or removing it.
+    private var hasAdded = false
+    /// Such a change came before the batch's limits were lifted.
+    private var hasAddedUnderLimits = false
     /// Keys are copied from here on first use. Nil if all were gathered in advance.
     private var source: ShardKeyspace?
     package private(set) var hasTouchedStructure = false
@@ -59,6 +65,16 @@ package final class GatheredKeyspace: Keyspace {
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
+    /// Judges the sum of the changes, which are spread over `tables` tables. Returns nil if they do not fit, and
+    /// otherwise the bytes that are reserved for them, which the caller must release once they are stored.
+    package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
+        guard hasAdded else { return 0 }
+        guard !hasAddedUnderLimits || account.hasRoomToKeep(keptGrowth) else { return nil }
+        let room = evicts ? 0 : roomNeed(tables: tables)
+        let most = hasAddedUnderLimits ? nil : account.limits.ceiling
+        return room == 0 || account.reserveRoom(room, most: most) ? room : nil
+    }
+
     /// An upper bound on the memory needed to store all changes, when they are spread over `tables` tables.
     package func roomNeed(tables: Int) -> Int {
         var need = RoomNeed()
@@ -81,9 +97,13 @@ package final class GatheredKeyspace: Keyspace {
         var bytes = 0
         for (key, slot) in slots {
             guard let entry = slot.entry, entry.isKept(under: key.span) else { continue }
-            bytes += CacheRecord.headerBytes + key.count + entry.length
+            bytes += Self.keptBytes(of: entry, keyLength: key.count)
         }
         return bytes
+    }
+
+    private static func keptBytes(of entry: StoredEntry, keyLength: Int) -> Int {
+        CacheRecord.headerBytes + keyLength + entry.length + MemoryLimits.keptIndexBytes
     }
 
     /// Discards all pending changes.
@@ -97,7 +117,7 @@ package final class GatheredKeyspace: Keyspace {
         let entry = source.copy(of: key, isCounted: false)
         slots[[UInt8](span: key)] = Slot(entry: entry)
         if let entry, entry.isKept(under: key) {
-            keptBytesAtStart += CacheRecord.headerBytes + key.count + entry.length
+            keptBytesAtStart += Self.keptBytes(of: entry, keyLength: key.count)
         }
         return entry
     }
@@ -108,11 +128,20 @@ package final class GatheredKeyspace: Keyspace {
         let isPast = entry.deadlines.expiresAt != 0 && entry.deadlines.expiresAt <= now
         slots[[UInt8](span: key)] =
             isPast ? Slot(entry: nil, change: .remove) : Slot(entry: entry, change: .store(entry))
+        if isPast { batch.noteChange() } else { batch.noteWrite() }
     }
 
+    /// Notes an addition, and charges the `bytes` that are copied for it.
     private func charge(_ bytes: Int) throws(CacheFault) {
-        guard account.reserve(bytes) else { throw .full }
+        let limits = account.limits
+        let most = batch.enforces(.budget) ? limits.limit : limits.ceiling
+        guard account.reserveRoom(bytes, most: most) else {
+            account.want(bytes)
+            throw .full
+        }
         charged += bytes
+        hasAdded = true
+        if !batch.isLifted { hasAddedUnderLimits = true }
     }
 }
 
@@ -154,6 +183,7 @@ extension GatheredKeyspace {
             try charge(bytes.count)
             set(key, StoredEntry(.bytes([UInt8](span: bytes)), deadlines))
         case .blob(let blob):
+            try charge(0)
             set(key, StoredEntry(.blob(blob), deadlines))
         case .tree: preconditionFailure("a tree is not a plain value")
         }
@@ -176,9 +206,15 @@ extension GatheredKeyspace {
     }
 
     package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
-        if case .bytes(let bytes) = entry.value { try charge(bytes.count) }
+        switch entry.value {
+        case .bytes(let bytes): try charge(bytes.count)
+        case .blob: try charge(0)
+        case .tree(let elements): try charge(elements.footprint)
+        }
         set(key, entry)
     }
+
+    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) { set(key, entry) }
 
     package func restore(_ key: Span<UInt8>, _ entry: StoredEntry?) {
         if let entry { set(key, entry) } else { _ = remove(key) }
@@ -188,12 +224,15 @@ extension GatheredKeyspace {
         let isThere = entry(key) != nil
         if (entry(key)?.kind ?? .bytes) != .bytes { hasTouchedStructure = true }
         slots[[UInt8](span: key)] = Slot(entry: nil, change: .remove)
+        if isThere { batch.noteChange() }
         return isThere
     }
 
     package func setDeadlines(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
         guard var entry = entry(key) else { return false }
+        let wasKept = entry.isKept(under: key)
         entry.deadlines = deadlines
+        if !wasKept, entry.isKept(under: key) { try charge(0) }
         set(key, entry)
         return true
     }
@@ -250,6 +289,7 @@ extension GatheredKeyspace {
         let revision = elements.revision
         body(&elements)
         guard elements.revision != revision, old != nil || !elements.isEmpty else { return }
+        batch.noteChange()
         guard !elements.isEmpty else { return restore(key, nil) }
         set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
     }
@@ -257,8 +297,8 @@ extension GatheredKeyspace {
     // Checks only the disk. The limit on kept entries is checked later, for the sum of the changes.
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
 
-    package func beginBatch() {}
-    package func endBatch() {}
+    package func beginBatch(in database: DatabaseID) { batch.begin(exceeded: []) }
+    package func endBatch() { batch.end() }
 
     package var isInPlace: Bool { source != nil }
     package var isVoid: Bool { source != nil && hasTouchedStructure }
@@ -268,17 +308,21 @@ extension ShardKeyspace {
     /// Stores the changes of a trial run: all of them, or none if there is no room.
     package func store(changesOf trial: GatheredKeyspace, evicts: Bool) -> Bool {
         count(hits: trial.hits, misses: trial.misses)
-        let room = evicts ? 0 : trial.roomNeed(tables: 1)
-        guard account.hasRoomToKeep(trial.keptGrowth), room == 0 || account.reserveRoom(room) else { return false }
+        guard let room = trial.reserveRoom(tables: 1, evicts: evicts) else { return false }
         defer { account.release(room) }
-        for (key, change) in trial.changes {
+        apply(trial.changes, evicts: evicts)
+        return true
+    }
+
+    /// Stores changes that `GatheredKeyspace.reserveRoom` has accepted, so none is refused.
+    package func apply(_ changes: [(key: [UInt8], change: GatheredKeyspace.Change)], evicts: Bool) {
+        for (key, change) in changes {
             switch change {
             case .none: break
             case .remove: _ = remove(key.span)
-            case .store(let entry): if (try? store(key.span, entry)) == nil { restore(key.span, entry) }
+            case .store(let entry): if !evicts || (try? store(key.span, entry)) == nil { restore(key.span, entry) }
             }
         }
-        return true
     }
 }
 

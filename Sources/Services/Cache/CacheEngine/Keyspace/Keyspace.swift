@@ -58,6 +58,9 @@ package protocol Keyspace: AnyObject {
     /// Stores an entry with all its metadata.
     func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault)
 
+    /// The same for an entry whose old key is about to be removed. It needs no room.
+    func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault)
+
     /// Returns false if there was no entry.
     @discardableResult
     func remove(_ key: Span<UInt8>) -> Bool
@@ -93,8 +96,11 @@ package protocol Keyspace: AnyObject {
     var isVoid: Bool { get }
 
     /// Enclose the commands of a script or transaction: see `WriteBatch`.
-    func beginBatch()
+    func beginBatch(in database: DatabaseID)
     func endBatch()
+
+    /// Ask for it after `beginBatch`.
+    var batch: WriteBatch { get }
 }
 
 extension Keyspace {

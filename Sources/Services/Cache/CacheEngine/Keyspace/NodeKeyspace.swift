@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 package import Reactor
 
 /// The entries of all loops, in place. Used within a `LoopBarrier` only.
@@ -22,15 +22,17 @@ package final class NodeKeyspace: ForwardingKeyspace {
 
     package var isInPlace: Bool { true }
 
-    package func beginBatch() {
-        let batch = parts[0].box.contents.table.batch
+    package var batch: WriteBatch { parts[0].batch }
+
+    package func beginBatch(in database: DatabaseID) {
+        let batch = batch
         for part in parts { part.box.contents.table.batch = batch }
-        batch.begin()
+        parts[database.partition.map { cache.loopIndex(of: $0) } ?? 0].beginBatch(in: database)
         batchDepth += 1
     }
 
     package func endBatch() {
-        parts[0].box.contents.table.batch.end()
+        batch.end()
         batchDepth -= 1
         if batchDepth == 0 { for part in parts { part.box.contents.table.batch = WriteBatch() } }
     }

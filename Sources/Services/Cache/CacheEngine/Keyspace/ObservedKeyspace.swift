@@ -1,3 +1,4 @@
+package import Cluster
 package import Reactor
 package import Structures
 
@@ -31,8 +32,9 @@ package final class ObservedKeyspace: ForwardingKeyspace {
     package var budget: Int { base.budget }
     package var isInPlace: Bool { base.isInPlace }
     package var isVoid: Bool { base.isVoid }
+    package var batch: WriteBatch { base.batch }
 
-    package func beginBatch() { base.beginBatch() }
+    package func beginBatch(in database: DatabaseID) { base.beginBatch(in: database) }
     package func endBatch() { base.endBatch() }
 
     package func keyspace(of key: Span<UInt8>) -> any Keyspace { base }
@@ -58,6 +60,10 @@ package final class ObservedKeyspace: ForwardingKeyspace {
 
     package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
         try write(key) { () throws(CacheFault) in try base.store(key, entry) }
+    }
+
+    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault) {
+        try write(key) { () throws(CacheFault) in try base.store(key, moved: entry) }
     }
 
     package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {

@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 package import Reactor
 package import Structures
 
@@ -138,6 +138,10 @@ package final class ShardKeyspace: Keyspace {
         }
     }
 
+    package func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault) {
+        try withReservedRoom { () throws(CacheFault) in try store(key, entry) }
+    }
+
     package func restore(_ key: Span<UInt8>, _ entry: StoredEntry?) {
         withReservedRoom {
             if let entry, (try? store(key, entry)) != nil { return }
@@ -190,8 +194,13 @@ package final class ShardKeyspace: Keyspace {
         try box.contents.table.checkDisk(of: DatabaseID(of: key))
     }
 
-    package func beginBatch() { box.contents.table.batch.begin() }
-    package func endBatch() { box.contents.table.batch.end() }
+    package var batch: WriteBatch { box.contents.table.batch }
+
+    package func beginBatch(in database: DatabaseID) {
+        batch.begin(exceeded: box.contents.table.exceededLimits(in: database))
+    }
+
+    package func endBatch() { batch.end() }
 
     package var isInPlace: Bool { true }
 

@@ -1,27 +1,72 @@
-/// The commands of one script or transaction. Once one of them has changed a structure or removed a key, the others may
-/// pass the limit on kept entries. Otherwise DEL followed by HSET would lose the hash, and a full queue could not be
-/// drained, since a worker's script takes a job and then stores its lock.
-final class WriteBatch {
+/// The commands of one script or transaction, and the rule for their memory: it is judged before work begins, and work
+/// that has begun finishes.
+///
+/// 1. The first write is checked by its size, like a command by itself.
+/// 2. After it, only `MemoryLimits.ceiling` refuses, and the limits that were exceeded when the batch began. Without
+///    those, a producer that counts before it adds would never stop.
+/// 3. Removing a key or changing a structure lifts those too. Otherwise DEL followed by HSET would lose the hash, and a
+///    full queue could not be drained, since a worker's script takes a job and then stores its lock.
+package final class WriteBatch {
+    package struct Limits: OptionSet, Sendable {
+        package let rawValue: UInt8
+
+        package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+        /// `MemoryLimits.keptMax`.
+        package static let keptShare = Limits(rawValue: 1 << 0)
+        /// The budget, and with eviction its overdraft. Only without eviction can it count as exceeded.
+        package static let budget = Limits(rawValue: 1 << 1)
+    }
+
     /// Scripts nest in transactions. Zero: no batch is running.
     private var depth = 0
-    private(set) var hasChanged = false
-    /// Also true after a change of deadlines, which frees no memory. Low disk space never stops a batch halfway.
-    private(set) var hasWritten = false
+    private var exceededAtStart: Limits = []
+    private var hasChanged = false
+    /// Successful writes of any kind in the running batch.
+    package private(set) var writeCount = 0
+    /// The running script has the flag `allow-oom`.
+    package var allowsOOM = false
+    /// A command that is still to run could meet an exceeded limit.
+    package var isHeadedForLimit = false
 
-    func begin() { depth += 1 }
+    /// Low disk space never stops a batch that has written.
+    package var hasWritten: Bool { writeCount > 0 }
+
+    /// Whether only the ceiling limits the batch's memory.
+    package var isLifted: Bool { hasChanged || allowsOOM }
+
+    /// The limits that would refuse a write even after others have succeeded.
+    package var exceeded: Limits { isLifted ? [] : exceededAtStart }
+
+    /// Whether additions must be refused even if they fit, since the batch could not finish.
+    package var refusesAdditions: Bool { isHeadedForLimit && !isLifted }
+
+    func begin(exceeded: Limits) {
+        if depth == 0 { exceededAtStart = exceeded }
+        depth += 1
+    }
 
     func end() {
         depth -= 1
-        if depth == 0 {
-            hasChanged = false
-            hasWritten = false
-        }
+        guard depth == 0 else { return }
+        exceededAtStart = []
+        hasChanged = false
+        writeCount = 0
+        isHeadedForLimit = false
     }
 
+    /// Whether `limit` applies to the next write.
+    func enforces(_ limit: Limits) -> Bool { !isLifted && (!hasWritten || exceededAtStart.contains(limit)) }
+
+    /// A key was removed, or a structure changed.
     func noteChange() {
         hasChanged = depth > 0
-        hasWritten = depth > 0
+        noteWrite()
     }
 
-    func noteWrite() { hasWritten = depth > 0 }
+    /// A string or a deadline was written, which frees no memory.
+    @inline(__always)
+    func noteWrite() {
+        if depth > 0 { writeCount += 1 }
+    }
 }

@@ -17,9 +17,7 @@ extension RESPConnection {
         let started = BlockedCommand(bound, blocking, client: self, executor: executor) { [self] found in
             blocked = nil
             session.latestAt = connection.loop.monotonicNow
-            // A popped element is nowhere else, so it is sent even if there is no room to charge it.
-            let kept = charged(found)
-            let reply = command.flags.contains(.write) ? found : kept
+            let reply = charged(found, of: command)
             if case .error(let error) = reply { noteFailure(error, of: call.row) }
             answerAwaited { $0.write(reply) }
         }

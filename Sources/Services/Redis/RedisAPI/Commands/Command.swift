@@ -54,8 +54,7 @@ final class Command: Sendable {
         self.summary = summary
         self.complexity = complexity
         self.subcommands = subcommands
-        let needsDisk = flags.contains(.denyOOM) && !flags.contains(.movesItem)
-        self.handler = (needsDisk ? handler.checkingDisk(ofKeyAt: keys.first) : handler).postingEvents(of: name)
+        self.handler = (flags.isAddition ? handler.checkingDisk(ofKeyAt: keys.first) : handler).postingEvents(of: name)
     }
 
     /// Whether it runs on a keyspace.
@@ -172,9 +171,14 @@ struct CommandFlags: OptionSet, Sendable {
     static let dangerous = CommandFlags(rawValue: 1 << 27)
     /// It moves an item between lists. Workers drain a queue with it, so it runs in spite of `denyOOM`.
     static let movesItem = CommandFlags(rawValue: 1 << 28)
+    /// A write whose reply copies data that stays stored, so that a client could ask for any amount of it.
+    static let copiesData = CommandFlags(rawValue: 1 << 29)
 }
 
 extension CommandFlags {
+    /// Whether the command is refused when memory or disk space is short.
+    var isAddition: Bool { contains(.denyOOM) && !contains(.movesItem) }
+
     /// The roles that these flags imply. If nil, the command's row must specify them.
     fileprivate var roles: Roles? {
         if contains(.noAuth) { return .open }

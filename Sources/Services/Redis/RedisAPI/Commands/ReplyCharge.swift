@@ -1,45 +1,72 @@
+import CacheEngine
 import Reactor
 import RedisCommands
 
-/// Charges a transaction's replies to the budget as they are built. Hundreds of replies, each within its limit, could
-/// together exhaust memory. The charge is released with the last reference, unless the writer of the replies has taken
-/// it over.
+/// Charges replies to the budget until they are sent, and alone decides whether one is kept.
+///
+/// A read whose reply finds no room gets `OOM`, and can be repeated. The reply of work that may write is always kept,
+/// because its data may be nowhere else by now. Its bytes are then `MemoryAccount.owed`, and while a node owes too
+/// much, it begins no work that could add much to that. A transaction or REST pipeline counts as one piece of work.
+///
+/// A connection has one charge for its unread replies. A transaction has another while its replies are built, since
+/// hundreds of them could together exhaust memory.
 final class ReplyCharge: @unchecked Sendable {
     // Used by one loop at a time, with the replies that it is about.
 
-    private let budget: any MemoryBudget
+    private let account: MemoryAccount
+    private var reserved = 0
+    private var owed = 0
+    /// The size of the replies that have passed `keep`.
     private var copied = 0
-    private var charged = 0
-    /// A command was refused for lack of memory. The rest must not run: they may remove what it was to move.
-    private(set) var isOutOfMemory = false
 
-    /// Bytes are charged in steps of this size. The first is free, so most transactions never touch the shared budget.
+    /// `keep` charges in steps of this size. The first is free, so most transactions never touch the shared budget.
     private static let step = 64 << 10
 
-    init(_ budget: any MemoryBudget) { self.budget = budget }
+    init(_ account: MemoryAccount) { self.account = account }
 
-    deinit { release() }
+    deinit { lower(to: 0) }
 
-    /// Charges and returns `reply`, or returns an error if there is no room. Its command has run either way.
-    func keep(_ reply: Reply) -> Reply {
-        if case .error(let error) = reply, error.kind == .outOfMemory { isOutOfMemory = true }
-        let bytes = reply.copiedBytes
-        guard bytes > 0 else { return reply }
-        guard copied + bytes <= Reply.copiedMax else { return .error(.replyTooLarge) }
-        let needed = (copied + bytes) / Self.step * Self.step
-        if needed > charged {
-            guard budget.reserve(needed - charged) else { return .error(.outOfMemory) }
-            charged = needed
-        }
-        copied += bytes
+    var bytes: Int { reserved + owed }
+
+    /// Charges `bytes`, and returns the budget to release them to. Returns nil if the reply has to be dropped.
+    static func charge(_ bytes: Int, mayWrite: Bool, to account: MemoryAccount) -> (any MemoryBudget)? {
+        guard mayWrite else { return account.reserve(bytes) ? account : nil }
+        // Unlike `reserve`, this evicts nothing for a retry.
+        if account.reserveRoom(bytes, most: account.limits.limit) { return account }
+        _ = account.owed.reserve(bytes)
+        return account.owed
+    }
+
+    /// Raises the charge to `total` bytes. Returns false if the reply that needs them has to be dropped.
+    func raise(to total: Int, mayWrite: Bool) -> Bool {
+        let more = total - bytes
+        guard more > 0 else { return true }
+        guard let budget = Self.charge(more, mayWrite: mayWrite, to: account) else { return false }
+        if budget === account { reserved += more } else { owed += more }
+        return true
+    }
+
+    /// Releases all but `total` bytes.
+    func lower(to total: Int) {
+        guard bytes > total else { return }
+        let paid = min(owed, bytes - total)
+        account.owed.release(paid)
+        owed -= paid
+        account.release(bytes - total)
+        reserved = total - owed
+    }
+
+    /// Charges and returns the next reply of a transaction, or returns the error that replaces it.
+    func keep(_ reply: Reply, mayWrite: Bool) -> Reply {
+        let total = copied + reply.copiedBytes
+        guard total <= Reply.copiedMax else { return .error(.replyTooLarge) }
+        guard raise(to: total / Self.step * Self.step, mayWrite: mayWrite) else { return .error(.outOfMemory) }
+        copied = total
         return reply
     }
 
-    /// Returns the charged bytes, which the caller must now release.
-    func handOver() -> Int {
-        defer { charged = 0 }
-        return charged
+    func takeOver(_ other: ReplyCharge) {
+        reserved += exchange(&other.reserved, with: 0)
+        owed += exchange(&other.owed, with: 0)
     }
-
-    func release() { budget.release(handOver()) }
 }

@@ -180,7 +180,7 @@ final class CommandExecutor: @unchecked Sendable {
             switch outcome {
             case .done(let replies, let charge):
                 // Writing the reply charges it again, so release first to avoid counting it twice.
-                charge.release()
+                charge.lower(to: 0)
                 completion(replies[0])
             case .refused(let error): completion(.error(error))
             case .watchedKeyChanged: preconditionFailure("no key was watched")
@@ -214,6 +214,8 @@ struct Requester: Sendable {
     let client: ClientSession?
     let caller: Caller
     let database: DatabaseID
+    /// The most `Reply.weight` that the front can send for a transaction, if it has a limit of its own.
+    var weightMax: Int?
 
     init(_ client: ClientSession) {
         self.client = client

@@ -69,12 +69,11 @@ struct CommandWork: CoordinatedWork {
 
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
         let keys = shard.keyspace
-        return Self.bounded(areWatchedKeysUnchanged(in: keys) ? reply(of: keys, node.cache.account) : .nullArray)
+        return Self.bounded(areWatchedKeysUnchanged(in: keys) ? reply(of: keys) : .nullArray)
     }
 
     func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
         let keyspace = coordinator.keyspace
-        let account = coordinator.node.cache.account
         guard isChange, areWatchedKeysUnchanged(in: keyspace) else {
             return coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
         }
@@ -82,7 +81,7 @@ struct CommandWork: CoordinatedWork {
         gate.run(as: number, in: partition) {
             commands.map { gate.involvement(of: $0.command, $0.list.arguments) }.max() ?? .none
         } _: {
-            reply(of: $0, account)
+            reply(of: $0)
         }
     }
 
@@ -96,25 +95,25 @@ struct CommandWork: CoordinatedWork {
         watched.allSatisfy { keys.facts(of: $0.key.span)?.version == $0.version && !$0.mayHaveComeAndGone(in: keys) }
     }
 
-    private func reply(of keys: any Keyspace, _ account: MemoryAccount) -> Reply {
+    /// The replies are encoded at once and charged at the client's node, which knows the whole of the work.
+    private func reply(of keys: any Keyspace) -> Reply {
         guard shape != .single else { return reply(to: commands[0], keys) }
-        if shape == .transaction { keys.beginBatch() }
-        defer { if shape == .transaction { keys.endBatch() } }
-        let charge = ReplyCharge(account)
         // Reserve room for one error per command. A reply that is longer than the error must fit into the rest.
         let replacement = Reply.error(.noRoomForReply)
         let least = ReplyCodec.byteCount(of: replacement)
         var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
-        return .array(
-            commands.map { queued in
-                let isSkipped = shape == .transaction && charge.isOutOfMemory
-                let reply = isSkipped ? .error(.outOfMemory) : charge.keep(reply(to: queued, keys))
-                let more = ReplyCodec.byteCount(of: reply) - least
-                guard more > 0 else { return reply }
-                guard more <= room else { return replacement }
-                room -= more
-                return reply
-            })
+        func answer(_ queued: QueuedCommand, refusal: CommandError?) -> Reply {
+            let reply = refusal.map(Reply.error) ?? reply(to: queued, keys)
+            let more = ReplyCodec.byteCount(of: reply) - least
+            guard more > 0 else { return reply }
+            guard more <= room else { return replacement }
+            room -= more
+            return reply
+        }
+
+        guard shape == .transaction else { return .array(commands.map { answer($0, refusal: nil) }) }
+        var progress = TransactionProgress()
+        return .array(progress.run(commands, on: keys, answer: answer))
     }
 
     private func reply(to queued: QueuedCommand, _ keys: any Keyspace) -> Reply {

@@ -5,7 +5,7 @@ import RedisCommands
 
 /// Carries out a `TransactionPlan`, and joins the replies.
 ///
-/// If a part fails, later rounds are not started. Used on its loop.
+/// If a part fails or `TransactionProgress` stops it, later rounds are not started. Used on its loop.
 final class PartedTransaction: @unchecked Sendable {
     // Used on the loop of its executor only; others at most carry the reference back to it.
 
@@ -18,6 +18,10 @@ final class PartedTransaction: @unchecked Sendable {
     private let executor: CommandExecutor
     private let completion: Completion
     private let charge: ReplyCharge
+    private var progress: TransactionProgress
+    private let mayWrite: Bool
+    /// A command that may write has run.
+    private var hasWritten = false
     /// One element per command, nil until it is answered.
     private var replies: [Reply?]
     /// The replies of split commands, by command and then by share.
@@ -39,14 +43,21 @@ final class PartedTransaction: @unchecked Sendable {
         self.executor = executor
         self.completion = completion
         charge = ReplyCharge(executor.cache.account)
+        progress = TransactionProgress(weightMax: requester.weightMax)
+        mayWrite = commands.contains(where: \.command.mayWrite)
         replies = commands.indices.map { index in plan.faults[index].map { .error($0) } }
         shares = plan.splits.mapValues { Array(repeating: nil, count: $0.shares.count) }
     }
 
+    private var goesOn: Bool { faults.isEmpty && progress.stop == nil }
+
+    /// The reply of a command that has not run.
+    private var skipped: Reply { .error(progress.stop ?? .notBegun) }
+
     func run() { runRound(0) }
 
     private func runRound(_ number: Int) {
-        guard number < plan.rounds.count, faults.isEmpty, !hasWatchedKeyChanged else { return endRounds() }
+        guard number < plan.rounds.count, goesOn, !hasWatchedKeyChanged else { return endRounds() }
         switch plan.rounds[number] {
         case .parts(let parts):
             let countdown = Countdown(from: parts.count) { [self] in
@@ -71,13 +82,25 @@ final class PartedTransaction: @unchecked Sendable {
         switch reply {
         case .array(let found) where found.count == part.places.count:
             hasBegun = true
-            for (place, reply) in zip(part.places, found) { put(charge.keep(reply), at: place) }
+            for (queued, reply) in zip(part.commands, found) { noteRun(of: queued, reply) }
+            for (place, reply) in zip(part.places, found) { put(keep(reply), at: place) }
         case .nullArray: hasWatchedKeyChanged = true
         case .error(let error): fail(part, error)
         case .ok, .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .array, .map, .set, .pairs,
             .keyed, .strings, .verbatim:
             fail(part, .peerUnreadable)
         }
+    }
+
+    private func noteRun(of queued: QueuedCommand, _ reply: Reply) {
+        if case .error(.notBegun) = reply { return }
+        if queued.command.mayWrite { hasWritten = true }
+    }
+
+    private func keep(_ reply: Reply) -> Reply {
+        let kept = charge.keep(reply, mayWrite: mayWrite)
+        progress.note(kept, hasWritten: hasWritten)
+        return kept
     }
 
     private func fail(_ part: TransactionPlan.Part, _ error: CommandError) {
@@ -101,7 +124,8 @@ final class PartedTransaction: @unchecked Sendable {
         }
         hasBegun = true
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
-            replies[number] = charge.keep(reply)
+            noteRun(of: queued, reply)
+            replies[number] = keep(reply)
             if case .error(let error) = reply, error.kind == .unavailable { faults.append(error) }
             // Deferred, so that synchronous replies do not grow the stack.
             executor.loop.execute(next)
@@ -124,7 +148,7 @@ extension PartedTransaction {
             let found = shares[number] ?? []
             // Every share that started has finished by now. Skip the command if none started.
             guard found.contains(where: { $0 != nil }) else { continue }
-            replies[number] = split.join(found.map { $0 ?? .error(.notBegun) })
+            replies[number] = split.join(found.map { $0 ?? skipped })
         }
     }
 
@@ -137,10 +161,10 @@ extension PartedTransaction {
                 let reply = CommandExecutor.reply { () throws(CommandError) in
                     try handler(executor.context(requester), arguments.arguments)
                 }
-                replies[number] = charge.keep(reply)
-            case .node where faults.isEmpty:
+                replies[number] = keep(reply)
+            case .node where goesOn:
                 return ask(number) { [self] in runOthers(from: number + 1) }
-            case .node, .keyed, .get, .set: replies[number] = .error(.notBegun)
+            case .node, .keyed, .get, .set: replies[number] = skipped
             case .control, .container: preconditionFailure("'\(commands[number].command.name)' is not queued")
             }
         }

@@ -50,6 +50,9 @@ final class Transaction: @unchecked Sendable {
     /// A watched key that was absent has come and gone.
     private var hasWatchedKeyGone = false
     private let charge: ReplyCharge
+    private var progress: TransactionProgress
+    /// The index of the first command that may write, if any.
+    private let firstWrite: Int?
     /// Some command needs a key's value, not just its existence.
     private let needsValues: Bool
     /// Scripts must be able to reach every loop's keys, because this is already the retry, or no retry is possible.
@@ -70,6 +73,8 @@ final class Transaction: @unchecked Sendable {
         self.requester = requester
         self.executor = executor
         charge = ReplyCharge(executor.cache.account)
+        progress = TransactionProgress(weightMax: requester.weightMax)
+        firstWrite = commands.firstIndex(where: \.command.mayWrite)
         needsValues = commands.contains { $0.command.spread.joining != .sum }
     }
 
@@ -145,10 +150,10 @@ extension Transaction {
         command.isMeasured || executor.node.live.measuresAll ? EventLoop.nanoseconds : 0
     }
 
-    /// The reply of a command that is not run, because an earlier one found no memory.
-    private func skip() -> Reply {
+    /// The reply of a command that is not run.
+    private func skip(with error: CommandError) -> Reply {
         noteTime(since: 0)
-        return .error(.outOfMemory)
+        return .error(error)
     }
 
     private func noteTime(since start: UInt64) {
@@ -187,9 +192,10 @@ extension Transaction {
         for watched in watched where keys.facts(of: watched.key.span)?.version != watched.version {
             return .watchedKeyChanged
         }
-        keys.beginBatch()
-        defer { keys.endBatch() }
-        return .done(commands.map { charge.isOutOfMemory ? skip() : charge.keep(reply($0, keys)) }, charge)
+        let replies = progress.run(commands, on: keys) { queued, refusal in
+            refusal.map(skip) ?? charge.keep(reply(queued, keys), mayWrite: firstWrite != nil)
+        }
+        return .done(replies, charge)
     }
 }
 
@@ -222,6 +228,10 @@ extension Transaction {
         let events = KeyEventMark()
         let outcome = runAtOnce(on: keys)
         executor.keyspace.count(hits: keys.hits, misses: keys.misses)
+        if progress.isOutOfMemory {
+            events.takeBack()
+            return end(outcomeWithoutRoom)
+        }
         apply(keys, to: stops, isLast: true, events: events) { transaction, isDone in
             transaction.finish(isDone ? outcome : transaction.outcomeWithoutRoom)
         }
@@ -231,22 +241,22 @@ extension Transaction {
 
     /// Sends every loop its changes, then calls `next` on the home loop. With `isLast`, the reservations are released.
     ///
-    /// If eviction is off, the memory for all loops is reserved first. If that fails, nothing changes anywhere, and
-    /// `next` gets false.
+    /// The memory for all loops is judged first. Without room, nothing changes anywhere, and `next` gets false.
     private func apply(
         _ keys: GatheredKeyspace, to stops: [Stop], isLast: Bool, events: KeyEventMark? = nil,
         next: @escaping (Transaction, _ isDone: Bool) -> Void
     ) {
         let account = executor.cache.account
-        let room = executor.node.live.eviction == .refuse ? keys.roomNeed(tables: stops.count) : 0
-        let isDone = account.hasRoomToKeep(keys.keptGrowth) && (room == 0 || account.reserveRoom(room))
+        let evicts = executor.node.live.eviction == .evict
+        let room = keys.reserveRoom(tables: stops.count, evicts: evicts)
+        let isDone = room != nil
         if !isDone {
             keys.forgetChanges()
             events?.takeBack()
         }
 
         let countdown = Countdown(from: stops.count) { [self] in
-            if isDone { account.release(room) }
+            if let room { account.release(room) }
             next(self, isDone)
         }
         for stop in stops {
@@ -255,7 +265,7 @@ extension Transaction {
             let home = home
             shard.tell { shard in
                 let keyspace = shard.keyspace
-                keyspace.apply(changes, hasReservedRoom: isDone && room > 0)
+                keyspace.apply(changes, evicts: evicts)
                 self.noteChanges(on: shard.loop)
                 if isLast { shard.release(stop.ticket) }
             }
@@ -322,7 +332,7 @@ extension Transaction {
 
     private func runNext() {
         guard replies.count < commands.count else { return end(.done(replies, charge)) }
-        guard !charge.isOutOfMemory else { return goOn(skip()) }
+        if let stop = progress.stop { return goOn(skip(with: stop)) }
         let queued = commands[replies.count]
         switch queued.command.handler {
         case .node(let handler):
@@ -354,7 +364,9 @@ extension Transaction {
 
     /// Defers the next command, so that synchronous replies do not grow the stack.
     private func goOn(_ reply: Reply) {
-        replies.append(charge.keep(reply))
+        let kept = charge.keep(reply, mayWrite: firstWrite != nil)
+        progress.note(kept, hasWritten: replies.count >= firstWrite ?? .max)
+        replies.append(kept)
         home.execute { [self] in runNext() }
     }
 
@@ -392,24 +404,5 @@ extension Transaction {
     private func end(_ outcome: Outcome) {
         entries = []
         apply(gathered, to: stops, isLast: true) { transaction, _ in transaction.finish(outcome) }
-    }
-}
-
-extension ShardKeyspace {
-    fileprivate func apply(_ changes: [([UInt8], GatheredKeyspace.Change)], hasReservedRoom: Bool) {
-        let applyAll = { for (key, change) in changes { self.apply(change, to: key) } }
-        if hasReservedRoom { withReservedRoom(applyAll) } else { applyAll() }
-    }
-
-    /// Applies a transaction's change. An entry that does not fit is treated as evicted: its old value must not stay.
-    fileprivate func apply(_ change: GatheredKeyspace.Change, to key: [UInt8]) {
-        switch change {
-        case .none: break
-        case .remove: _ = remove(key.span)
-        case .store(let entry):
-            guard (try? store(key.span, entry)) == nil else { return }
-            // Kept entries are never lost, and their limit was checked before.
-            restore(key.span, entry.isKept(under: key.span) ? entry : nil)
-        }
     }
 }

@@ -48,7 +48,7 @@ extension RESPConnection {
     private func answerScripts(_ replies: [Reply]) {
         guard let batch = scriptBatch.take(), connection.isOpen else { return }
         for ((call, sent, number), found) in zip(batch.items, replies) {
-            let reply = charged(found)
+            let reply = charged(found, of: call.command)
             note(call, reply, sent.arguments)
             guard connection.isOpen else { return }
             hold(number) { RESPWriter($0, version).write(reply) }

@@ -85,7 +85,7 @@ extension RESPConnection {
         let command = call.command
         let mayUseKeys = session.watched.keys.isEmpty || isSolo
         if let found = executor.replyAtOnce(command, arguments, Requester(session), mayUseKeys: mayUseKeys) {
-            let reply = charged(found)
+            let reply = charged(found, of: command)
             note(call, reply, arguments)
             replyInTurn { $0.write(reply) }
             return true
@@ -93,7 +93,7 @@ extension RESPConnection {
         wait { connection in
             let list = ArgumentList(arguments)
             connection.executor.run(command, list, Requester(connection.session)) { found in
-                let reply = connection.charged(found)
+                let reply = connection.charged(found, of: command)
                 connection.note(call, reply, list.arguments)
                 connection.answerAwaited { $0.write(reply) }
             }

@@ -124,7 +124,7 @@ extension RESPConnection {
                 connection.answerAwaited { writer in
                     switch outcome {
                     case .done(let replies, let charge):
-                        connection.takeOver(charge)
+                        connection.replyCharge.takeOver(charge)
                         writer.write(.array(replies))
                     case .watchedKeyChanged: writer.nullArray()
                     case .refused(let error): writer.error(error.text)

@@ -69,8 +69,8 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var isHeld = false
     /// Detects commands that arrive too slowly.
     @safe @exclusivity(unchecked) var arrivalWindow = ArrivalWindow()
-    /// The bytes charged for unread replies.
-    var replyCharge = 0
+    /// The charge for unread replies.
+    let replyCharge: ReplyCharge
     /// The output for pushes. Nil until the client subscribes or monitors.
     var pushes: PushOutput?
     /// The blocking command under way, and its words as the client sent them.
@@ -81,6 +81,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         self.server = server
         self.session = session
         executor = server.executor
+        replyCharge = ReplyCharge(executor.cache.account)
         table = executor.table
         keyspace = executor.keyspace
         hasOneLoop = executor.hasOneLoop
@@ -189,7 +190,7 @@ extension RESPConnection {
     }
 
     func drained() {
-        settleReplies(unread: copiesUnread)
+        replyCharge.lower(to: copiesUnread)
         pushes?.settle()
         resume()
     }
@@ -230,7 +231,7 @@ extension RESPConnection {
     }
 
     func checkDeadlines(now: UInt64) {
-        settleReplies(unread: copiesUnread)
+        replyCharge.lower(to: copiesUnread)
         if connection.isStuck { leftUnread() }
         if isHeld || isBlocked, connection.hasPeerEnded { return connection.close() }
         pushes?.settle()
@@ -242,7 +243,7 @@ extension RESPConnection {
         isEnded = true
         input = []
         _ = chargeInput(0)
-        settleReplies(unread: 0)
+        replyCharge.lower(to: 0)
         leavePubSub()
         pushes?.end()
         pushes = nil
@@ -294,14 +295,16 @@ extension RESPConnection {
             return true
         }
 
-        guard database == .zero, !DatabaseID.isReserved(key) else { return runInDatabase(plan, place, arguments) }
+        guard database == .zero, !DatabaseID.isReserved(key), !plan.has(.copiesData) else {
+            return runInDatabase(plan, place, arguments)
+        }
         latestRow = place
         guard runOnKey(plan, place, key, arguments) else { return false }
         count(place)
         return true
     }
 
-    /// Runs a single-key command outside database 0, where the key differs from the name that the client sent.
+    /// Runs a single-key command that may be refused, or whose key differs from its name, as outside database 0.
     @inline(never)
     private func runInDatabase(_ plan: CommandPlan, _ place: Int, _ arguments: Arguments) -> Bool {
         let command = table.commands[place]
@@ -366,7 +369,7 @@ extension RESPConnection {
             let reply = CommandExecutor.reply { () throws(CommandError) in try handler(keyspace, arguments) }
             if startedAt != 0 { noteOwnTime(place, since: startedAt, arguments) }
             if case .error(let error) = reply { server.statistics.countFailure(error, of: place) }
-            replyInTurn { $0.write(reply) }
+            replyInTurn { $0.write(plan.has(.copiesData) ? charged(reply, of: table.rows[place]) : reply) }
         }
         return true
     }

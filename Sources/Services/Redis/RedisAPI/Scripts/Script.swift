@@ -22,6 +22,7 @@ final class Script: Sendable {
         static let hasHeader = Flags(rawValue: 1 << 0)
         static let noWrites = Flags(rawValue: 1 << 1)
         static let declaresAllKeys = Flags(rawValue: 1 << 2)
+        static let allowsOOM = Flags(rawValue: 1 << 3)
     }
 
     /// The size limit of a script. Every loop that knows a script keeps its whole text.
@@ -66,10 +67,11 @@ final class Script: Sendable {
             for name in part.dropFirst("flags=".count).split(separator: ",") {
                 switch name {
                 case "no-writes": flags.insert(.noWrites)
+                case "allow-oom": flags.insert(.allowsOOM)
                 // Upstash's flag.
                 case "allow-key-locking": flags.insert(.declaresAllKeys)
                 // These make no difference here.
-                case "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys": break
+                case "allow-stale", "no-cluster", "allow-cross-slot-keys": break
                 default: throw CommandError("ERR Unexpected flag in script shebang: \(name)")
                 }
             }

@@ -30,6 +30,10 @@ final class ScriptRun {
     private(set) var needsAllLoops = false
     /// A command of the script got an error that a group would have avoided.
     private var wasRefused = false
+    /// A command of the script was refused for lack of memory.
+    private var hasMetLimit = false
+    /// `WriteBatch.writeCount` when the script began.
+    private var writesBefore = 0
     private let binder = KeyBinder()
     /// The keys that the script has written to, and what each held before.
     private var written = ArgumentList()
@@ -60,7 +64,9 @@ final class ScriptRun {
         self.scope = scope
         self.keyspace = keyspace
         events = KeyEventMark()
-        keyspace.beginBatch()
+        keyspace.beginBatch(in: scope.database)
+        keyspace.batch.allowsOOM = flags.contains(.allowsOOM)
+        writesBefore = keyspace.batch.writeCount
         if flags.contains(.noWrites) { self.scope.isReadOnly = true }
         isInPlace = keyspace.isInPlace
         hasAllLoops = type(of: keyspace) == NodeKeyspace.self
@@ -83,7 +89,14 @@ final class ScriptRun {
         events?.takeBack()
     }
 
+    /// Undoes a script that has written and then failed for lack of memory. One that handles the error keeps its writes.
+    func undoIfOutOfMemory(_ reply: Reply) {
+        guard hasMetLimit, case .error = reply, keyspace?.batch.writeCount != writesBefore else { return }
+        undo()
+    }
+
     func end() {
+        keyspace?.batch.allowsOOM = false
         keyspace?.endBatch()
         let isVoid = keyspace?.isVoid ?? false
         if isVoid { messages = [] }
@@ -99,6 +112,7 @@ final class ScriptRun {
         hasMadeUpKeys = false
         needsAllLoops = false
         wasRefused = false
+        hasMetLimit = false
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
         if !messages.isEmpty { publishMessages() }
 
@@ -148,6 +162,7 @@ final class ScriptRun {
         } catch {
             trace.countFailure(error, of: row)
             wasRefused = wasRefused || error.hasGroupAdvice
+            hasMetLimit = hasMetLimit || error.kind == .outOfMemory
             throw error
         }
     }
@@ -279,6 +294,7 @@ final class ScriptRun {
 
     private func run(_ command: Command, _ words: Arguments) throws(CommandError) -> Reply {
         guard let keyspace else { preconditionFailure("no script is running") }
+        guard !command.flags.isAddition || !keyspace.batch.refusesAdditions else { throw .outOfMemory }
         for place in command.keys.places(in: words) where command.flags.contains(.write) {
             let key = words[place]
             guard !hasWritten(key) else { continue }

@@ -73,7 +73,9 @@ extension ScriptRunner {
         if isSpread { script.noteRun(madeUpKeys: run.hasMadeUpKeys) }
         defer { run.end() }
         do throws(CommandError) {
-            return Reply(try result(of: ending))
+            let reply = Reply(try result(of: ending))
+            run.undoIfOutOfMemory(reply)
+            return reply
         } catch {
             run.undo()
             throw error

@@ -22,15 +22,15 @@ extension CommandTable {
             complexity: "O(M log N)", "Stores the members in a circle or a box.",
             .keyed(GeoCommands.search(.search, mayStore: true))),
         Command(
-            "georadius", arity: -6, [.write, .denyOOM], keys: .geoStore(optionsFrom: 6), .geo, since: "3.2.0",
-            complexity: "O(log N + M)", "Returns or stores the members near a point.",
+            "georadius", arity: -6, [.write, .denyOOM, .copiesData], keys: .geoStore(optionsFrom: 6), .geo,
+            since: "3.2.0", complexity: "O(log N + M)", "Returns or stores the members near a point.",
             .keyed(GeoCommands.search(.radius, mayStore: true))),
         Command(
             "georadius_ro", arity: -6, [.readonly], keys: .one, .geo, since: "3.2.10", complexity: "O(log N + M)",
             "Returns the members near a point.", .keyed(GeoCommands.search(.radius, mayStore: false))),
         Command(
-            "georadiusbymember", arity: -5, [.write, .denyOOM], keys: .geoStore(optionsFrom: 5), .geo, since: "3.2.0",
-            complexity: "O(log N + M)", "Returns or stores the members near a member.",
+            "georadiusbymember", arity: -5, [.write, .denyOOM, .copiesData], keys: .geoStore(optionsFrom: 5), .geo,
+            since: "3.2.0", complexity: "O(log N + M)", "Returns or stores the members near a member.",
             .keyed(GeoCommands.search(.radiusByMember, mayStore: true))),
         Command(
             "georadiusbymember_ro", arity: -5, [.readonly], keys: .one, .geo, since: "3.2.10",

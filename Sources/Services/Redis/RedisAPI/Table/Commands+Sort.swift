@@ -6,8 +6,8 @@ import RedisCommands
 extension CommandTable {
     static let sortCommands: [Command] = [
         Command(
-            "sort", arity: -2, [.write, .denyOOM, .heavy, .storesStructure, .dangerous], keys: .sortStore, .generic,
-            since: "1.0.0", complexity: "O(N log N)",
+            "sort", arity: -2, [.write, .denyOOM, .heavy, .storesStructure, .dangerous, .copiesData], keys: .sortStore,
+            .generic, since: "1.0.0", complexity: "O(N log N)",
             "Sorts a list, set or sorted set, and returns or stores the result.", .keyed(sort(mayStore: true))),
         Command(
             "sort_ro", arity: -2, [.readonly, .heavy, .readsStructures, .dangerous], keys: .sortStore, .generic,

@@ -41,8 +41,8 @@ extension CommandTable {
 
     private static let streamGroupCommands: [Command] = [
         Command(
-            "xreadgroup", arity: -7, [.write, .blocking], spread: .survey, keys: .streams, .stream, since: "5.0.0",
-            complexity: "O(log N) per entry",
+            "xreadgroup", arity: -7, [.write, .blocking, .copiesData], spread: .survey, keys: .streams, .stream,
+            since: "5.0.0", complexity: "O(log N) per entry",
             "Delivers entries to a consumer of a group, and can wait for them.", .keyed(StreamCommands.readAsGroup)),
         Command(
             "xack", arity: -4, [.write, .fast], keys: .one, .stream, since: "5.0.0", complexity: "O(log N) per id",
@@ -51,10 +51,11 @@ extension CommandTable {
             "xpending", arity: -3, [.readonly], keys: .one, .stream, since: "5.0.0", complexity: "O(log N) per entry",
             "Lists or summarizes a group's unacknowledged entries.", .keyed(StreamGroupCommands.pending)),
         Command(
-            "xclaim", arity: -6, [.write, .fast], keys: .one, .stream, since: "5.0.0", complexity: "O(log N) per id",
-            "Hands unacknowledged entries to another consumer.", .keyed(StreamGroupCommands.claim)),
+            "xclaim", arity: -6, [.write, .fast, .copiesData], keys: .one, .stream, since: "5.0.0",
+            complexity: "O(log N) per id", "Hands unacknowledged entries to another consumer.",
+            .keyed(StreamGroupCommands.claim)),
         Command(
-            "xautoclaim", arity: -6, [.write, .fast], keys: .one, .stream, since: "6.2.0",
+            "xautoclaim", arity: -6, [.write, .fast, .copiesData], keys: .one, .stream, since: "6.2.0",
             complexity: "O(log N) per entry",
             "Finds idle unacknowledged entries and hands them to a consumer.", .keyed(StreamGroupCommands.autoClaim)),
     ]

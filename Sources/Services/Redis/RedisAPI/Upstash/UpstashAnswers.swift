@@ -7,18 +7,18 @@ import Web
 
 extension UpstashFront {
     /// Answers one command, if the client is still waiting.
-    func answer(_ exchange: HTTPExchange, _ reply: Reply, _ format: UpstashFormat) {
+    func answer(_ exchange: HTTPExchange, _ reply: Reply, _ format: UpstashFormat, mayWrite: Bool) {
         guard exchange.isAnswerable else { return }
         if case .error(let error) = reply { return answerError(exchange, error) }
         guard reply.weight <= answerMax else { return answerError(exchange, .answerTooLarge) }
         switch format {
         case .resp2: answerRESP(exchange) { $0.write(reply) }
-        case .text, .base64: answerJSON(exchange) { $0.result(reply, isBase64: format == .base64) }
+        case .text, .base64: answerJSON(exchange, mayWrite: mayWrite) { $0.result(reply, isBase64: format == .base64) }
         }
     }
 
     /// Answers a pipeline or a transaction.
-    func answer(_ exchange: HTTPExchange, list replies: [Reply], _ format: UpstashFormat) {
+    func answer(_ exchange: HTTPExchange, list replies: [Reply], _ format: UpstashFormat, mayWrite: Bool) {
         guard exchange.isAnswerable else { return }
         guard replies.reduce(0, { $0 + $1.weight }) <= answerMax else {
             return answerError(exchange, .answerTooLarge)
@@ -30,7 +30,7 @@ extension UpstashFront {
                 for reply in replies { writer.write(reply) }
             }
         case .text, .base64:
-            answerJSON(exchange) { writer in
+            answerJSON(exchange, mayWrite: mayWrite) { writer in
                 writer.array { writer in
                     for reply in replies { writer.result(reply, isBase64: format == .base64) }
                 }
@@ -44,7 +44,7 @@ extension UpstashFront {
             guard !entry.isStructure else { return answerError(exchange, .wrongType) }
             let value = entry.value
             guard format == .base64, value.count <= UpstashLimits.uncharged else {
-                return answerJSON(exchange) { writer in
+                return answerJSON(exchange, mayWrite: false) { writer in
                     writer.object { writer in
                         writer.key("result")
                         writer.string(value, isBase64: format == .base64)
@@ -59,7 +59,7 @@ extension UpstashFront {
                 output.append("\"}")
             }
         }
-        if !isHit { answer(exchange, .null, format) }
+        if !isHit { answer(exchange, .null, format, mayWrite: false) }
     }
 
     func answerError(_ exchange: HTTPExchange, _ error: CommandError) {
@@ -80,7 +80,7 @@ extension UpstashFront {
         response.finish(body: writer.span)
     }
 
-    private func answerJSON(_ exchange: HTTPExchange, _ write: (inout JSONWriter) -> Void) {
+    private func answerJSON(_ exchange: HTTPExchange, mayWrite: Bool, _ write: (inout JSONWriter) -> Void) {
         writer.removeAll(keepingCapacity: true)
         write(&writer)
         let written = writer
@@ -90,18 +90,20 @@ extension UpstashFront {
             addFields(to: response)
             response.finish(body: text)
         } else {
-            answerLarge(exchange, text)
+            answerLarge(exchange, text, mayWrite: mayWrite)
         }
         if text.count > UpstashLimits.bufferKeptMax { writer = JSONWriter() }
     }
 
     /// Charges the answer for as long as the client takes to read it.
-    private func answerLarge(_ exchange: HTTPExchange, _ text: Span<UInt8>) {
-        guard let blob = Blob.reserving(capacity: text.count, from: executor.cache.account) else {
+    private func answerLarge(_ exchange: HTTPExchange, _ text: Span<UInt8>, mayWrite: Bool) {
+        let bytes = text.count + Blob.overhead
+        guard let budget = ReplyCharge.charge(bytes, mayWrite: mayWrite, to: executor.cache.account) else {
             return answerError(exchange, HTTPStatus(503), "ERR not enough memory for the reply") {
                 $0.headers("Retry-After: 1\r\n")
             }
         }
+        let blob = Blob(capacity: text.count, charged: budget)
         blob.append(text)
         let response = exchange.respond(.ok)
         addFields(to: response)

@@ -10,7 +10,7 @@ import Web
 extension UpstashFront {
     /// The result of starting a command.
     enum Step {
-        case reply(Reply)
+        case reply(Reply, mayWrite: Bool = false)
         /// It has to ask another loop, or to wait: the executor runs it.
         case later(Command)
     }
@@ -30,7 +30,7 @@ extension UpstashFront {
                 return .later(command)
             }
             noteDone(command, reply, in: database)
-            return .reply(reply)
+            return .reply(reply, mayWrite: command.mayWrite)
         } catch {
             return .reply(.error(error))
         }

@@ -158,6 +158,7 @@ extension UpstashFront {
                 try reader.readPath(head.commandPath, query: head.query, body: body, blob: exchange.body)
                 run(exchange, format, in: database)
             case .pipeline:
+                guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
                 let batch = try reader.readBatch(body)
                 UpstashPipeline(batch, exchange, format, in: database, front: self).goOn()
             case .transaction:
@@ -188,12 +189,12 @@ extension UpstashFront {
         }
 
         switch step(arguments, exchange, in: database) {
-        case .reply(let reply):
-            answer(exchange, reply, format)
+        case .reply(let reply, let mayWrite):
+            answer(exchange, reply, format, mayWrite: mayWrite)
         case .later(let command):
             executor.run(command, list, Requester(caller: caller(of: exchange), database: database)) { [self] reply in
                 noteDone(command, reply, in: database)
-                answer(exchange, reply, format)
+                answer(exchange, reply, format, mayWrite: command.mayWrite)
             }
         }
     }
@@ -219,14 +220,18 @@ extension UpstashFront {
         }
 
         let queued = commands
-        let requester = Requester(caller: caller, database: database)
+        let mayWrite = queued.contains(where: \.command.mayWrite)
+        var requester = Requester(caller: caller, database: database)
+        requester.weightMax = answerMax
         executor.transact(queued, [], requester) { [self] outcome, _ in
             switch outcome {
-            case .done(let replies, _):
+            case .done(let replies, let charge):
+                // The answer is charged by itself.
+                charge.lower(to: 0)
                 for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
-                answer(exchange, list: replies, format == .resp2 ? .text : format)
+                answer(exchange, list: replies, format == .resp2 ? .text : format, mayWrite: mayWrite)
             case .refused(let error): answerError(exchange, error)
             case .watchedKeyChanged: preconditionFailure("no key was watched")
             }

@@ -24,6 +24,8 @@ final class UpstashPipeline: @unchecked Sendable {
     /// The total size of the replies.
     private var weight = 0
     private var underWay = 0
+    /// A command that may write has begun, so the answer must not be dropped.
+    private var mayWrite = false
     /// A write may be in flight.
     private var hasWritesUnderWay = false
     /// A running command is holding up later ones.
@@ -57,7 +59,7 @@ final class UpstashPipeline: @unchecked Sendable {
             guard EventLoop.nanoseconds < end else { break }
             guard replies.count < batch.count else {
                 isWaiting = underWay > 0
-                if !isWaiting { front.answer(exchange, list: replies.compactMap { $0 }, format) }
+                if !isWaiting { front.answer(exchange, list: replies.compactMap { $0 }, format, mayWrite: mayWrite) }
                 return
             }
             let arguments = batch[replies.count]
@@ -109,8 +111,12 @@ final class UpstashPipeline: @unchecked Sendable {
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
         if !replies.isEmpty, let refusal = front.charge(exchange) { return keep(.error(refusal)) }
         switch front.step(arguments, exchange, in: database, isBehindWrites: hasWritesUnderWay) {
-        case .reply(let reply): keep(reply)
-        case .later(let command): run(command, ArgumentList(arguments), way)
+        case .reply(let reply, let isWrite):
+            mayWrite = mayWrite || isWrite
+            keep(reply)
+        case .later(let command):
+            mayWrite = mayWrite || command.mayWrite
+            run(command, ArgumentList(arguments), way)
         }
     }
 

@@ -34,7 +34,13 @@ package enum KeyCommands {
         guard let entry = keys.copy(of: old, isCounted: false) else { throw .noSuchKey }
         guard !isSame(old, new) else { return overwrites }
         guard overwrites || keys.facts(of: new) == nil else { return false }
-        try keys.storeWhole(new, entry)
+        // The new key comes first, because a tree's journal names the old one.
+        do throws(CacheFault) {
+            try keys.checkDisk(for: new)
+            try keys.store(new, moved: entry)
+        } catch {
+            throw CommandError(error)
+        }
         keys.remove(old)
         return true
     }

@@ -34,8 +34,13 @@ package struct CommandError: Error, Equatable, Sendable {
     package static let replyTooLarge = replyExceeds(Reply.copiedMax)
 
     package static func replyExceeds(_ bytesMax: Int) -> CommandError {
-        CommandError("ERR the strings of a reply have at most \(bytesMax) bytes: ask for less at once")
+        CommandError("\(replyExceedsPrefix) \(bytesMax) bytes: ask for less at once")
     }
+
+    private static let replyExceedsPrefix = "ERR the strings of a reply have at most"
+
+    /// Whether this error stands for a reply that exceeded a fixed size limit.
+    package var isAboutReplySize: Bool { self == .noRoomForReply || text.hasPrefix(Self.replyExceedsPrefix) }
 
     /// Short: there may be one for each command of a transaction.
     package static let noRoomForReply = CommandError("ERR no room for this reply")

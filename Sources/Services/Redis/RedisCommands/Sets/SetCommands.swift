@@ -29,7 +29,8 @@ package enum SetCommands {
         guard let isMember else { return .integer(0) }
         guard (keys.facts(of: destination)?.kind ?? .set) == .set else { throw .wrongType }
         guard isMember, !source.isEqual(to: destination) else { return .flag(isMember) }
-        try keys.change(destination, growth: arguments.growth) { (set: inout SetValue) in _ = set.insert(member) }
+        // Like LMOVE, it needs no room.
+        try keys.change(destination) { (set: inout SetValue) in _ = set.insert(member) }
         try keys.change(source) { (set: inout SetValue) in _ = set.remove(member) }
         return .integer(1)
     }

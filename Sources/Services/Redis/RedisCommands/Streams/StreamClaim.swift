@@ -33,7 +33,8 @@ struct StreamClaim {
         var ids: [StreamID] = []
         while 5 + ids.count < arguments.count, let id = StreamID(parsing: arguments[5 + ids.count]) { ids.append(id) }
         let lastID = try readOptions(arguments, from: 5 + ids.count)
-        return try keys.editStream(arguments[1], growth: growth(ids.count)) { stream throws(CommandError) in
+        let growth = try growth(claiming: ids, keys, arguments)
+        return try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
             var group = try group(in: stream, arguments)
             try checkReplySize(ids, stream)
             if lastID > group.lastID {
@@ -62,8 +63,16 @@ struct StreamClaim {
         let pendingCount = try keys.stream(arguments[1]).map { stream in
             stream.group(named: groupName).map { stream.pending(of: $0, from: start).count } ?? 0
         }
-        let growth = growth(min(count, pendingCount ?? 0))
-        return try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
+        let deliveries = min(count, pendingCount ?? 0)
+        return try StreamRead.delivering(deliveries, each: entryBytes) { growth, countMax throws(CommandError) in
+            try claimIdle(min(count, countMax), from: start, growth: growth, keys, arguments)
+        }
+    }
+
+    private mutating func claimIdle(
+        _ count: Int, from start: StreamID, growth: Int, _ keys: any Keyspace, _ arguments: Arguments
+    ) throws(CommandError) -> Reply {
+        try keys.editStream(arguments[1], growth: growth) { stream throws(CommandError) in
             let group = try group(in: stream, arguments)
             var position = stream.pending(of: group, from: start).lowerBound
             var attempts = count * Self.attemptsFactor
@@ -95,7 +104,7 @@ struct StreamClaim {
         let count = deliveries ?? entry.deliveries &+ (repliesWithIDs ? 0 : 1)
         stream.save(
             PendingEntry(id: entry.id, consumer: consumer, deliveredAt: deliveredAt, deliveries: count), in: group)
-        renderer.add(bytes: PendingEntry.byteCount(group: groupName.count, consumer: consumer.count))
+        renderer.add(bytes: entryBytes)
         guard !repliesWithIDs, let position = stream.entry(entry.id) else { return claimed.append(entry.id.reply) }
         claimed.append(renderer.reply(at: position, of: stream))
     }
@@ -105,15 +114,33 @@ struct StreamClaim {
         return group
     }
 
-    private func growth(_ count: Int) -> Int {
-        StreamRead.growth(deliveries: count, group: groupName.count, consumer: consumer.count)
+    private var entryBytes: Int { PendingEntry.byteCount(group: groupName.count, consumer: consumer.count) }
+
+    /// An entry that is pending already grows only by a longer name of its consumer.
+    private func growth(claiming ids: [StreamID], _ keys: any Keyspace, _ arguments: Arguments) throws(CommandError)
+        -> Int
+    {
+        guard StreamRead.growth(bytes: entryBytes * (ids.count + 1)) > 0,
+            let stream = try keys.stream(arguments[1], isCounted: false), let group = stream.group(named: groupName)
+        else { return 0 }
+        var bytes = entryBytes
+        for id in ids where stream.entry(id) != nil {
+            if let entry = stream.pendingEntry(id, of: group) {
+                guard entry.idleTime(now: now) >= idleMin else { continue }
+                bytes += max(
+                    0, entryBytes - PendingEntry.byteCount(group: groupName.count, consumer: entry.consumer.count))
+            } else if isForced {
+                bytes += entryBytes
+            }
+        }
+        return StreamRead.growth(bytes: min(bytes, StreamRead.deliveryBytesMax))
     }
 
     /// Refuses before anything changes. XCLAIM has no cursor, so it cannot stop early.
     private func checkReplySize(_ ids: [StreamID], _ stream: StoredStream) throws(CommandError) {
         var trial = EntryRenderer()
         for id in ids {
-            trial.add(bytes: PendingEntry.byteCount(group: groupName.count, consumer: consumer.count))
+            trial.add(bytes: entryBytes)
             if !repliesWithIDs, let position = stream.entry(id) { _ = trial.reply(at: position, of: stream) }
             guard trial.byteCount <= StreamRead.deliveryBytesMax || ids.count == 1 else {
                 throw CommandError("ERR XCLAIM moves at most \(StreamRead.deliveryBytesMax) bytes: name fewer entries")

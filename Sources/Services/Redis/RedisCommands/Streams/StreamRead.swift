@@ -106,11 +106,21 @@ struct StreamRead: Sendable {
         return results.isEmpty ? .nullArray : .keyed(results)
     }
 
-    /// The growth to announce for so many new pending entries.
-    static func growth(deliveries: Int, group: Int, consumer: Int) -> Int {
-        let each = PendingEntry.byteCount(group: group, consumer: consumer)
-        let bytes = each * (min(deliveries, deliveryBytesMax / each) + 1)
-        return bytes > freeGrowthMax ? bytes : 0
+    /// The growth to announce for pending entries of so many bytes.
+    static func growth(bytes: Int) -> Int { bytes > freeGrowthMax ? bytes : 0 }
+
+    /// Runs a delivery that may add `count` pending entries of `each` bytes. If their growth is refused, it runs again
+    /// with a limit of as many as need none, and at least one.
+    static func delivering(
+        _ count: Int, each: Int, _ body: (_ growth: Int, _ countMax: Int) throws(CommandError) -> Reply
+    ) throws(CommandError) -> Reply {
+        do throws(CommandError) {
+            // The consumer counts as one more.
+            return try body(growth(bytes: each * (min(count, deliveryBytesMax / each) + 1)), .max)
+        } catch {
+            guard error.kind == .outOfMemory else { throw error }
+            return try body(0, max(1, freeGrowthMax / each - 1))
+        }
     }
 }
 
@@ -119,27 +129,29 @@ struct StreamRead: Sendable {
 extension StreamRead {
     func deliver(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
         guard let (name, consumer) = member else { preconditionFailure("XREADGROUP without a group") }
-        var steps: [(cursor: Cursor, growth: Int)] = []
+        var steps: [(cursor: Cursor, deliveries: Int)] = []
         for place in places {
             guard let stream = try keys.stream(arguments[place]), let group = stream.group(named: name) else {
                 throw .noGroup(name, orKey: arguments[place], suffix: " in XREADGROUP with GROUP option")
             }
             let cursor = try cursor(place, arguments)
             let new = cursor == .undelivered && needsAcknowledgement ? stream.entries(after: group.lastID).count : 0
-            steps.append(
-                (cursor, Self.growth(deliveries: min(new, count), group: name.count, consumer: consumer.count)))
+            steps.append((cursor, min(new, count)))
         }
         var results = [Reply]()
         var renderer = EntryRenderer()
         let now = keys.now
+        let each = PendingEntry.byteCount(group: name.count, consumer: consumer.count)
         for (place, step) in zip(places, steps) {
             do throws(CommandError) {
-                let reply = try keys.editStream(arguments[place], growth: step.growth) { stream in
-                    guard let group = stream.group(named: name) else { return .null }
-                    guard case .after(let id) = step.cursor else {
-                        return deliverNew(&stream, group, consumer, &renderer, now: now)
+                let reply = try Self.delivering(step.deliveries, each: each) { growth, countMax throws(CommandError) in
+                    try keys.editStream(arguments[place], growth: growth) { stream in
+                        guard let group = stream.group(named: name) else { return .null }
+                        guard case .after(let id) = step.cursor else {
+                            return deliverNew(min(count, countMax), &stream, group, consumer, &renderer, now: now)
+                        }
+                        return deliverAgain(after: id, &stream, group, consumer, &renderer, now: now)
                     }
-                    return deliverAgain(after: id, &stream, group, consumer, &renderer, now: now)
                 }
                 if !reply.isNull { results += [.bytes(DatabaseID.name(of: arguments[place])), reply] }
             } catch {
@@ -151,8 +163,8 @@ extension StreamRead {
     }
 
     private func deliverNew(
-        _ stream: inout StoredStream, _ group: ConsumerGroup, _ consumer: [UInt8], _ renderer: inout EntryRenderer,
-        now: UInt64
+        _ count: Int, _ stream: inout StoredStream, _ group: ConsumerGroup, _ consumer: [UInt8],
+        _ renderer: inout EntryRenderer, now: UInt64
     ) -> Reply {
         var group = group
         var entries = [Reply]()
