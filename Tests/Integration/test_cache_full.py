@@ -1,6 +1,9 @@
 """With full memory, a transaction or script that moves or replaces data does not lose it."""
+import random
+
 import pytest
 from cluster import Cluster
+from full_memory import Front, Model, script_call, small_cluster
 from resp_client import Error
 from test_snapshot import client
 
@@ -47,3 +50,65 @@ def test_a_deleted_hash_can_be_written_again(redis):
 
 def test_deleting_nothing_makes_no_room(redis):
     assert transaction(redis, ("DEL", "{shop}new"), ("HSET", "{shop}new", "items", VALUE)) == [0, "OOM"]
+
+
+COUNT = ("INCR", "{m}count")
+MOVE = ("LMOVE", "{m}ready", "{m}active", "LEFT", "RIGHT")
+TAKE_ALL = [("LRANGE", "{m}active", 0, -1), ("DEL", "{m}active")]
+# Its reply exceeds the overdraft.
+LOOK = ("LRANGE", "{m}ready", 0, -1)
+
+
+def run_somehow(generator, front, commands):
+    """As a command, a transaction, a script, or a transaction that begins with a script."""
+    way = generator.randrange(3)
+    if way == 0:
+        return front.script(commands)
+    if len(commands) == 1:
+        return [front(*commands[0])]
+    if way == 1 or front.database == 0:
+        return front.transaction(commands)
+    first, *rest = front.transaction([script_call(commands[:1]), *commands[1:]])
+    return [first[0] if isinstance(first, list) else first, *rest]
+
+
+@pytest.mark.parametrize("database", [0, 8])
+@pytest.mark.parametrize("eviction", ["evict", "refuse"])
+@pytest.mark.parametrize("count", [1, 3])
+def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
+    generator = random.Random(f"{count} {eviction} {database}")
+    model = Model()
+    with small_cluster(count, eviction) as cluster:
+        first = Front(cluster["n1"], database)
+        for command in [("RPUSH", "{m}ready", f"{number:08000}") for number in range(250)]:
+            assert first(*command) == model.apply(*command)
+        first.fill_kept()
+        Front(cluster["n1"]).fill_cache(1_000)
+
+        refused = 0
+        for step in range(300):
+            add = ("RPUSH", "{m}ready", f"{step:0{generator.choice([10, 2_000, 12_000])}}")
+            commands = generator.choice([
+                [add], [COUNT, add], [COUNT, add], [COUNT, add, add], [add, COUNT], [MOVE], [("LPOP", "{m}active")],
+                TAKE_ALL, [LOOK, MOVE], [MOVE, COUNT]])
+            front = Front(generator.choice(cluster.nodes), database, is_rest=generator.random() < 0.5)
+            replies = run_somehow(generator, front, commands)
+            if replies in ("OOM", ["OOM"] * len(commands)):
+                assert add in commands, f"step {step}: taking or moving was refused"
+                refused += 1
+            else:
+                is_right = replies == [model.apply(*command) for command in commands]
+                assert is_right, f"step {step}: {[command[0] for command in commands]} gave {str(replies)[:200]}"
+            found = first.pipeline([("GET", "{m}count"), *(("LLEN", key) for key in model.lists)])
+            assert [int(figure or 0) for figure in found] == [model.counter, *map(len, model.lists.values())], step
+        assert 0 < refused < 150
+
+        # Producers pass the kept share by one batch at most.
+        first.fill_kept()
+        produce = [COUNT, ("RPUSH", "{m}ready", "x" * 12_000)]
+        replies = [run_somehow(generator, first, produce) for _ in range(10)]
+        assert sum(reply not in ("OOM", ["OOM", "OOM"]) for reply in replies) <= 1
+        if eviction == "evict":
+            cache = Front(cluster["n1"])
+            work = [("SET", "{m}page", "p" * 5_000), ("APPEND", "{m}page", "p")]
+            assert cache.transaction(work) == cache.script(work) == ["OK", 5_001]

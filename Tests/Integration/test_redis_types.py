@@ -155,9 +155,10 @@ def test_a_move_without_room_loses_nothing(start_node):
             assert refusal.code == "OOM"
         # Workers drain a full queue with LMOVE, so it needs no room.
         assert connection.call("LMOVE", "{a}list", "{a}moved", "LEFT", "LEFT") == item
-        assert connection.call("SMOVE", "{a}set", "{a}to", item).code == "OOM"
-        assert connection.pipeline([["LPOP", "{a}moved"], ["SPOP", "{a}set"]]) == [item, item]
-        assert connection.call("EXISTS", "{a}list", "{a}to") == 0
+        assert connection.call("SMOVE", "{a}set", "{a}to", item) == 1
+        assert connection.call("RENAME", "{a}to", "{a}renamed") == OK
+        assert connection.pipeline([["LPOP", "{a}moved"], ["SPOP", "{a}renamed"]]) == [item, item]
+        assert connection.call("EXISTS", "{a}list", "{a}set", "{a}to") == 0
 
 
 @pytest.mark.parametrize("count", [0, 3, 1_000, 5_000])

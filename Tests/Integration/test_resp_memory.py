@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from resp_client import OK, QUEUED, Error, RESPConnection, encode
+from resp_client import NULL, OK, QUEUED, Error, RESPConnection, encode
 from waiting import wait_until
 
 MIB = 1 << 20
@@ -14,6 +14,7 @@ MIB = 1 << 20
 SHORT = b"v" * 16_000
 COPIED_MAX = 256 * MIB
 TOO_LARGE = Error(b"ERR the strings of a reply have at most 268435456 bytes: ask for less at once")
+SKIPPED = Error(b"ERR skipped because an earlier command failed")
 FITTING = COPIED_MAX // len(SHORT)
 
 
@@ -130,14 +131,16 @@ def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):
             assert refused == Error(b"ERR more names than there are commands")
 
 
-def test_a_transaction_is_done_though_its_reply_has_no_room(roomy):
+@pytest.mark.parametrize("first, last, count", [("INCR", 2, b"2"), ("EXISTS", SKIPPED, NULL)])
+def test_a_transaction_with_too_large_a_reply_finishes_only_if_it_has_written(roomy, first, last, count):
     with RESPConnection(roomy.resp_port) as client:
         assert client.call("SET", "k", SHORT) == OK
-        client.send(encode("MULTI") + encode("GET", "k") * (FITTING + 1) + encode("INCR", "n") + encode("EXEC"))
-        assert [client.read() for _ in range(FITTING + 3)] == [OK] + [QUEUED] * (FITTING + 2)
+        client.send(encode("MULTI") + encode(first, "n") + encode("GET", "k") * (FITTING + 1) + encode("INCR", "n")
+                    + encode("EXEC"))
+        assert [client.read() for _ in range(FITTING + 4)] == [OK] + [QUEUED] * (FITTING + 3)
         reply = client.read()
-        assert reply[-2:] == [TOO_LARGE, 1] and set(reply[:-2]) == {SHORT}
-        assert client.call("GET", "n") == b"1"
+        assert reply[-2:] == [TOO_LARGE, last] and set(reply[1:-2]) == {SHORT}
+        assert client.call("GET", "n") == count
 
 
 def test_a_large_reply_that_nobody_reads_is_charged(small):
