@@ -9,7 +9,7 @@ struct BreakerNodes {
     private var identities: [NodeID: PeerIdentity] = [:]
     private var statuses: [NodeID: [String: BreakerStatus]] = [:]
     private var probes: [NodeID: [String: ProbeAllowance]] = [:]
-    private var random = SeededRandom(seed: 7)
+    private var random: SeededRandom
     private(set) var now: UInt64 = 1_000_000
     /// Nodes that are there, as all others see it.
     private var present: [NodeID] = []
@@ -20,7 +20,8 @@ struct BreakerNodes {
     /// The fates of the next messages, in order.
     var fates: [Fate] = []
 
-    init(_ count: Int, countMax: Int = 100) {
+    init(_ count: Int, countMax: Int = 100, seed: UInt64 = 7) {
+        random = SeededRandom(seed: seed)
         all = (1...count).map { NodeID("n\($0)")! }
         order = PlacementOrder(nodes: all.map { PlacementNode(id: $0) }, replicas: 2, seed: PlacementSeed(rawValue: 3))
         for id in all { start(id, countMax: countMax) }
@@ -69,7 +70,9 @@ struct BreakerNodes {
     mutating func run(_ milliseconds: UInt64) {
         for _ in 0..<(milliseconds / BreakerCore.tickTime) {
             now += BreakerCore.tickTime
-            for id in present { step(id) { core, moment, random in core.tick(at: moment, using: &random) } }
+            for id in present where cores[id]!.isBusy {
+                step(id) { core, moment, random in core.tick(at: moment, using: &random) }
+            }
         }
     }
 
@@ -97,8 +100,11 @@ struct BreakerNodes {
         return probe
     }
 
-    mutating func settle(_ probe: UInt32?, _ outcome: CallOutcome, of name: String, at node: NodeID) {
+    mutating func settle(
+        _ probe: UInt32?, _ outcome: CallOutcome, of name: String, at node: NodeID, retryAfter: UInt64 = 0
+    ) {
         var news = BreakerNews(epoch: verdict(name, at: node).epoch)
+        if retryAfter > 0 { news.note(retryAt: now + retryAfter, errorClass: nil) }
         news.settle(probe, outcome)
         tell(news, of: name, at: node)
     }
@@ -112,6 +118,15 @@ struct BreakerNodes {
     }
 
     // MARK: Looking
+
+    mutating func hasProbes(_ name: String, at node: NodeID) -> Bool {
+        guard let allowance = probes[node]![name], allowance.epoch == verdict(name, at: node).epoch else {
+            return false
+        }
+        let left = allowance.withdraw()
+        probes[node]![name] = ProbeAllowance(epoch: allowance.epoch, left)
+        return !left.isEmpty
+    }
 
     func status(_ name: String, at node: NodeID) -> BreakerStatus {
         statuses[node]![name] ?? BreakerStatus(name: name)

@@ -183,11 +183,23 @@ package struct Breaker: Sendable {
 
     // MARK: Probes
 
+    /// Milliseconds for which callers may lack probes before each node that asks gets one of its own.
+    private static let shortageMax: UInt64 = 10_000
+
     /// Probes for `peer`, which has some already, if there are any. `isUrgent`: callers are waiting for them there.
-    mutating func giveProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool) -> [UInt32] {
+    ///
+    /// A fixed number of probes can refuse for ever: they get stranded, are too few for new settings, or follow the
+    /// last refusal while callers take the nodes in turn. So a shortage lasts for `shortageMax` at most.
+    mutating func giveProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool, now: UInt64) -> [UInt32] {
         guard verdict.state == .halfOpen else { return [] }
         self.probes.takeBack(from: peer, except: probes)
+        if let since = self.probes.shortSince, now >= since + Self.shortageMax {
+            verdict.lacksProbes = false
+            return self.probes.giveExtra(to: peer)
+        }
+
         let given = self.probes.give(to: peer)
+        if given.isEmpty, isUrgent, self.probes.shortSince == nil { self.probes.shortSince = now }
         if given.isEmpty { verdict.lacksProbes = verdict.lacksProbes || isUrgent } else { verdict.lacksProbes = false }
         return given
     }

@@ -179,7 +179,7 @@ extension BreakerCore {
         update(name, at: moment, using: &random)
         if report.need != .none {
             answer.probes = entries[name]!.owned!.giveProbes(
-                to: peer, having: report.probes, isUrgent: report.need == .urgent)
+                to: peer, having: report.probes, isUrgent: report.need == .urgent, now: moment.monotonic)
             hold(name, entries[name]!.owned!.verdict, at: moment.monotonic)
         }
         answer.verdict = entries[name]!.owned!.verdict

@@ -66,6 +66,10 @@ struct BreakerEntry: Sendable {
 
     /// A probe whose end is not reported within this time (ms) has failed.
     static let probeTime: UInt64 = 30_000
+    /// A report counts its probes in one byte. The owner takes back those that it leaves out.
+    private static let listedMax = Int(UInt8.max)
+    /// Ends of probes that wait for the owner. More would not fit into a report, so the oldest is dropped.
+    private static let settledMax = 500
 
     init(partition: PartitionID, settings: BreakerSettings, usedAt: UInt64) {
         self.partition = partition
@@ -97,6 +101,7 @@ struct BreakerEntry: Sendable {
             for probe in news.taken where probes.contains(probe) { taken[probe] = now + Self.probeTime }
             for probe in news.settled { settle(probe.number, probe.outcome) }
             for outcome in news.unnamed { if let oldest = taken.keys.min() { settle(oldest, outcome) } }
+            retryAt = max(retryAt, news.retryAt)
             if news.lacksProbes { need = .urgent }
         case .open, .forcedOpen, .disabled, .observe: break
         }
@@ -107,6 +112,7 @@ struct BreakerEntry: Sendable {
         probes.remove(probe)
         change += 1
         settled.append((SettledProbe(number: probe, outcome: outcome), change))
+        if settled.count > Self.settledMax { settled.removeFirst() }
     }
 
     mutating func endWhatIsOver(at now: UInt64) {
@@ -136,7 +142,8 @@ struct BreakerEntry: Sendable {
         return BreakerReport(
             name: name, held: held, isWhole: seconds.count == window.seconds.count, seconds: seconds,
             settled: settled.map(\.probe), need: need,
-            probes: need == .none ? [] : probes.sorted(), retryAt: retryAt, errorClass: errorClass)
+            probes: need == .none ? [] : probes.sorted().suffix(Self.listedMax), retryAt: retryAt,
+            errorClass: errorClass)
     }
 
     /// The owner has heard of the changes up to `change`.

@@ -18,6 +18,8 @@ struct ProbeBook: Hashable, Sendable {
     private(set) var successes = 0
     private(set) var failures = 0
     private var latest: UInt32 = 0
+    /// When a node with refused callers first found no probe, in monotonic milliseconds.
+    var shortSince: UInt64?
 
     init(count: Int) { free = count }
 
@@ -28,6 +30,14 @@ struct ProbeBook: Hashable, Sendable {
         latest += UInt32(free)
         free = 0
         return numbers
+    }
+
+    /// A new probe beyond the free ones, unless `peer` has one.
+    mutating func giveExtra(to peer: PeerIdentity) -> [UInt32] {
+        guard !out.values.contains(peer) else { return [] }
+        latest += 1
+        out[latest] = peer
+        return [latest]
     }
 
     /// Takes back those of `peer` that it does not have: the answer that gave them was lost.

@@ -11,6 +11,8 @@ enum BreakerHandlers {
 
     /// Calls in one report.
     static let reportsMax = 1_000
+    /// Refused calls that one report can add.
+    private static let refusedMax: UInt64 = 1_000_000
 
     /// `POST /v1/breakers/{name}/acquire`
     static let acquire: Handler = { service, exchange, body in
@@ -26,8 +28,13 @@ enum BreakerHandlers {
             fields.required("reports", .array(of: CallReport.shape, countMax: reportsMax))
         }
         guard let reports else { return }
+        guard let refused = refusedCount(in: exchange.head) else {
+            return exchange.respond(invalid: [Problem.Fault(header: "X-Tribe-Refused", "Expected a number of calls.")])
+        }
+
         let breaker = LoopBreakers.of(service.loop).take(
             reports, of: name, by: caller(of: exchange, service))
+        breaker?.count(refused: refused)
         let loop = service.loop
         var json = JSONWriter(capacity: 64)
         json.object { json in
@@ -38,6 +45,15 @@ enum BreakerHandlers {
             }
         }
         exchange.answer(json: json.span)
+    }
+
+    /// The calls that the client has refused without asking. Nil if the header is no number.
+    private static func refusedCount(in head: HTTPRequestHead) -> UInt64? {
+        for position in 0..<head.fieldCount
+        where String(copying: head.name(at: position)).lowercased() == "x-tribe-refused" {
+            return UInt64(String(copying: head.value(at: position))).map { min($0, refusedMax) }
+        }
+        return 0
     }
 
     /// Identifies the reporting client by the name that it gives, or else by its token and address.

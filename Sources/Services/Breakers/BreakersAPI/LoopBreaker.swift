@@ -93,6 +93,9 @@ final class LoopBreaker {
         return json.bytes
     }
 
+    /// Counts calls that a client has refused by itself.
+    func count(refused: UInt64) { figures.refused += refused }
+
     func take(_ report: CallReport, of caller: CallerID, now: UInt64) {
         // The error is the caller's own, but it shows that the service answers.
         let isCallerError = report.outcome != .success && report.status.map(status.settings.ignores) ?? false
@@ -122,6 +125,7 @@ final class LoopBreaker {
             } else if !report.isLocal, report.duration <= now - heldSince {
                 news.settle(nil, outcome)
             }
+            if outcome == .failure, let wait = report.retryAfter { news.note(retryAt: now + wait, errorClass: nil) }
         case .open, .forcedOpen, .disabled, .observe: break
         }
     }

@@ -16,6 +16,8 @@ final class LoopBreakers: LoopPart {
 
     /// Milliseconds.
     private static let tellTime: UInt64 = 50
+    /// New breakers beyond `countMax`. The core has to hear of one before it can evict another for it.
+    private static let surplusMax = 64
 
     /// `start`: names this start of the node.
     init(_ loop: EventLoop, registry: BreakerRegistry, countMax: Int, start: UInt64) {
@@ -69,7 +71,7 @@ final class LoopBreakers: LoopPart {
             note(breaker, within: Self.tellTime)
             return breaker
         }
-        guard breakers.count < countMax else { return nil }
+        guard breakers.count < countMax + Self.surplusMax else { return nil }
         let breaker = LoopBreaker(BreakerStatus(name: name), now: loop.monotonicNow)
         breakers[name] = breaker
         // Other loops are asked about a new breaker at once.

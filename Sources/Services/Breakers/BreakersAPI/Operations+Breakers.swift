@@ -31,6 +31,7 @@ extension Operation {
         parameters: [
             name,
             .header("X-Tribe-Client", .string, "Identifies the caller; defaults to its token and address."),
+            .header("X-Tribe-Refused", .string, "The number of calls that the caller has refused without asking."),
         ],
         body: .json(
             .object([.required("reports", .array(.object(call)), "Up to \(BreakerHandlers.reportsMax).")]), "The calls."
