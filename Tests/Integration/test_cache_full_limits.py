@@ -4,7 +4,7 @@ import time
 
 import pytest
 from channels import Listener, grant
-from full_memory import MEMORY, MIB, Front, small_cluster
+from full_memory import MEMORY, MIB, Front, script_call, small_cluster
 from receiver import send
 from resp_client import RESPConnection, encode
 from waiting import wait_until
@@ -62,6 +62,29 @@ def test_allow_oom_stops_at_the_ceiling_and_revokes_grants(alone):
     assert 1.05 < db.figure("used_memory") / MEMORY < 1.11
 
 
+def test_past_the_share_refused_work_leaves_no_trace(alone):
+    cache, db = Front(alone), Front(alone, 8)
+    assert cache.pipeline([("RPUSH", "{a}list", 1), ("EXPIRE", "{a}list", 600)]) == [1, 1]
+    db.fill_kept("queue")
+    count, push = ("INCR", "{a}n"), ("RPUSH", "queue", "q" * 9_000)
+    header = "#!lua flags=allow-oom\n"
+    assert db.script([count, push], header)[0] == 1
+    assert cache.transaction([count, ("PERSIST", "{a}list")]) == ["OOM", "OOM"]
+    assert db.transaction([script_call([count], header), push]) == ["OOM", "OOM"]
+    with RESPConnection(alone.resp_port) as worker:
+        worker.pipeline([("SELECT", 8), ("WATCH", "queue")])
+        assert db.script([count, push]) == "OOM"
+        assert worker.pipeline([("MULTI",), ("GET", "{a}n"), ("EXEC",)])[-1] == [b"1"]
+
+
+def test_a_warm_cache_copies_a_large_list_to_any_loop(alone):
+    cache = Front(alone)
+    cache.pipeline([("RPUSH", "big", "b" * 10_000)] * 150)
+    for name in "abcd":
+        cache.fill_cache()
+        assert cache.pipeline([("COPY", "big", name), ("DEL", name)]) == [1, 1]
+
+
 def test_mset_follows_a_changed_policy(alone):
     cache = Front(alone)
     assert cache("CONFIG", "SET", "maxmemory-policy", "noeviction") == "OK"
@@ -95,7 +118,7 @@ def test_a_node_that_owes_too_much_begins_no_work_with_long_replies(alone):
             assert front.script(count) == front.transaction(count) == front("SORT", "l") == "OOM"
             assert front("XAUTOCLAIM", "s", "g", "c", 0, 0) == "OOM"
         assert rest.pipeline(count) == "OOM"
-        assert resp("INCR", "n") == 1
+        assert resp("INCR", "n") == resp("EVAL_RO", "return 1", 0) == 1
         assert grant(alone, "news")
     wait_until(lambda: resp.script(count) == [2], "the closed connection owes nothing")
 

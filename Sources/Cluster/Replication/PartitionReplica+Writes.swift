@@ -63,6 +63,11 @@ extension PartitionReplica {
     /// Whether this node serves the partition and streams its writes to `node`.
     package func isFollowed(by node: NodeID) -> Bool { isServing && writes.follower(node) != nil }
 
+    /// The sequence numbers of the records that the follower `node` has not acknowledged.
+    package func unacknowledged(by node: NodeID) -> Range<UInt64> {
+        (writes.follower(node).map { writes.followers[$0].acknowledged } ?? writes.sequence) + 1..<writes.sequence + 1
+    }
+
     mutating func append(_ record: ReplicaRecord) {
         if let receipt = record.receipt { recent.insert(receipt, now: now) }
         if isPrimary { writes.append(record) }

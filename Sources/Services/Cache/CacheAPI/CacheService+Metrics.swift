@@ -38,6 +38,9 @@ extension CacheService {
             MetricFamily("tribe_cache_memory_budget_bytes", .gauge, "Memory that the cache may use.", account.budget),
             MetricFamily("tribe_cache_memory_used_bytes", .gauge, "Memory that the cache uses.", account.used),
             MetricFamily(
+                "tribe_cache_memory_owed_bytes", .gauge, "Unread replies of writes that found no room.",
+                account.owed.bytes),
+            MetricFamily(
                 "tribe_cache_kept_max_bytes", .gauge, "Memory that data which is never evicted may use on a node.",
                 account.limits.keptMax, merging: .highest),
             uses,

@@ -8,6 +8,7 @@ extension CacheTable {
         _ key: borrowing CacheKey, allowStale: Bool = false, isCounted: Bool = true, countsMiss: Bool = true,
         now: UInt64, tags: borrowing Tags
     ) -> CacheEntry? {
+        let isCounted = isCounted && !ChannelKeys.contains(key.bytes)
         let ref = find(key, isRead: true, now: now, tags: tags)
         guard ref != 0 else {
             if isCounted, countsMiss { counts.misses += 1 }

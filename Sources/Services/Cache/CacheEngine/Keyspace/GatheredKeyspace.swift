@@ -29,6 +29,8 @@ package final class GatheredKeyspace: Keyspace {
     private var keptBytesAtStart = 0
     /// No limit counts as exceeded for it, since `reserveRoom` judges the sum of the changes.
     package let batch = WriteBatch()
+    /// A transaction was stopped halfway for lack of memory, so none of its changes may be stored.
+    package var isCut = false
     /// Some change adds data, instead of moving or removing it.
     private var hasAdded = false
     /// Such a change came before the batch's limits were lifted.
@@ -68,8 +70,11 @@ package final class GatheredKeyspace: Keyspace {
     /// Judges the sum of the changes, which are spread over `tables` tables. Returns nil if they do not fit, and
     /// otherwise the bytes that are reserved for them, which the caller must release once they are stored.
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
+        guard !isCut else { return nil }
         guard hasAdded else { return 0 }
-        guard !hasAddedUnderLimits || account.hasRoomToKeep(keptGrowth) else { return nil }
+        let growth = keptGrowth
+        let keptMax = hasAddedUnderLimits ? account.limits.keptMax : account.limits.ceiling
+        guard growth <= 0 || account.kept + growth <= keptMax else { return nil }
         let room = evicts ? 0 : roomNeed(tables: tables)
         let most = hasAddedUnderLimits ? nil : account.limits.ceiling
         return room == 0 || account.reserveRoom(room, most: most) ? room : nil
@@ -148,7 +153,7 @@ package final class GatheredKeyspace: Keyspace {
 extension GatheredKeyspace {
     private func lookUp(_ key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
         let entry = entry(key)
-        if isCounted { if entry == nil { misses += 1 } else { hits += 1 } }
+        if isCounted, !ChannelKeys.contains(key) { if entry == nil { misses += 1 } else { hits += 1 } }
         return entry
     }
 
@@ -206,11 +211,7 @@ extension GatheredKeyspace {
     }
 
     package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
-        switch entry.value {
-        case .bytes(let bytes): try charge(bytes.count)
-        case .blob: try charge(0)
-        case .tree(let elements): try charge(elements.footprint)
-        }
+        if case .bytes(let bytes) = entry.value { try charge(bytes.count) } else { try charge(0) }
         set(key, entry)
     }
 

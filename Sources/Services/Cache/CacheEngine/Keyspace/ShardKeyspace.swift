@@ -50,7 +50,7 @@ package final class ShardKeyspace: Keyspace {
 
     package func facts(of key: Span<UInt8>, isCounted: Bool) -> EntryFacts? {
         let facts = box.contents.facts(of: key, now: loop.now)
-        if isCounted { count(hits: facts == nil ? 0 : 1, misses: facts == nil ? 1 : 0) }
+        if isCounted, !ChannelKeys.contains(key) { count(hits: facts == nil ? 0 : 1, misses: facts == nil ? 1 : 0) }
         return facts
     }
 

@@ -39,7 +39,7 @@ package final class WriteBatch {
     package var exceeded: Limits { isLifted ? [] : exceededAtStart }
 
     /// Whether additions must be refused even if they fit, since the batch could not finish.
-    package var refusesAdditions: Bool { isHeadedForLimit && !isLifted }
+    package var refusesAdditions: Bool { isHeadedForLimit && !hasChanged }
 
     func begin(exceeded: Limits) {
         if depth == 0 { exceededAtStart = exceeded }

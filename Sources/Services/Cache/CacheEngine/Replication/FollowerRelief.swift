@@ -5,7 +5,7 @@ import Cluster
 /// Each acknowledgement of too much pressure is answered with one round of evictions. The drops bring new
 /// acknowledgements, so the rounds go on until the follower fits, even if no client writes.
 struct FollowerRelief {
-    /// Milliseconds between two rounds for one follower, in which the drops of the first can reach it.
+    /// Milliseconds between two rounds for one follower.
     static let interval: UInt64 = 10
     /// The most entries that one round visits. A turn of the loop has at most one round.
     static let visitsMax = 4_096
@@ -19,6 +19,9 @@ struct FollowerRelief {
         var nextAt: UInt64 = 0
     }
 
+    /// For each follower, the last records that were under way after its latest round. Until it has acknowledged them,
+    /// its pressure is stale, and a follower that lags would cost a round every `interval`.
+    var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
     /// The earliest time of any round.
     private var nextAt: UInt64 = 0
@@ -54,13 +57,16 @@ struct FollowerRelief {
         return (follower.node, isOlder ? (follower.bytesAtStart ?? 0) / 2 : 0)
     }
 
-    /// Repeats a round whose visits found nothing to drop, since no acknowledgement will follow it.
+    /// Repeats a round that has dropped nothing, since no acknowledgement will follow it.
     mutating func repeatRound(for node: NodeID) {
         for index in followers.indices where followers[index].node == node { followers[index].isDue = true }
     }
 
     /// Forgets the followers that are not among `nodes`.
-    mutating func keep(_ nodes: [NodeID]) { followers.removeAll { !nodes.contains($0.node) } }
+    mutating func keep(_ nodes: [NodeID]) {
+        followers.removeAll { !nodes.contains($0.node) }
+        awaited = awaited.filter { nodes.contains($0.key) }
+    }
 
     private var firstDue: Int? {
         followers.indices.lazy.filter { followers[$0].isDue }.min { followers[$0].nextAt < followers[$1].nextAt }

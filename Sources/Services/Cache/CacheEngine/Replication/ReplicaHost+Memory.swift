@@ -33,9 +33,16 @@ extension ReplicaHost {
         guard let (node, floor) = relief.takeRound(now: loop.monotonicNow, versions: view?.versions ?? [:]) else {
             return
         }
+        func underWay(at place: Int) -> Range<UInt64> { ask(place) { $0.unacknowledged(by: node) } }
+        let awaited = relief.awaited[node] ?? []
+        if awaited.contains(where: { underWay(at: $0.place).contains($0.sequence) }) {
+            return relief.repeatRound(for: node)
+        }
+
         let followed = replicas.indices.filter { reviews[$0].isServing && ask($0) { $0.isFollowed(by: node) } }
         if shard.evictShare(of: followed.map(partition), floor: floor) == 0 { relief.repeatRound(for: node) }
         commitDrops()
+        relief.awaited[node] = followed.compactMap { place in underWay(at: place).last.map { (place, $0) } }
     }
 
     /// Stops waiting for absent nodes, so that tombstones can be dropped (Cache rule 19).

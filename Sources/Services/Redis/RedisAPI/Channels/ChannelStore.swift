@@ -1,3 +1,4 @@
+import CacheEngine
 import Cluster
 import Host
 import Reactor
@@ -9,10 +10,10 @@ import Web
 struct ChannelStore: Sendable {
     private let executor: CommandExecutor
 
-    static let keys = ["tribe:channels:log", "tribe:channels:keys"]
+    static let keys = ChannelKeys.names
     /// Each append is announced on this channel of Redis.
     static let wakeChannel = "tribe:channels"
-    private static let database = DatabaseID.all[15]
+    private static let database = ChannelKeys.database
     /// Milliseconds for which an event is kept.
     private static let ageMax = 86_400_000
 

@@ -16,7 +16,9 @@ extension CommandExecutor {
         for place in command.keys.places(in: arguments) where DatabaseID.isReserved(arguments[place]) {
             return .reservedKey
         }
-        if !command.flags.isDisjoint(with: [.script, .copiesData]), cache.account.owesTooMuch { return .outOfMemory }
+        if !command.flags.isDisjoint(with: [.script, .copiesData]), command.mayWrite, cache.account.owesTooMuch {
+            return .outOfMemory
+        }
         guard database != .zero, !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
         return node.live.isOutdated(database) ? .groupsSwitched : nil
     }

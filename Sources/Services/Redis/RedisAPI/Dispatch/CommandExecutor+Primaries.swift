@@ -94,7 +94,9 @@ extension CommandExecutor {
         _ commands: [QueuedCommand], _ watched: [WatchedKey], _ requester: Requester,
         completion: @escaping PartedTransaction.Completion
     ) {
-        guard !cache.account.owesTooMuch else { return completion(.refused(.outOfMemory), []) }
+        if cache.account.owesTooMuch, commands.contains(where: \.command.mayWrite) {
+            return completion(.refused(.outOfMemory), [])
+        }
         let commands = commands.map { bind($0, requester.caller) }
         let isAboutKeys = !watched.isEmpty || commands.contains { $0.command.isKeyed || $0.command.asksEveryNode }
         guard isAboutKeys, needsForwarder(commands, watched) else {

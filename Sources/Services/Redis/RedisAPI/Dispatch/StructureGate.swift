@@ -54,9 +54,8 @@ final class StructureGate {
             let events = KeyEventMark()
             let result = body(trial)
             guard trial.hasTouchedStructure else {
-                let isCut = if case .array(let replies) = result { replies.last?.isOutOfMemory == true } else { false }
                 let evicts = coordinator.node.live.eviction == .evict
-                let isStored = !isCut && keyspace.store(changesOf: trial, evicts: evicts)
+                let isStored = keyspace.store(changesOf: trial, evicts: evicts)
                 if !isStored { events.takeBack() }
                 return coordinator.forwarder.ran(number, CommandWork.bounded(isStored ? result : .error(.outOfMemory)))
             }

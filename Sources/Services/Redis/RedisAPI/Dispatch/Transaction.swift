@@ -228,10 +228,6 @@ extension Transaction {
         let events = KeyEventMark()
         let outcome = runAtOnce(on: keys)
         executor.keyspace.count(hits: keys.hits, misses: keys.misses)
-        if progress.isOutOfMemory {
-            events.takeBack()
-            return end(outcomeWithoutRoom)
-        }
         apply(keys, to: stops, isLast: true, events: events) { transaction, isDone in
             transaction.finish(isDone ? outcome : transaction.outcomeWithoutRoom)
         }

@@ -16,13 +16,11 @@ struct TransactionProgress {
 
     init(weightMax: Int? = nil) { room = weightMax }
 
-    var isOutOfMemory: Bool { stop == .outOfMemory }
-
     /// - Parameter hasWritten: the transaction may have changed a key, with this command or an earlier one.
     mutating func note(_ reply: Reply, hasWritten: Bool) {
         guard stop == nil else { return }
         room? -= reply.weight
-        if reply.isOutOfMemory {
+        if reply.failure?.kind == .outOfMemory {
             stop = .outOfMemory
         } else if !hasWritten, reply.failure?.isAboutReplySize == true || room ?? 0 < 0 {
             stop = .notBegun
@@ -38,7 +36,7 @@ struct TransactionProgress {
         let batch = keys.batch
         let lastAtRisk = batch.exceeded.isEmpty ? nil : commands.lastIndex { $0.couldMeet(batch.exceeded, in: keys) }
 
-        return commands.enumerated().map { index, queued in
+        let replies = commands.enumerated().map { index, queued in
             // A script that meets a limit itself is undone, so only the commands after it matter.
             batch.isHeadedForLimit = index + (queued.command.isScript ? 1 : 0) <= lastAtRisk ?? -1
             let isRefused = queued.command.flags.isAddition && batch.refusesAdditions
@@ -46,6 +44,8 @@ struct TransactionProgress {
             note(reply, hasWritten: batch.hasWritten)
             return reply
         }
+        if stop == .outOfMemory { (keys as? GatheredKeyspace)?.isCut = true }
+        return replies
     }
 }
 
@@ -60,10 +60,13 @@ extension QueuedCommand {
     /// Whether one of `limits` could refuse this command. Scripts of the cache are not held to the kept share, because
     /// a full database 8 must not stop work on evictable keys.
     fileprivate func couldMeet(_ limits: WriteBatch.Limits, in keys: any Keyspace) -> Bool {
+        let arguments = list.arguments
+        if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.isGroup == false {
+            return keys.facts(of: arguments[1]).map { $0.kind != .bytes && $0.deadlines.expiresAt != 0 } ?? false
+        }
         guard command.flags.isAddition || (command.isScript && command.mayWrite) else { return false }
         if limits.contains(.budget) || databaseOfKeys?.isGroup == true { return true }
 
-        let arguments = list.arguments
         let facts = command.keys.places(in: arguments).map { keys.facts(of: arguments[$0]) }
         switch command.group {
         case .list, .hash, .set, .sortedSet, .stream, .geo:
@@ -80,6 +83,4 @@ extension QueuedCommand {
 
 extension Reply {
     fileprivate var failure: CommandError? { if case .error(let error) = self { error } else { nil } }
-
-    var isOutOfMemory: Bool { failure?.kind == .outOfMemory }
 }

@@ -84,7 +84,14 @@ final class ScriptRun {
 
     func undo() {
         let written = written
-        for index in replaced.indices { keyspace?.restore(written.arguments[index], replaced[index]) }
+        // Copies get no new versions.
+        let hasVersions = !(keyspace is GatheredKeyspace)
+        for index in replaced.indices {
+            let key = written.arguments[index]
+            // Rewriting an unchanged key would abort the transactions that watch it.
+            if hasVersions, keyspace?.facts(of: key)?.version == replaced[index]?.version { continue }
+            keyspace?.restore(key, replaced[index])
+        }
         messages = []
         events?.takeBack()
     }
