@@ -1,5 +1,6 @@
 """`tribe status` knows of settings and certificates on any node, and the audit list of who changed what."""
 import subprocess
+import time
 
 import pytest
 from certificates import Certificate
@@ -50,10 +51,17 @@ def test_other_settings_and_keys_are_warnings(cluster):
 def test_a_certificate_warns_before_it_ends_and_is_an_issue_afterwards(cluster, tmp_path):
     node, files = cluster["n1"], Certificate(tmp_path)
 
-    def use(days: int):
+    def use(days: int, lifetime: int = 90):
         signed = tmp_path / f"{days}.pem"
-        subprocess.run(["openssl", "x509", "-in", files.certificate, "-key", files.key, "-days", str(days), "-out",
-                        signed], check=True)
+        start, end = (time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + 86_400 * count))
+                      for count in (days - lifetime, days))
+        (tmp_path / "index").write_text("")
+        (tmp_path / "ca.cnf").write_text("[own]\ndatabase=index\nserial=serial\npolicy=any\n[any]\nCN=supplied\n")
+        for words in [("req", "-new", "-key", files.key, "-subj", "/CN=localhost", "-out", "request"),
+                      ("ca", "-batch", "-config", "ca.cnf", "-name", "own", "-selfsign", "-keyfile", files.key, "-in",
+                       "request", "-outdir", ".", "-rand_serial", "-md", "sha256", "-notext", "-startdate", start,
+                       "-enddate", end, "-out", signed)]:
+            subprocess.run(["openssl", *words], check=True, cwd=tmp_path)
         cluster.give_settings(cluster["n3"], tls={"cert": str(signed), "key": str(files.key)})
 
     use(13)
@@ -63,6 +71,10 @@ def test_a_certificate_warns_before_it_ends_and_is_an_issue_afterwards(cluster, 
     status_says(node, "n3 has an expired certificate")
     use(15)
     wait_until(lambda: "certificate" not in str(node.get("/v1/cluster/status")), "it is renewed")
+    use(1, lifetime=7)
+    wait_until(lambda: "n3 has a certificate that ends" in warnings(node), "a sixth of a short life is left")
+    use(2, lifetime=7)
+    wait_until(lambda: "certificate" not in str(node.get("/v1/cluster/status")), "more than a sixth is left")
 
 
 def test_the_audit_list_has_queues_schedules_drains_and_rosters_but_no_secrets_or_repeats(cluster):

@@ -45,6 +45,17 @@ struct QueueFailuresTests {
         try jobs.machine.rebuildFailures()
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func aScheduledJobSufficesFromItsThirdAttempt(restarts: Bool, hasSuccess: Bool) throws {
+        try jobs.enqueue([.make { ($0.type, $0.tags, $0.attemptsMax) = ("mail", ["schedule:nightly"], 10) }])
+        for attempt in 1...4 {
+            try failRetries()
+            if hasSuccess, attempt == 1 { try jobs.settle(try begin()) }
+            if restarts { try restart() }
+            #expect((summary != nil) == (attempt >= 3 && !hasSuccess))
+        }
+    }
+
     @Test(arguments: [false, true]) func onlyASuccessOfTheSameTypeEndsAStreak(restarts: Bool) throws {
         try fail(2)
         try jobs.settle(try begin("photo"))

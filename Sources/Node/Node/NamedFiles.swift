@@ -6,7 +6,8 @@ import RedisAPI
 import Settings
 import Web
 
-/// The files that the settings refer to: clients' tokens, the certificate, the secret of the peers, push keys.
+/// The files that the settings refer to: clients' tokens, the certificate, the secret of the peers, push keys,
+/// the URL for Slack.
 ///
 /// They are read only here: at startup, before anything listens, and on every reload, because a file may change while
 /// the settings stay the same. A fault aborts the start or the reload.
@@ -18,6 +19,7 @@ struct NamedFiles: Sendable {
     /// Nil: peers know each other by nothing.
     let secrets: PeerSecrets?
     private(set) var pushKeys: PushKeys?
+    private(set) var slackURL: String?
 
     init(tokens: [TokenEntry]? = nil, tls: TLSContext? = nil, secrets: PeerSecrets? = nil) {
         self.tokens = tokens
@@ -61,8 +63,8 @@ struct NamedFiles: Sendable {
         } catch {
             note("jobs.push.keysFile", "\(error)", hint: "Make one: \(PushKeys.recipe)")
         }
-        // It is read anew before each use; what is wrong with it is said now.
-        if let path = reading.settings.alerts.slackWebhookFile, AlertTarget.slackURL(inFile: path) == nil {
+        slackURL = reading.settings.alerts.slackWebhookFile.flatMap(AlertTarget.slackURL)
+        if reading.settings.alerts.slackWebhookFile != nil, slackURL == nil {
             note("alerts.slackWebhookFile", "the file has no URL", hint: "Its first line is the URL of the webhook")
         }
         guard faults.isEmpty else { throw SettingFaults(all: faults) }
@@ -74,6 +76,7 @@ struct NamedFiles: Sendable {
         LoopParts.of(node.group.loops[0]).nodeCluster.adopt(secrets)
         ChannelService.of(node).adopt(secrets: secrets)
         JobService.of(node).assumeIsolated { $0.adopt(pushKeys) }
+        AlertService.of(node).assumeIsolated { $0.adopt(slackURL: slackURL) }
         TokenService.of(node).assumeIsolated { $0.adopt(file: tokens) }
     }
 }

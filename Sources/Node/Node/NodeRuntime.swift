@@ -5,6 +5,7 @@ import Cluster
 import Host
 import JobsAPI
 import Logging
+import MetricsAPI
 import Reactor
 import RedisAPI
 import Replication
@@ -74,6 +75,7 @@ final class NodeRuntime: Sendable {
             services.enterEach { $0.start(context, nodeCluster) }
             ChannelService.of(context).adopt(secrets: files?.secrets)
             JobService.of(context).assumeIsolated { $0.adopt(files?.pushKeys) }
+            AlertService.of(context).assumeIsolated { $0.adopt(slackURL: files?.slackURL) }
             TokenService.of(context).assumeIsolated { $0.begin(with: files?.tokens) }
             nodeCluster.registry.start(nodeCluster)
         }

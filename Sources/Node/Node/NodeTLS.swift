@@ -26,6 +26,9 @@ final class NodeTLS: @unchecked Sendable {
     /// Milliseconds since 1970.
     var end: Int64? { context?.certificate?.expiresAt }
 
+    /// In milliseconds.
+    var lifetime: Int64? { context?.certificate?.lifetime }
+
     /// Loads the configured context, or returns nil if TLS is off. Throws if the files are invalid. Blocks on file
     /// reads, so do not call it on a loop.
     static func load(_ settings: TLSSettings) throws(TLSFault) -> TLSContext? {

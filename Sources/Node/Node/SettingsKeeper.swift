@@ -27,6 +27,8 @@ final class SettingsKeeper: @unchecked Sendable {
     private var grownGeneration: Int?
     /// The last change that the file watch has applied. It usually comes before the `tribe reload` that asks about it.
     private var unreported: [String] = []
+    /// The files of the settings in force.
+    private var paths: [String]
     private var isReading = false
     /// Those who wait for a reading that has not begun, and why.
     private var waiting: [(cause: String, completion: @Sendable (ReloadReport) -> Void)] = []
@@ -55,6 +57,7 @@ final class SettingsKeeper: @unchecked Sendable {
         // As it was asked for: it may be lower for want of descriptors.
         settings.limits.connections = reading.settings.limits.connections
         contents = reading.contents
+        paths = reading.stamps.map(\.path)
         startWatch(since: reading.stamps)
     }
 
@@ -84,7 +87,8 @@ final class SettingsKeeper: @unchecked Sendable {
 }
 
 extension SettingsKeeper {
-    private typealias Fresh = (reading: SettingsReading, files: NamedFiles?)
+    /// `former` stamps the files of the settings in force.
+    private typealias Fresh = (reading: SettingsReading, files: NamedFiles?, former: [FileStamp])
 
     private func read() {
         let asked = waiting
@@ -92,14 +96,15 @@ extension SettingsKeeper {
         guard !asked.isEmpty else { return }
         isReading = true
         let reader = reader
-        loop.offload {
+        loop.offload { [paths] in
+            let former = paths.map(FileStamp.init)
             var reading = reader.read()
-            guard reading.faults.isEmpty else { return Fresh(reading, nil) }
+            guard reading.faults.isEmpty else { return Fresh(reading, nil, former) }
             do throws(SettingFaults) {
-                return Fresh(reading, try NamedFiles(of: reading, reader.sources))
+                return Fresh(reading, try NamedFiles(of: reading, reader.sources), former)
             } catch {
                 reading.faults = error.all
-                return Fresh(reading, nil)
+                return Fresh(reading, nil, former)
             }
         } completion: { [self] fresh in
             adopt(fresh) { [self] report in
@@ -127,6 +132,8 @@ extension SettingsKeeper {
         }
         rejection = change.faults.first
         guard !change.isRejected else {
+            // The cure may be in a file that only the rejected settings name.
+            updateWatch(to: fresh.former + fresh.reading.stamps.filter { !paths.contains($0.path) })
             return completion(ReloadReport(change, generation: max(settings.generation, clusterGeneration)))
         }
         let former = settings
@@ -134,7 +141,8 @@ extension SettingsKeeper {
         contents = change.contents
         putInForce(change.applied, former: former)
         fresh.files?.adopt(node, tls)
-        if let watch, watch.paths != fresh.reading.stamps.map(\.path) { startWatch(since: fresh.reading.stamps) }
+        paths = fresh.reading.stamps.map(\.path)
+        updateWatch(to: fresh.reading.stamps)
         if roster.generation > clusterGeneration,
             former.roster != settings.roster || former.replicas != settings.replicas
         {
@@ -182,6 +190,10 @@ extension SettingsKeeper {
     }
 
     // MARK: Watching
+
+    private func updateWatch(to stamps: [FileStamp]) {
+        if let watch, watch.paths != stamps.map(\.path) { startWatch(since: stamps) }
+    }
 
     private func startWatch(since stamps: [FileStamp]) {
         watch?.close()

@@ -110,7 +110,8 @@ package final class HTTPClient {
                 var events: Int32 = 0
                 if readiness.contains(.readable) { events |= CURL_CSELECT_IN }
                 if readiness.contains(.writable) { events |= CURL_CSELECT_OUT }
-                if readiness.contains(.failed) { events |= CURL_CSELECT_ERR }
+                // With ERR alone, libcurl gives up without the read that makes it retry on a fresh connection.
+                if readiness.contains(.failed) { events |= CURL_CSELECT_ERR | CURL_CSELECT_IN | CURL_CSELECT_OUT }
                 act(on: socket, events: events)
             }
         polls[socket] = poll

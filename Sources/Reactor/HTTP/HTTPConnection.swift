@@ -315,6 +315,8 @@ extension HTTPConnection {
         server.service.answered(exchange, status: exchange.status, nanoseconds: now &- exchange.startedAt)
         let workTime = server.noteAnswer(at: now)
         guard exchange.isKept else { return connection.charge(nanoseconds: workTime) }
+        // The wait for this answer was no idle time.
+        if case .idle = phase { phase = .idle(since: connection.loop.monotonicNow, isFirst: false) }
         noteHeld(exchange)
         releaseAnswers()
         // Defer this, because the caller may be in the middle of work that the next request would disturb.

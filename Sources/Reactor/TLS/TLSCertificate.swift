@@ -8,6 +8,8 @@ package struct TLSCertificate: Sendable {
     package let subject: String
     /// The expiry time, in milliseconds since 1970.
     package let expiresAt: Int64
+    /// Milliseconds from the start of its validity to its expiry.
+    package let lifetime: Int64
     /// The DNS names that the certificate covers. Some may begin with `*.`.
     package let hostNames: [String]
 
@@ -75,6 +77,8 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         var time = unsafe tm()
         let isRead = unsafe ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1
         let expiresAt = isRead ? Int64(unsafe timegm(&time)) * 1_000 : 0
+        let hasStart = unsafe ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &time) == 1
+        let startsAt = hasStart ? Int64(unsafe timegm(&time)) * 1_000 : 0
         guard let memory = unsafe BIO_new(BIO_s_mem()) else {
             preconditionFailure("BIO_new: \(OpenSSLErrors.takeReason())")
         }
@@ -84,6 +88,6 @@ package struct TLSCertificateFiles: Sendable, Equatable {
         let count = unsafe BIO_read(memory, &text, Int32(text.count))
         return unsafe TLSCertificate(
             subject: String(decoding: text.prefix(Int(max(count, 0))), as: UTF8.self), expiresAt: expiresAt,
-            hostNames: hostNames(of: certificate))
+            lifetime: max(0, expiresAt - startsAt), hostNames: hostNames(of: certificate))
     }
 }

@@ -17,6 +17,16 @@ package enum ForeignText {
         return withoutPasswords(String(line))
     }
 
+    /// An error as one short line. Passwords go before the final cut, because one is recognised by the `@` after it.
+    package static func error(_ kind: String, message: String) -> String {
+        let whole = [kind, message].filter { !$0.isEmpty }.joined(separator: ": ")
+        return String(line(String(whole.unicodeScalars.prefix(errorSearchedMax))).unicodeScalars.prefix(errorMax))
+    }
+
+    /// In Unicode scalars: how much of an error is kept, and how much is searched for passwords beforehand.
+    private static let errorMax = 200
+    private static let errorSearchedMax = 2_500
+
     /// Replaces the password of each URL with `***`.
     package static func withoutPasswords(_ text: String) -> String {
         var kept: [UInt8] = []

@@ -69,7 +69,8 @@ import Web
         while try !clients[1].1.line().hasSuffix("\"PUBLISH\" \"c\" \"hello\"") {}
     }
 
-    @Test func aLongPollEndsWithItsToken() throws {
+    @Test(arguments: [[], [TestTokens.entry("old", [.read])], [TestTokens.entry("old", roles, keys: ["other"])]])
+    func aLongPollEndsWithItsTokenOrItsRights(_ old: [TokenEntry]) throws {
         let node = start()
         let holder = try node.client()
         try holder.send(request("GET", "/v1/cache/poll?refresh=60s", TestTokens.field("stays")))
@@ -84,7 +85,7 @@ import Web
             try holder.send(request("GET", "/v1/cache/poll", TestTokens.field("stays")))
             _ = try holder.answer()
         }
-        _ = publish(node, [TestTokens.entry("stays", Self.roles)])
+        _ = publish(node, old + [TestTokens.entry("stays", RoleName.allCases, rate: .init(perSecond: 99, burst: 99))])
         #expect(try waiting[0].rest().isEmpty)
         try holder.send(request("PUT", "/v1/cache/poll", TestTokens.field("stays"), body: "v"))
         #expect(try holder.answer().status == 201)

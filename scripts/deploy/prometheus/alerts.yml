@@ -47,6 +47,11 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations: {summary: "Applications report {{ $value }} errors a minute"}
+      - alert: TribeOnlyFailing
+        expr: "max by (route, operation) (tribe_app_failing) > 0"
+        for: 0s
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.route }}{{ $labels.operation }} fails every time"}
       - alert: TribeSlowResponses
         expr: "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1 and sum(increase(tribe_app_requests_total[2m])) >= 100"
         for: 1m

@@ -53,6 +53,8 @@ ALERTS = [
           "warning", "{{ $labels.instance }} stalled several times in 5 minutes"),
     Alert("TribeErrors", "sum(tribe_app_errors_per_minute) > 10", "30s",
           "critical", "Applications report {{ $value }} errors a minute"),
+    Alert("TribeOnlyFailing", "max by (route, operation) (tribe_app_failing) > 0", "0s",
+          "critical", "{{ $labels.route }}{{ $labels.operation }} fails every time"),
     Alert("TribeSlowResponses",
           "sum(rate(tribe_app_request_seconds_total[2m])) / sum(rate(tribe_app_requests_total[2m])) > 1"
           " and sum(increase(tribe_app_requests_total[2m])) >= 100", "1m",

@@ -13,6 +13,21 @@ package enum RegistryMessage: Hashable, Sendable {
     /// The size limit for all records in a message. It leaves room for the other fields.
     package static let recordBytesMax = 56 << 10
 
+    /// Splits `records` into lists that each fit into a message.
+    package static func pages(of records: [RegistryRecord]) -> [[RegistryRecord]] {
+        var pages: [[RegistryRecord]] = []
+        var room = 0
+        for record in records {
+            if record.wireSize > room {
+                pages.append([])
+                room = recordBytesMax
+            }
+            pages[pages.count - 1].append(record)
+            room -= record.wireSize
+        }
+        return pages
+    }
+
     private enum Kind: UInt8 {
         case take = 1
         case digest = 2

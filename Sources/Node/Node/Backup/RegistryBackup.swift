@@ -1,11 +1,12 @@
 import Cluster
 import Host
+import MetricsAPI
 import Reactor
 import Web
 
 /// These keys describe one cluster, and would be untrue of another that the backup is restored into.
 private func isLeftOut(_ key: String) -> Bool {
-    key.hasPrefix(RegistryView.gateKeyPrefix)
+    key.hasPrefix(RegistryView.gateKeyPrefix) || key.hasPrefix(AlertService.statePrefix)
         || [RegistryView.restoreKey, RegistryView.backupKey, RegistryView.backupsExpectedKey].contains(key)
 }
 

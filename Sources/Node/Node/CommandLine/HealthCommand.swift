@@ -27,20 +27,33 @@ struct HealthCommand: ParsableCommand {
 
     func run() throws {
         try reportingFailures {
-            let nodes = RunningNode.all.filter { node == nil || $0.id == node }
+            let all = RunningNode.all
+            let nodes = all.filter { node == nil || $0.id == node }
             guard !nodes.isEmpty else {
-                throw CommandFailure(kind: .unreachable, message: "no node is running on this machine")
+                let faults = all.compactMap(\.settingsFault).map { ". The settings of a process have a fault: \($0)" }
+                throw CommandFailure(
+                    kind: .unreachable, message: "no node is running on this machine" + faults.joined())
             }
             for node in nodes {
-                var client = NodeClient(base: node.url)
-                client.timeout = Self.timeout
-                client.checksCertificate = false
-                let answer = try client.ask("GET", "/readyz")
-                let word = String(decoding: answer.body, as: UTF8.self).split(separator: "\n").first ?? ""
-                guard answer.status == 200 else {
-                    throw CommandFailure(kind: .negative, message: "\(node.url) is not ready: \(word)")
+                do {
+                    try check(node)
+                } catch let failure as CommandFailure {
+                    guard let fault = node.settingsFault else { throw failure }
+                    let note = "Its settings have a fault, so that may not be its address: \(fault)"
+                    throw CommandFailure(kind: failure.kind, message: "\(failure.message). \(note)")
                 }
             }
+        }
+    }
+
+    private func check(_ node: RunningNode) throws {
+        var client = NodeClient(base: node.url)
+        client.timeout = Self.timeout
+        client.checksCertificate = false
+        let answer = try client.ask("GET", "/readyz")
+        let word = String(decoding: answer.body, as: UTF8.self).split(separator: "\n").first ?? ""
+        guard answer.status == 200 else {
+            throw CommandFailure(kind: .negative, message: "\(node.url) is not ready: \(word)")
         }
     }
 }
@@ -53,6 +66,8 @@ struct RunningNode: Equatable {
     let cluster: String
     /// The addresses of its HTTP, Redis and peer ports.
     let addresses: [String]
+    /// The first fault in its settings as they are now. The node may be running on earlier ones.
+    let settingsFault: String?
 
     static var all: [RunningNode] {
         HostProcess.commandLines.compactMap { RunningNode(process: $0.process, arguments: $0.arguments) }
@@ -66,7 +81,9 @@ struct RunningNode: Equatable {
         else { return nil }
         var sources = node.sources
         if let file = sources.file, !file.hasPrefix("/") { sources.file = "/proc/\(process)/cwd/\(file)" }
-        let settings = SettingsReader(sources: sources).read().settings
+        let reading = SettingsReader(sources: sources).read()
+        let settings = reading.settings
+        settingsFault = reading.faults.first?.description
         guard let address = try? ListeningAddresses(of: settings) else { return nil }
         // A name that is loopback here stands for all addresses, this one among them.
         let loopback = address.ownName?.address ?? ["0.0.0.0": "127.0.0.1", "::": "[::1]"][address.http.host]

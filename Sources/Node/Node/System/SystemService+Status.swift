@@ -5,10 +5,12 @@ import Web
 // The settings and the certificate in `tribe status` and `tribe_condition`.
 extension SystemService {
     /// Milliseconds. certbot renews 30 days ahead, so by now its renewal has failed for two weeks.
-    private static let renewalTime: Int64 = 14 * 86_400_000
+    private static let renewalTimeMax: Int64 = 14 * 86_400_000
 
+    /// A certificate that lasts only days is renewed with a third of its lifetime left.
+    private var renewalTime: Int64 { min(Self.renewalTimeMax, (settingsKeeper?.tls.lifetime ?? .max) / 6) }
     private var certificateTime: Int64 { settingsKeeper?.tls.timeLeft ?? .max }
-    private var isCertificateEnding: Bool { (0..<Self.renewalTime).contains(certificateTime) }
+    private var isCertificateEnding: Bool { (0..<renewalTime).contains(certificateTime) }
 
     var nodeIssues: [String] {
         [
@@ -32,7 +34,7 @@ extension SystemService {
         family.add(settingsKeeper?.rejection == nil ? 0 : 1, ("name", "settings_rejected"))
         family.add(certificateTime < 0 ? 1 : 0, ("name", "certificate_expired"))
         // It stays on, or the moment of the expiry would bring an all-clear.
-        family.add(certificateTime < Self.renewalTime ? 1 : 0, ("name", "certificate_ending"))
+        family.add(certificateTime < renewalTime ? 1 : 0, ("name", "certificate_ending"))
         var end = MetricFamily(
             "tribe_certificate_end_time_seconds", .gauge, "When the certificate of a node ends, since 1970.",
             merging: .highest)

@@ -76,7 +76,7 @@ struct ClusterFigures: Sendable {
 }
 
 extension ClusterFigures {
-    init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport]) {
+    init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport], now: UInt64) {
         conditions = snapshot.conditions.map(\.1)
         var reports = others
         reports[snapshot.own.id] = own
@@ -88,9 +88,13 @@ extension ClusterFigures {
         for report in ordered { application += report.application }
         jobPartitionsReported = Self.jobPartitions(reportedIn: ordered.map(\.families))
         families = MetricFamily.merged(ordered.map(\.families))
-        details = families.filter { !$0.isShown }.flatMap(\.samples).compactMap { AlertDetail($0) }
+        details = families.filter { !$0.isShown }.flatMap(\.samples)
+            .sorted { $0.value.number > $1.value.number }.compactMap { AlertDetail($0) }
         families = families.filter(\.isShown)
-        families += ApplicationFamilies(application, SeriesFigures.merged(ordered.map(\.series))).all
+        let series = SeriesFigures.merged(ordered.map(\.series))
+        families += ApplicationFamilies(application, series).all
+        // A node that sends no runs may have the successes.
+        if ordered.allSatisfy(\.hasRuns) { families.append(ApplicationFailures.flags(of: series, at: now)) }
         families.append(Self.memory(nodes.values.map(\.memoryUsage).max() ?? 0))
         families.append(Self.disks(nodes))
         families.append(

@@ -32,7 +32,7 @@ package actor Metrics: NodeService {
     package static let questions: [PeerQuestion] = [.metrics]
     /// Milliseconds between two looks at the cluster's health.
     static let watchInterval: UInt64 = 1_000
-    /// Milliseconds between two looks at the gauges of other nodes.
+    /// Milliseconds between two looks at the gauges and successes of other nodes.
     private static let gaugeInterval: UInt64 = 5_000
     /// Milliseconds between two readings of the memory limit, which take several files.
     private static let limitInterval: UInt64 = 10_000
@@ -106,7 +106,7 @@ package actor Metrics: NodeService {
     /// Gathers the figures of all nodes and judges them.
     private func look(_ parts: NodeReport.Parts) async -> (figures: ClusterFigures, health: Health) {
         disk.maybeMeasure()
-        let isGaugeLookDue = loop.monotonicNow >= gaugesSeenAt + Self.gaugeInterval && store.hasGauges
+        let isGaugeLookDue = loop.monotonicNow >= gaugesSeenAt + Self.gaugeInterval && store.dependsOnOthers(at: now)
         if isGaugeLookDue { gaugesSeenAt = loop.monotonicNow }
         let figures = await figures(isGaugeLookDue ? parts.union(.series) : parts)
         let health = Health(figures)
@@ -159,7 +159,18 @@ package actor Metrics: NodeService {
         report.vitals = vitals
         report.application = store.figures(at: now)
         report.families = families
-        if parts.contains(.series) { report.series = store.sharedSeries }
+        if parts.contains(.series) {
+            report.series = store.sharedSeries
+            report.hasRuns = true
+            report.families.append(ApplicationFailures.details(of: store, report, at: now))
+        }
+        if parts.contains(.node) {
+            let node = LoopParts.of(loop).node
+            let readings = await LoopReading.gather(node)
+            let page = MetricsPage(
+                node: node, readings: readings, cluster: LoopParts.of(loop).cluster.view, services: [])
+            report.families += page.familiesByNode
+        }
         return report
     }
 

@@ -49,7 +49,7 @@ enum MetricsHandlers {
             let readings = await LoopReading.gather(node)
             let families =
                 isOfCluster
-                ? await Metrics.of(node).figures().families
+                ? await Metrics.of(node).figures(.application).families
                 : MetricFamily.merged([await node.services.gather(on: home)]).filter(\.isShown)
             answerPage(exchange, node, readings, families)
         }

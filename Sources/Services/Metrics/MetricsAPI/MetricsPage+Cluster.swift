@@ -5,17 +5,16 @@ import Web
 
 extension MetricsPage {
     /// The cluster as this node sees it.
-    func writeCluster(to page: inout PrometheusText) {
+    func writeCluster(to page: inout FamilyList) {
         let snapshot = cluster.snapshot
         page.family("tribe_cluster_members", .gauge, "Members by state, as this node sees them.")
         for state in MemberState.allCases {
-            page.sample(
-                "tribe_cluster_members", [("state", state.word)], snapshot.members.count { $0.state == state })
+            page.sample([("state", state.word)], snapshot.members.count { $0.state == state })
         }
         page.family("tribe_cluster_member_state", .gauge, "1 for the state of each member.")
         for member in snapshot.members {
             let labels = [("member", member.id.text), ("state", member.state.word)]
-            page.sample("tribe_cluster_member_state", labels, 1)
+            page.sample(labels, 1)
         }
         page.single(
             "tribe_cluster_roster_generation", .gauge, "Generation of the roster in force.", snapshot.roster.generation)
@@ -24,31 +23,31 @@ extension MetricsPage {
     }
 
     /// A node by itself has all.
-    private func writePartitions(to page: inout PrometheusText) {
+    private func writePartitions(to page: inout FamilyList) {
         let census = cluster.partitions.census
         let own = census.map { $0.shares[cluster.snapshot.own.id] ?? .init() } ?? .init(primaries: PartitionID.count)
         page.family("tribe_cluster_partitions", .gauge, "Partitions of this node, by role.")
-        page.sample("tribe_cluster_partitions", [("role", "primary")], own.primaries)
-        page.sample("tribe_cluster_partitions", [("role", "copy")], own.copies)
-        page.sample("tribe_cluster_partitions", [("role", "unfilled")], own.unfilled)
+        page.sample([("role", "primary")], own.primaries)
+        page.sample([("role", "copy")], own.copies)
+        page.sample([("role", "unfilled")], own.unfilled)
         page.single(
             "tribe_cluster_partitions_moving", .gauge, "Partitions that are still moving between nodes.",
             census?.moving ?? 0)
     }
 
-    private func writeLinks(to page: inout PrometheusText) {
+    private func writeLinks(to page: inout FamilyList) {
         let links = readings.flatMap(\.links).map { link in
             (labels: [("peer", link.peer.text), ("kind", "\(link.kind)")], statistics: link.statistics)
         }
         guard !links.isEmpty else { return }
         func write(_ name: String, _ kind: PrometheusText.Kind, _ help: String, _ value: (LinkStatistics) -> UInt64) {
             page.family(name, kind, help)
-            for link in links { page.sample(name, link.labels, value(link.statistics)) }
+            for link in links { page.sample(link.labels, value(link.statistics)) }
         }
         func write(_ name: String, _ help: String, _ label: String, _ values: (LinkStatistics) -> [(String, UInt64)]) {
             page.family(name, .counter, help)
             for link in links {
-                for (word, count) in values(link.statistics) { page.sample(name, link.labels + [(label, word)], count) }
+                for (word, count) in values(link.statistics) { page.sample(link.labels + [(label, word)], count) }
             }
         }
         write("tribe_link_up", .gauge, "1 while the link is up.") { $0.isUp ? 1 : 0 }

@@ -9,6 +9,8 @@ struct NodeReport: Sendable {
     var application = ApplicationFigures()
     /// Empty unless it was asked for.
     var series: [SeriesFigures] = []
+    /// The series have their `FailureRun`s, which 0.5.0 does not send.
+    var hasRuns = false
     /// The metrics of all other services. This service's metrics are derived from the properties above after merging.
     var families: [MetricFamily] = []
 
@@ -18,7 +20,10 @@ struct NodeReport: Sendable {
 
         static let users = Parts(rawValue: 1)
         static let series = Parts(rawValue: 2)
-        static let everything: Parts = [.users, .series]
+        /// The metrics of the node's process, loops, routes and links, labelled by `node`.
+        static let node = Parts(rawValue: 4)
+        static let application: Parts = [.users, .series]
+        static let everything: Parts = [.application, .node]
     }
 }
 
@@ -47,6 +52,8 @@ extension NodeReport {
         case series = 3
         case families = 4
         case disk = 5
+        /// One for each of the series before it.
+        case runs = 6
     }
 
     func bytes(_ parts: Parts) -> [UInt8] {
@@ -62,6 +69,7 @@ extension NodeReport {
         }
         append(.application) { application.write(to: &$0, withUsers: parts.contains(.users)) }
         if parts.contains(.series) { append(.series) { SeriesFigures.write(series, to: &$0) } }
+        if hasRuns { append(.runs) { writer in for figures in series { figures.run.write(to: &writer) } } }
         append(.families) { writer in for family in families { family.write(to: &writer) } }
         if let disk = vitals.disk {
             append(.disk) { writer in for number in [disk.free, disk.total] { writer.append(UInt64(number)) } }
@@ -83,6 +91,9 @@ extension NodeReport {
                 vitals.cacheMisses = try content.addend()
             case .application: application = try ApplicationFigures(reading: &content)
             case .series: series = try SeriesFigures.read(from: &content)
+            case .runs:
+                for index in series.indices { series[index].run = try FailureRun(reading: &content) }
+                hasRuns = true
             case .families: while content.remaining > 0 { families.append(try MetricFamily(reading: &content)) }
             case .disk:
                 let free = Int(clamping: try content.number(UInt64.self))

@@ -1,6 +1,7 @@
 /// Something that an application reports about itself. Durations are in microseconds.
 package enum ApplicationEvent: Hashable, Sendable {
-    case request(route: String, isError: Bool, duration: UInt64)
+    /// `isAbandoned`: the client left before the answer, which says nothing about the route.
+    case request(route: String, isError: Bool, duration: UInt64, isAbandoned: Bool = false)
     case query(duration: UInt64)
     /// `kind`: the error's class. `route`: where it happened, if that is known.
     case error(kind: String, message: String, route: String)
@@ -56,6 +57,9 @@ package struct SeriesKey: Hashable, Comparable, Sendable {
         self.name = name
         self.labels = labels.sorted()
     }
+
+    /// Whether the series is one route or one operation, and so keeps a `FailureRun`.
+    package var hasRuns: Bool { (kind == .request || kind == .operation) && self != .other(kind) }
 
     /// Where events go once there are as many series as there may be.
     static func other(_ kind: Kind) -> SeriesKey { SeriesKey(kind, "other") }

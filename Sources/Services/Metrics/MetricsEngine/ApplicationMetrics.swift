@@ -30,19 +30,23 @@ package struct ApplicationMetrics: Sendable {
 
     package mutating func record(_ event: ApplicationEvent, at now: Moment) {
         switch event {
-        case .request(let route, let isError, let duration):
+        case .request(let route, let isError, let duration, let isAbandoned):
             requests.record(Double(duration), isError: isError, at: now)
-            record(Double(duration), isError: isError, in: SeriesKey(.request, route), at: now)
+            let index = record(Double(duration), isError: isError, in: SeriesKey(.request, route), at: now)
+            if !isAbandoned { noteOutcome(isFailure: isError, of: index, at: now) }
         case .query(let duration):
             queries.record(Double(duration), isError: duration >= Self.slowQuery, at: now)
         case .error(let kind, let message, let route):
             errors.record(1, at: now)
             groups.add(
                 ErrorGroup(kind: kind, route: route, count: 1, first: now.wall, last: now.wall, example: message))
+            if let index = indexes[SeriesKey(.operation, route)] { noteOutcome(isFailure: true, of: index, at: now) }
         case .user(let hash):
             users.insert(hash: hash, minute: now.monotonic / 60_000)
         case .operation(let name, let isError, let duration):
-            record(Double(duration), isError: isError, in: SeriesKey(.operation, name), at: now)
+            let index = record(Double(duration), isError: isError, in: SeriesKey(.operation, name), at: now)
+            // Clients also report a declined card as a failure, so only an error fails an operation.
+            if !isError { noteOutcome(isFailure: false, of: index, at: now) }
         case .counter(let key, let value), .gauge(let key, let value):
             record(value, isError: false, in: key, at: now)
         case .timing(let key, let duration):
@@ -50,15 +54,26 @@ package struct ApplicationMetrics: Sendable {
         }
     }
 
-    private mutating func record(_ value: Double, isError: Bool, in key: SeriesKey, at now: Moment) {
-        series[index(of: key, at: now)].record(value, isError: isError, at: now)
+    /// Returns the index of the series.
+    @discardableResult
+    private mutating func record(_ value: Double, isError: Bool, in key: SeriesKey, at now: Moment) -> Int {
+        let index = index(of: key, at: now)
+        series[index].record(value, isError: isError, at: now)
+        return index
     }
 
-    /// Keeps the newer values that other nodes have for this node's gauges. Otherwise the restart of such a node would
-    /// bring this node's older value back.
+    private mutating func noteOutcome(isFailure: Bool, of index: Int, at now: Moment) {
+        guard series[index].key.hasRuns else { return }
+        if isFailure { series[index].run.fail(at: now.wall) } else { series[index].run.succeed(at: now.wall) }
+    }
+
+    /// Keeps the newer gauges and successes that other nodes have for this node's series. Otherwise the restart of such
+    /// a node would bring this node's older value or failures back.
     package mutating func see(_ others: [SeriesFigures]) {
-        for other in others where other.key.kind == .gauge {
-            if let index = indexes[other.key] { series[index].see(other.value, reportedAt: other.time) }
+        for other in others {
+            guard let index = indexes[other.key] else { continue }
+            if other.key.kind == .gauge { series[index].see(other.value, reportedAt: other.time) }
+            series[index].run.succeed(at: other.run.succeededAt)
         }
     }
 
@@ -107,11 +122,23 @@ package struct ApplicationMetrics: Sendable {
     package var sharedSeries: [SeriesFigures] { figures(with: \.newest) }
 
     private func figures(with last: (MetricSeries) -> (value: Double, time: UInt64)) -> [SeriesFigures] {
-        series.map { SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time) }
-            .sorted { $0.key < $1.key }
+        series.map {
+            SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time, run: $0.run)
+        }
+        .sorted { $0.key < $1.key }
     }
 
-    package var hasGauges: Bool { series.contains { $0.key.kind == .gauge } }
+    /// Whether `see` could change anything that matters.
+    package func dependsOnOthers(at now: Moment) -> Bool {
+        series.contains { $0.key.kind == .gauge || $0.run.hasFailed(at: now.wall) }
+    }
+
+    /// The route with the most failed requests in the last minute.
+    package func worstRoute(at now: Moment) -> String? {
+        series.lazy.filter { $0.key.kind == .request && $0.total.errors > 0 }
+            .map { (errors: $0.lastMinute(at: now).errors, name: $0.key.name) }
+            .filter { $0.errors > 0 }.max { $0 < $1 }?.name
+    }
 
     /// Those that `selection` shows together.
     func series(of selection: HistorySelection) -> [MetricSeries] {

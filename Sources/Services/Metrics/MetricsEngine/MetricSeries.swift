@@ -11,6 +11,8 @@ package struct MetricSeries: Sendable {
     private(set) var newest: (value: Double, time: UInt64) = (0, 0)
     /// Monotonic milliseconds.
     private(set) var usedAt: UInt64 = 0
+    /// Empty unless `key.hasRuns`.
+    var run = FailureRun()
     private var seconds = TallyRing(slots: 60)
     private var hour = TallyRing(slots: longSlotCount)
     private var durations: HistogramRing?

@@ -44,8 +44,12 @@ extension LoopParts {
         for part in services { part.tokensChanged() }
         let access = access
         api.loop.closeWaitingRequests { caller in
-            guard let token = caller as? Token, case .stranger = access.renewed(.token(token)) else { return false }
-            return true
+            guard let token = caller as? Token else { return false }
+            return switch access.renewed(.token(token)) {
+            case .stranger: true
+            case .anybody: false
+            case .token(let renewed): !renewed.keepsRights(of: token)
+            }
         }
     }
 }

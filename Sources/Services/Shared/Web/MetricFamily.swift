@@ -84,9 +84,10 @@ extension MetricFamily {
     package static let alertDetails = MetricFamily(
         "tribe_alert_details", .gauge, "Words for alerts.", merging: .highest)
 
-    /// Adds `text` to the summary of alerts about the sample of `series` that has these labels.
-    package mutating func add(detail text: String, to series: String, _ labels: (String, String)...) {
-        samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(1)))
+    /// Adds `text` to the summary of alerts about the sample of `series` that has these labels. Among the texts
+    /// of several nodes, the highest `rank` wins.
+    package mutating func add(detail text: String, rank: Int = 1, to series: String, _ labels: (String, String)...) {
+        samples.append(Sample(labels: [("series", series), ("text", text)] + labels, value: .integer(rank)))
     }
 
     package var isShown: Bool { name != Self.alertDetails.name }

@@ -25,17 +25,6 @@ package struct PrometheusText {
         line(name, labels, "\(value)")
     }
 
-    /// A family of one sample without labels.
-    package mutating func single(_ name: String, _ kind: Kind, _ help: String, _ value: some BinaryInteger) {
-        family(name, kind, help)
-        sample(name, [], value)
-    }
-
-    mutating func single(_ name: String, _ kind: Kind, _ help: String, _ value: Double) {
-        family(name, kind, help)
-        sample(name, [], value)
-    }
-
     private mutating func line(_ name: String, _ labels: [(String, String)], _ value: String) {
         text += name
         if !labels.isEmpty {

@@ -8,10 +8,18 @@ extension JobMachine {
     private static let sampledJobsMax = 128
     private static let sampledCompletionsMax = 1_000
     private static let sampledStepsMax = 256
+    /// A scheduled job counts by itself after this many failed attempts, since the next one may be a day away.
+    private static let scheduledAttemptsMin: UInt32 = 3
 
     func noteFailure(of job: JobRow, _ error: JobError) throws(DatabaseFault) {
         let queue = queues.name(of: job.queue)
-        failures.noteFailure(of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: job.attempt == 1)
+        failures.noteFailure(
+            of: job.id, try kind(of: job), in: queue, error, isFirstAttempt: job.attempt == 1,
+            suffices: Self.suffices(job, failedAttempts: job.attempt))
+    }
+
+    private static func suffices(_ job: JobRow, failedAttempts: UInt32) -> Bool {
+        failedAttempts >= scheduledAttemptsMin && job.head.tags.contains { $0.hasPrefix("schedule:") }
     }
 
     /// Notes that the job has completed or reached a new step. Call it before storing the step, which can change the
@@ -33,12 +41,13 @@ extension JobMachine {
         let progress = try steps?.latestProgress(max: Self.sampledStepsMax) ?? []
         for queue in suspects.prefix(Self.sampledQueuesMax) {
             let failed = try sampleFailedJobs(in: queue.id)
-            guard failed.count > 1 else { continue }
+            guard !failed.isEmpty else { continue }
             let completedAt = try latestCompletions(in: queue.id)
             for (job, since, error) in failed where since > completedAt[job.type, default: 0] {
                 let kind = try kind(of: job)
                 if progress.contains(where: { $0.queue == queue.id && $0.kind == kind && $0.at >= since }) { continue }
-                failures.noteFailure(of: job.id, kind, in: queue.name, error, isFirstAttempt: true)
+                let suffices = Self.suffices(job, failedAttempts: job.attempt - (job.state == .leased ? 1 : 0))
+                failures.noteFailure(of: job.id, kind, in: queue.name, error, isFirstAttempt: true, suffices: suffices)
             }
         }
     }

@@ -15,7 +15,7 @@ package struct QueueFailures: Sendable {
         let kind: Kind
         /// The latest jobs that have failed and may still run.
         var jobs: [JobID]
-        /// The latest error. Nil until two different jobs have failed their first attempt.
+        /// The latest error. Nil until two different jobs have failed their first attempt, or one suffices.
         var error: String?
     }
 
@@ -24,9 +24,6 @@ package struct QueueFailures: Sendable {
 
     private static let streaksMax = 64
     private static let jobsMax = 8
-    /// In Unicode scalars: how much of an error is kept, and how much is searched for passwords beforehand.
-    private static let errorMax = 200
-    private static let errorSearchedMax = 2_500
 
     var isEmpty: Bool { streaks.isEmpty }
 
@@ -45,13 +42,18 @@ package struct QueueFailures: Sendable {
 
     func watches(type: String, in queue: String) -> Bool { streaks[queue]?.contains { $0.kind.type == type } == true }
 
-    mutating func noteFailure(of job: JobID, _ kind: Kind, in queue: String, _ error: JobError, isFirstAttempt: Bool) {
+    /// - Parameter suffices: the job needs no second one, provided that its streak has lasted since its first attempt.
+    mutating func noteFailure(
+        of job: JobID, _ kind: Kind, in queue: String, _ error: JobError, isFirstAttempt: Bool, suffices: Bool
+    ) {
         var all = streaks[queue] ?? []
         var streak = all.firstIndex { $0.kind == kind }.map { all.remove(at: $0) } ?? Streak(kind: kind, jobs: [])
-        guard isFirstAttempt || streak.error != nil else { return }
+        guard isFirstAttempt || streak.error != nil || (suffices && streak.jobs.contains(job)) else { return }
 
         streak.jobs = streak.jobs.filter { $0 != job }.suffix(Self.jobsMax - 1) + [job]
-        if streak.jobs.count > 1 || streak.error != nil { streak.error = Self.text(of: error) }
+        if streak.jobs.count > 1 || streak.error != nil || suffices {
+            streak.error = ForeignText.error(error.kind, message: error.message)
+        }
         all.append(streak)
         if all.count > Self.streaksMax { all.remove(at: all.firstIndex { $0.error == nil } ?? 0) }
         streaks[queue] = all
@@ -70,12 +72,5 @@ package struct QueueFailures: Sendable {
     private mutating func removeStreaks(of queue: String, where isOver: (Streak) -> Bool) {
         streaks[queue]?.removeAll(where: isOver)
         if streaks[queue]?.isEmpty == true { streaks[queue] = nil }
-    }
-
-    /// Removes passwords before the final truncation, because a password is recognised by the `@` after it.
-    private static func text(of error: JobError) -> String {
-        let whole = [error.kind, error.message].filter { !$0.isEmpty }.joined(separator: ": ")
-        let line = ForeignText.line(String(whole.unicodeScalars.prefix(errorSearchedMax)))
-        return String(line.unicodeScalars.prefix(errorMax))
     }
 }

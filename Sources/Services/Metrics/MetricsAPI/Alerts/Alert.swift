@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import Web
 
 /// An alert that fires, or whose end somebody has still to be told. It is kept in the registry, so that whichever node
 /// evaluates next goes on where the last one was.
@@ -28,6 +29,8 @@ struct Alert: Equatable, Sendable {
     var endedAt: UInt64?
     /// When a message of it was made last; nil: never, as it is silenced.
     var announcedAt: UInt64?
+    /// `AlertTarget.urlHash` of those that it was announced to. Nil, as 0.5.0 leaves it, stands for everyone.
+    var told: [String]?
     /// The notices to send, in order.
     var notices: [Notice] = []
     /// Such as a job's error. It may hold users' data, so only admins and the targets of alerts see it.
@@ -53,6 +56,7 @@ struct Alert: Equatable, Sendable {
 
     /// Limits the notices of an alert that flaps while its targets are down. The oldest is dropped.
     static let noticesMax = 6
+    fileprivate static let targetsMax = 64
 
     mutating func announce(_ kind: Notice.Kind, _ message: String, at time: UInt64, to targets: [String]) {
         announcedAt = time
@@ -86,6 +90,7 @@ extension Alert {
             json.member("value", value)
             if let endedAt { json.member("endedAt", Int(endedAt)) }
             if let announcedAt { json.member("announcedAt", Int(announcedAt)) }
+            if let told { json.member("told", texts: told) }
             json.array("notices") { json in
                 for notice in notices { notice.write(to: &json) }
             }
@@ -108,6 +113,7 @@ extension Alert {
         detail = fields.optional("detail", .string)
         endedAt = fields.optional("endedAt", .wallTime)
         announcedAt = fields.optional("announcedAt", .wallTime)
+        told = fields.optional("told", .array(of: .string, countMax: Self.targetsMax))
         let notices = fields.required("notices", .array(of: Notice.shape, countMax: Self.noticesMax))
         guard faults.isEmpty, let rule, let labels, let node, let summary, let severity, let since, let notices else {
             return nil
@@ -139,7 +145,7 @@ extension Alert.Notice {
         let at = fields.required("at", .wallTime)
         let since = fields.required("since", .wallTime)
         let value = fields.optional("value", .number(in: -.greatestFiniteMagnitude ... .greatestFiniteMagnitude)) ?? 0
-        let owed = fields.required("owed", .array(of: .string, countMax: 64))
+        let owed = fields.required("owed", .array(of: .string, countMax: Alert.targetsMax))
         guard let message, let kind, let at, let since, let owed else { return nil }
         return Alert.Notice(message: message, kind: kind, at: at, since: since, value: value, owed: owed)
     }

@@ -4,7 +4,8 @@ import Cluster
 /// what comes out to the registry, and only then sends it.
 ///
 /// A message is owed from the moment it is in the registry until its target has taken it. Whichever node evaluates next
-/// finds there what is owed: a message may go out twice under one id, but none is forgotten.
+/// finds there what is owed: a message may go out twice under one id, but none is forgotten. The shell waits
+/// only briefly for its disk, so after a crash an alert may also be announced again under a new id.
 struct AlertBook {
     /// The inputs of an evaluation.
     struct Input {
@@ -15,11 +16,15 @@ struct AlertBook {
         var details: [AlertDetail] = []
         /// Every member has answered: what the figures lack does not exist.
         var isComplete = true
+        /// A member that has not left has not answered.
+        var lacksMember = false
         /// Milliseconds for which the same members have been running and answering.
         var steadyTime = UInt64.max
         var silences: [AlertSilence] = []
         /// The names of those that are told.
         var targets: [String] = []
+        /// Their `AlertTarget.urlHash`, by name.
+        var urlHashes: [String: String] = [:]
         /// Milliseconds until an alert that still fires is told again.
         var repeatInterval: UInt64
         /// The id of the message that this evaluation makes.
@@ -67,8 +72,10 @@ struct AlertBook {
     private var increases: [String: CounterIncreases] = [:]
     private var hasEvaluated = false
 
-    /// While so many alerts fire, no others begin.
+    /// While so many alerts fire, a rule begins only its first `alertsPerRuleMin`.
     static let alertsMax = 500
+    private static let alertsPerRuleMin = 5
+    private static let alertsPerRuleMax = 100
 
     /// Milliseconds until applications' figures of the last minute are whole again, after a member has lost its part.
     private static let refillTime: UInt64 = 70_000
@@ -89,13 +96,20 @@ struct AlertBook {
         }
         let values = values(of: rules.values.sorted { $0.id < $1.id }, input)
         held = held.filter { values[$0.key] != nil }
+
+        var counts = Dictionary(known.keys.map { ($0.rule, 1) }, uniquingKeysWith: +)
         for instance in Set(known.keys).union(values.keys).sorted() {
             let alert = known[instance]
             let verdict = judge(instance, rules[instance.rule], values[instance], alert, input)
             let next = Self.successor(of: alert, instance, verdict, input)
             guard next != alert else { continue }
+            if alert == nil {
+                let countMax = known.count < Self.alertsMax ? Self.alertsPerRuleMax : Self.alertsPerRuleMin
+                guard counts[instance.rule, default: 0] < countMax else { continue }
+                counts[instance.rule, default: 0] += 1
+            }
             if let next {
-                if alert != nil || known.count < Self.alertsMax { directives.append(.store(next)) }
+                directives.append(.store(next))
                 known[instance] = next
             } else if let alert {
                 directives.append(.remove(alert))
@@ -147,9 +161,10 @@ struct AlertBook {
     ) -> Verdict {
         guard let rule else { return .fine }
         let isFiring = alert.map { $0.endedAt == nil } ?? false
-        let mayLackFigures =
-            isFiring && rule.series.hasPrefix("tribe_app_") && input.steadyTime < Self.refillTime
+        let isRefilling =
+            rule.series.hasPrefix("tribe_app_") && input.steadyTime < Self.refillTime
             && (alert?.since ?? 0) + input.steadyTime <= input.now.wall
+        let mayLackFigures = isFiring && (isRefilling || (rule.watchesWorstNode && input.lacksMember))
         let (isWrong, value): (Bool, Double)
         switch reading {
         case .value(let number):
@@ -251,11 +266,20 @@ extension Alert {
     fileprivate mutating func remind(_ input: AlertBook.Input) {
         guard !input.silences.contains(where: { $0.covers(key) }) else { return }
         let now = input.now.wall
+        defer { told = input.urlHashes.values.sorted() }
         guard let last = announcedAt else { return announce(.firing, input.message, at: now, to: input.targets) }
-        // The clock has gone back: the interval begins anew.
-        if last > now { announcedAt = now }
-        guard last <= now, now - last >= input.repeatInterval, notices.isEmpty else { return }
-        announce(.reminder, input.message, at: now, to: input.targets)
+        if last <= now, now - last >= input.repeatInterval, notices.isEmpty {
+            return announce(.reminder, input.message, at: now, to: input.targets)
+        }
+
+        // A notice that is still owed goes to its target's new URL anyway.
+        let untold = input.targets.filter { name in
+            guard let told, let hash = input.urlHashes[name] else { return false }
+            return !told.contains(hash) && !notices.contains { $0.owed.contains(name) }
+        }
+        announce(.firing, input.message, at: now, to: untold)
+        // The other targets keep their interval. It begins anew if the clock has gone back.
+        announcedAt = min(last, now)
     }
 
     /// Owes nothing more to the targets that `isDone` names, of one message or of all.

@@ -54,7 +54,7 @@ struct AlertMessage: Equatable, Sendable {
         AlertFigures.memberUnreachable, "tribe_alert_target_failing", "tribe_backup_overdue", "tribe_breaker_open",
         "tribe_breaker_state", "tribe_cluster_member_state", "tribe_condition", "tribe_disk_full", "tribe_group_down",
         "tribe_jobs_automation_stalled", "tribe_jobs_failing", "tribe_jobs_paused", "tribe_push_failing",
-        "tribe_push_web_page",
+        "tribe_push_web_page", ApplicationFailures.flagName,
     ]
 
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.

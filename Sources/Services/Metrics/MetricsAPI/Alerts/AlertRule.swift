@@ -65,6 +65,11 @@ struct AlertRule: Equatable, Sendable {
     /// The rule fires if a counter stands still, which includes one that does not exist.
     var watchesStandstill: Bool { takesAbsenceAsZero && comparison == .below }
 
+    /// Its metric is the worst value of any node, without a label for the node, and so falls when that node is silent.
+    var watchesWorstNode: Bool {
+        ["tribe_memory_usage_ratio", "tribe_condition", "tribe_jobs_automation_stalled"].contains(series)
+    }
+
     func begins(at value: Double) -> Bool {
         switch comparison {
         case .above: value > threshold
@@ -139,6 +144,9 @@ extension AlertRule {
             "needs-attention", "Data, settings or a certificate need attention: tribe status says why",
             severity: .critical,
             series: "tribe_condition", threshold: 0, for: 60_000),
+        AlertRule(
+            "only-failing", "A route or an operation fails every time", severity: .critical,
+            series: ApplicationFailures.flagName, threshold: 0),
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
             series: "tribe_push_failing", threshold: 0, for: 30_000),

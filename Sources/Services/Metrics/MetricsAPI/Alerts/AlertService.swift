@@ -13,6 +13,8 @@ package actor AlertService: NodeService {
     package nonisolated let loop: EventLoop
     private let logger: Logger
     private var settings: AlertSettings
+    /// From the last sound reading of `alerts.slackWebhookFile`.
+    private var slackURL: String?
     private let clusterName: String
     /// Nil until the node runs.
     private var node: NodeContext?
@@ -21,17 +23,23 @@ package actor AlertService: NodeService {
     private var evaluation: LoopTimer?
     /// Attempts to send again.
     private var retry: LoopTimer?
+    /// Ends the wait of an evaluation for the registry.
+    private var patience: LoopTimer?
 
     private var memory = AlertMemory()
     private var targets: [AlertTarget] = []
     private var queues: [String: AlertQueue] = [:]
     private var isEvaluating = false
+    private var evaluationsEnded = 0
     /// The rules have changed while an evaluation was under way.
     private var isDue = false
     /// The versions of the rules and silences in the last evaluation.
     private var versions: [RegistryVersion] = []
     /// Monotonic milliseconds.
     private var heartbeatAt: UInt64 = 0
+
+    /// The registry keys of alerts that fire.
+    package static let statePrefix = Alert.prefix
 
     /// Milliseconds.
     private static let interval: UInt64 = 10_000
@@ -41,6 +49,8 @@ package actor AlertService: NodeService {
     private static let settlingTime: UInt64 = 8_000
     /// Until the registries of two nodes are alike, about.
     private static let comparingTime: UInt64 = 100
+    /// Messages wait this long for the registry, since a disk that hangs must not stop them.
+    private static let storeTimeMax: UInt64 = 2_000
 
     package init(_ start: ServiceStart) {
         loop = start.group.loops[0]
@@ -54,6 +64,7 @@ package actor AlertService: NodeService {
         self.cluster = cluster
         client = HTTPClient(loop: loop)
         retry = LoopTimer(loop: loop) { [unowned self] in send() }
+        patience = LoopTimer(loop: loop) { [unowned self] in endEvaluation() }
         let evaluation = LoopTimer(loop: loop) { [unowned self] in evaluate() }
         evaluation.start(after: Self.interval, every: Self.interval)
         self.evaluation = evaluation
@@ -61,9 +72,12 @@ package actor AlertService: NodeService {
 
     package func adopt(_ settings: NodeSettings) { self.settings = settings.alerts }
 
+    package func adopt(slackURL: String?) { self.slackURL = slackURL }
+
     package func drain() {
         evaluation?.close()
         retry?.close()
+        patience.take()?.close()
         evaluation = nil
         retry = nil
     }
@@ -117,15 +131,11 @@ package actor AlertService: NodeService {
             return
         }
         isEvaluating = true
-        let settings = settings
-        loop.offload {
-            AlertTarget.all(of: settings)
-        } completion: { [self] targets in
-            for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
-            queues = queues.filter { name, _ in targets.contains { $0.name == name } }
-            self.targets = targets
-            loop.run { await self.judge(Metrics.of(node).figures(), node, cluster) }
-        }
+        let targets = AlertTarget.all(of: settings, slackURL: slackURL)
+        for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
+        queues = queues.filter { name, _ in targets.contains { $0.name == name } }
+        self.targets = targets
+        loop.run { await self.judge(Metrics.of(node).figures(), node, cluster) }
     }
 
     private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
@@ -139,40 +149,52 @@ package actor AlertService: NodeService {
             figures: memory.figures.read(answers.families, cluster.view.snapshot.members),
             sources: Set(answers.nodes.keys), details: answers.details,
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
+            lacksMember: answers.missing.contains { cluster.view.snapshot[$0]?.state != .left },
             steadyTime: isOneSilent ? 0 : now.monotonic - memory.membersChangedAt,
             silences: AlertDocument.silences(in: view),
-            targets: targets.map(\.name), repeatInterval: settings.repeatInterval,
+            targets: targets.map(\.name),
+            urlHashes: Dictionary(uniqueKeysWithValues: targets.map { ($0.name, $0.urlHash) }),
+            repeatInterval: settings.repeatInterval,
             message: UUIDText.v4(using: &random).text, own: node.identity.peer.id, now: now)
+
+        let ended = evaluationsEnded
+        patience?.start(after: Self.storeTimeMax)
         store(memory.book.evaluate(input, AlertDocument.alerts(in: view))) { [self] in
-            isEvaluating = false
-            send()
-            beat()
-            if isDue {
-                isDue = false
-                evaluateSoon()
-            }
+            if evaluationsEnded == ended { endEvaluation() }
+        }
+    }
+
+    private func endEvaluation() {
+        patience?.stop()
+        evaluationsEnded += 1
+        isEvaluating = false
+        send()
+        beat()
+        if isDue {
+            isDue = false
+            evaluateSoon()
         }
     }
 
     /// Writes to the registry; `completion` is called when it is there.
     private func store(_ directives: [AlertBook.Directive], completion: @escaping () -> Void = {}) {
         guard let cluster, !directives.isEmpty else { return completion() }
-        let before = AlertDocument.alerts(in: cluster.registry.view)
-        var missing = directives.count
+        let before = Dictionary(grouping: AlertDocument.alerts(in: cluster.registry.view), by: \.key)
+        var changes: [(key: String, value: [UInt8]?)] = []
         for directive in directives {
             let (alert, value): (Alert, [UInt8]?) =
                 switch directive {
                 case .store(let alert): (alert, alert.json)
                 case .remove(let alert): (alert, nil)
                 }
-            log(alert, isGone: value == nil, before: before.first { $0.key == alert.key })
-            cluster.registry.change(alert.registryKey, to: value, by: "tribe") { [logger] outcome in
-                if case .refused(let refusal) = outcome {
-                    logger.error("an alert could not be stored", metadata: ["reason": "\(refusal)"])
-                }
-                missing -= 1
-                if missing == 0 { completion() }
+            log(alert, isGone: value == nil, before: before[alert.key]?.first)
+            changes.append((alert.registryKey, value))
+        }
+        cluster.registry.change(changes, by: "tribe") { [logger] outcome in
+            if case .refused(let refusal) = outcome {
+                logger.error("an alert could not be stored", metadata: ["reason": "\(refusal)"])
             }
+            completion()
         }
     }
 
@@ -281,25 +303,19 @@ package actor AlertService: NodeService {
         let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in
             AlertMessage(test: UUIDText.v4(using: &random).text, kind, by: author, node.identity.peer.id, loop.now)
         }
-        let settings = settings
         let sender = sender(node)
-        loop.offload {
-            AlertTarget.all(of: settings)
-        } completion: { [self] targets in
-            var results: [TestResult] = []
-            if targets.isEmpty { completion([]) }
-            for target in targets {
-                var request = target.request(messages[0], from: sender)
-                request.timeout = Self.testTime
-                client.send(request) { [self] outcome in
-                    let failure = outcome.alertFailure(at: target.url)
-                    if failure == nil {
-                        queues[target.name]?.recover()
-                        client.send(target.request(messages[1], from: sender)) { _ in }
-                    }
-                    results.append((target.name, failure))
-                    if results.count == targets.count { completion(results.sorted { $0.target < $1.target }) }
+        let targets = AlertTarget.all(of: settings, slackURL: slackURL)
+        let results = Collected<TestResult>(from: targets.count) { completion($0.sorted { $0.target < $1.target }) }
+        for target in targets {
+            var request = target.request(messages[0], from: sender)
+            request.timeout = Self.testTime
+            client.send(request) { [self] outcome in
+                let failure = outcome.alertFailure(at: target.url)
+                if failure == nil {
+                    queues[target.name]?.recover()
+                    client.send(target.request(messages[1], from: sender)) { _ in }
                 }
+                results.add([(target.name, failure)])
             }
         }
     }

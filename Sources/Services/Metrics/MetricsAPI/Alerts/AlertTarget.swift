@@ -16,15 +16,19 @@ package struct AlertTarget: Equatable, Sendable {
 
     private static let fileBytesMax = 4_096
 
-    /// All that the settings name. Reads the file of the Slack webhook, so that a new URL counts: not on a loop.
-    static func all(of settings: AlertSettings) -> [AlertTarget] {
+    /// Changes with the URL, unlike Slack's name.
+    var urlHash: String { Self.hash(of: url) }
+
+    private static func hash(of url: String) -> String { String(XXH3.hash(url.utf8.span, seed: 0) >> 40, radix: 16) }
+
+    /// All that the settings name. `slackURL` is that of `alerts.slackWebhookFile`.
+    static func all(of settings: AlertSettings, slackURL: String?) -> [AlertTarget] {
         var targets: [AlertTarget] = []
-        if let url = settings.slackWebhookURL ?? settings.slackWebhookFile.flatMap(slackURL) {
+        if let url = settings.slackWebhookURL ?? slackURL {
             targets.append(AlertTarget(kind: .slack, name: "slack", url: url))
         }
         for url in settings.webhookURLs {
-            let digits = String(XXH3.hash(url.utf8.span, seed: 0) >> 40, radix: 16)
-            let name = "webhook-" + digits
+            let name = "webhook-" + hash(of: url)
             if !targets.contains(where: { $0.name == name }) {
                 targets.append(AlertTarget(kind: .webhook, name: name, url: url))
             }
@@ -32,11 +36,12 @@ package struct AlertTarget: Equatable, Sendable {
         return targets
     }
 
-    /// The first line of the file; nil: it is no URL.
+    /// The first line that has text, without blanks or a byte order mark. Nil if it is no URL.
     package static func slackURL(inFile path: String) -> String? {
         guard let bytes = try? HostFile.contents(of: path, bytesMax: fileBytesMax) else { return nil }
-        let line = String(decoding: bytes, as: UTF8.self).prefix { !$0.isNewline }
-        return SettingForm<String>.isURL(String(line)) ? String(line) : nil
+        let text = String(decoding: bytes, as: UTF8.self).drop { $0 == "\u{FEFF}" || $0.isWhitespace }
+        let line = text.prefix { !$0.isNewline }.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        return SettingForm<String>.isURL(line) ? line : nil
     }
 
     /// The requests that `message` takes: Slack gets the news of an evaluation together.

@@ -105,7 +105,7 @@ package final class APIService: HTTPService {
 
         switch answer {
         case .found(let match):
-            let isOpenProbe = isProbe[match.route] && head.query.isEmpty
+            let isOpenProbe = isProbe[match.route] && !String(copying: head.query).contains("verbose")
             guard isOpenProbe || BrowserRules.allow(exchange, hosts: hosts) else { return nil }
             exchange.match = match
             guard access.isUnguarded || admits(exchange, to: accesses[match.route]) else { return nil }

@@ -50,33 +50,51 @@ package final class NodeRegistry: @unchecked Sendable {
         _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: UInt64? = nil,
         completion: @escaping (RegistryOutcome) -> Void
     ) {
-        loop.assertInLoop()
-        let record: RegistryRecord
-        do throws(Registry.Refusal) {
-            record = try registry.change(
-                key, to: value, by: author, reason: reason, until: until, at: node.identity.peer.id, now: loop.now)
-        } catch {
-            return completion(.refused(error))
-        }
+        change([(key, value)], by: author, reason: reason, until: until, completion: completion)
+    }
 
-        var failure: String?
-        var pending: [NodeID] = []
-        let countdown = Countdown(from: 2) { [unowned self] in
-            if let newer = registry[key], newer.version > record.version, newer.author != author {
-                completion(.overtaken(by: newer.author))
-            } else {
-                completion(failure.map { .notKept($0) } ?? .done(pending: pending))
+    /// The same for several keys, which are published and saved once. A refusal of one does not stop the others.
+    package func change(
+        _ values: [(key: String, value: [UInt8]?)], by author: String, reason: String = "", until: UInt64? = nil,
+        completion: @escaping (RegistryOutcome) -> Void
+    ) {
+        loop.assertInLoop()
+        var records: [RegistryRecord] = []
+        var refusal: RegistryOutcome?
+        for (key, value) in values {
+            do throws(Registry.Refusal) {
+                let record = try registry.change(
+                    key, to: value, by: author, reason: reason, until: until, at: node.identity.peer.id, now: loop.now)
+                records.append(record)
+            } catch {
+                refusal = .refused(error)
             }
         }
+        guard !records.isEmpty else { return completion(refusal ?? .done(pending: [])) }
+        spread(records) { completion(refusal ?? $0) }
+    }
 
-        took([record]) {
+    private func spread(_ records: [RegistryRecord], completion: @escaping (RegistryOutcome) -> Void) {
+        var failure: String?
+        var pending: Set<NodeID> = []
+        let pages = peers == nil ? [] : RegistryMessage.pages(of: records)
+        let countdown = Countdown(from: 1 + pages.count) { [unowned self] in
+            for record in records {
+                guard let newer = registry[record.key], newer.version > record.version else { continue }
+                if newer.author != record.author { return completion(.overtaken(by: newer.author)) }
+            }
+            completion(failure.map { .notKept($0) } ?? .done(pending: pending.sorted()))
+        }
+
+        took(records) {
             failure = $0
             countdown.arrive()
         }
-        guard let peers else { return countdown.arrive() }
-        peers.tell([record]) {
-            pending = $0
-            countdown.arrive()
+        for page in pages {
+            peers?.tell(page) {
+                pending.formUnion($0)
+                countdown.arrive()
+            }
         }
     }
 
@@ -147,7 +165,7 @@ package final class NodeRegistry: @unchecked Sendable {
             let newer = records.compactMap { record in
                 registry[record.key].flatMap { $0.version > record.version ? $0 : nil }
             }
-            return RegistryNews(records: newer).bytes
+            return RegistryNews(records: RegistryMessage.pages(of: newer).first ?? []).bytes
         case .digest: return RegistryMessage.encode(digest: registry.digest)
         case .compare(let range): return registry.news(for: range).bytes
         case .changes(let place, let limit): return changes.page(before: place, limit: limit).bytes

@@ -34,6 +34,12 @@ package final class Token: Sendable {
         }
     }
 
+    /// Whether a request that was admitted with `former` may stay open under this token.
+    package func keepsRights(of former: Token) -> Bool {
+        roles.isSuperset(of: former.roles) && entry.keys == former.entry.keys && entry.queues == former.entry.queues
+            && database == former.database
+    }
+
     /// Whether the token may access every key: it is unbound, or bound to `*`.
     package var hasAllKeys: Bool { keys?.meansAll ?? true }
     package var hasAllQueues: Bool { queues?.meansAll ?? true }

@@ -1,0 +1,51 @@
+import Cluster
+import Testing
+
+@testable import MetricsEngine
+
+struct FailureRunTests {
+    /// A word is an event, the node that gets it and its second: `e1@180` is an error at node 1. `d` is a declined card,
+    /// `s` a success, `r` a restart and `-` nothing; `5`, `4` and `2` are requests with 500, 499 and 200.
+    @Test(arguments: [
+        ("e0@0 e1@180", false), ("e0@0 e1@180 e2@360", true), ("50@0 50@15 50@30", true),
+        ("e0@0 e1@1 e2@2 e0@16 e1@17 e2@29", false), ("d0@0 d1@60 d2@120 d0@180", false),
+        ("e0@0 d1@10 e1@20 d0@30 e2@40", true), ("50@0 41@10 51@20 52@40 40@41", true),
+        ("50@0 51@20 52@40 21@41", false), ("e0@0 e0@20 e0@40 s1@40", false),
+        ("e0@0 s1@10 e0@20 s1@30 e0@40", false), ("e0@0 s1@10 e0@20 s1@30 e0@40 r1@50", false),
+        ("e0@0 e0@20 e0@40 -0@21639", true), ("e0@0 e0@20 e0@40 -0@21640", false), ("e0@0 e1@20 e2@30000", false),
+    ])
+    func threeFailuresApartWithoutASuccessAnywhereAreARun(story: String, isFailing: Bool) {
+        var nodes = Array(repeating: ApplicationMetrics(seriesMax: 10), count: 3)
+        var now = Moment(monotonic: 0, wall: 0)
+        for word in story.split(separator: " ") {
+            let node = word.dropFirst().first!.wholeNumberValue!
+            let time = UInt64(word.dropFirst(3))! * 1_000
+            now = Moment(monotonic: time, wall: 1_700_000_000_000 + time)
+            if word.first == "r" { nodes[node] = ApplicationMetrics(seriesMax: 10) }
+            for event in Self.events[word.first!] ?? [] { nodes[node].record(event, at: now) }
+            let all = nodes.flatMap(\.sharedSeries)
+            for index in nodes.indices where nodes[index].dependsOnOthers(at: now) { nodes[index].see(all) }
+        }
+        #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.run.isFailing(at: now.wall) } == [isFailing])
+    }
+
+    @Test func anErrorCreatesNoOperationAndOtherHasNoRun() {
+        var store = ApplicationMetrics(seriesMax: 0)
+        for time in [1, 20_000, 40_000] as [UInt64] {
+            for event in [Self.error] + Self.events["5"]! {
+                store.record(event, at: Moment(monotonic: time, wall: time))
+            }
+        }
+        #expect(store.sharedSeries.map(\.key) == [.other(.request)] && store.sharedSeries[0].run == FailureRun())
+    }
+
+    private static let error = ApplicationEvent.error(kind: "Error", message: "bad key", route: "pay")
+    private static let events: [Character: [ApplicationEvent]] = [
+        "e": [.operation(name: "pay", isError: true, duration: 1), error],
+        "d": [.operation(name: "pay", isError: true, duration: 1)],
+        "s": [.operation(name: "pay", isError: false, duration: 1)],
+        "5": [.request(route: "/", isError: true, duration: 1)],
+        "4": [.request(route: "/", isError: false, duration: 1, isAbandoned: true)],
+        "2": [.request(route: "/", isError: false, duration: 1)],
+    ]
+}
