@@ -71,3 +71,31 @@ def test_a_handler_called_as_by_fastify_keeps_its_this_and_its_result() -> None:
         })""", "/tours")
     assert bodies == ['["tours",true,true]']
     assert events == ["/tours 201"]
+
+
+def test_an_error_passed_to_next_is_reported_once_and_only_with_a_5xx() -> None:
+    _, events = serve("""
+        const passes = error => withMetrics(withMetrics((_, response, next) => next(error)))
+        const fails = (_, response) => response.status(503).end()
+        app.get('/failed', passes(new TypeError()), (error, request, response, next) => fails(request, response))
+        app.get('/invalid', passes(new RangeError()))
+        app.get('/unanswered', passes(new TypeError()))
+        app.use(express.Router().get('/route', passes('route')).get('/router', passes('router')), fails)
+        """, "/failed", "/invalid", "/unanswered", "/route", "/router")
+    assert events == ["/failed 503", "/failed TypeError", "/invalid 422", "/route 503", "/router 503",
+                      "/unanswered 500", "/unanswered TypeError"]
+
+
+def test_a_broken_upload_is_no_failure_and_an_early_answer_keeps_its_status() -> None:
+    _, events = serve("""
+        let upload
+        app.post('/broken', withMetrics((request, response, next) => {
+          request.once('aborted', () => next(new Error('aborted')))
+          upload.destroy()
+        }), (error, request, response, next) => response.status(500).end())
+        app.post('/early', withMetrics((_, response) => response.status(503).end()))
+        app.get('/upload/:path', ({ params, socket }, response) => {
+          upload = http.request(`http://127.0.0.1:${socket.localPort}/${params.path}`, { method: 'POST', agent: false })
+          upload.on('response', () => response.end()).on('error', () => response.end()).write('half')
+        })""", "/upload/broken", "/upload/early")
+    assert events == ["/broken 499", "/early 503"]

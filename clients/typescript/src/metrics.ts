@@ -10,6 +10,14 @@ import { shortened } from './values.js'
 const labelsMax = 10
 const labelName = /^(?!__|metric$)[a-zA-Z_]\w{0,63}$/
 const figureMax = 1e15
+/** A visitor who leaves without an answer after this many milliseconds has met a handler that hangs. */
+const hangTime = 5000
+
+/** The request of Node.js. `complete`: its whole body has arrived. */
+interface Incoming {
+  complete?: boolean
+  aborted?: boolean
+}
 
 /** The response of Node.js, through which a handler of Express or Fastify answers. */
 interface Outgoing {
@@ -17,6 +25,26 @@ interface Outgoing {
   headersSent?: boolean
   closed?: boolean
   once(event: 'close', listener: () => void): unknown
+}
+
+interface WatchedRequest {
+  route: string
+  isErrorReported: boolean
+  /** The latest error that a handler gave to `next`. */
+  passedError?: unknown
+  /** Set once the response has closed. */
+  status?: number
+}
+
+/** The status to count for a closed response. 499 is nginx's status for a visitor who has left. */
+function finalStatus(incoming: Incoming, outgoing: Outgoing, hasError: boolean, milliseconds: number): number {
+  // A response that was never sent still has the status 200.
+  const isUnsent = outgoing.headersSent === false
+  // An error handler may have answered a broken upload, but nobody got that answer.
+  if (incoming.complete === false && (isUnsent || incoming.aborted)) return 499
+  if (hasError && !outgoing.headersSent) return 500
+  if (isUnsent) return milliseconds >= hangTime ? 504 : 499
+  return outgoing.statusCode
 }
 
 const outgoingOf = (argument: any): Outgoing | undefined =>
@@ -64,34 +92,58 @@ export function metricsOver({ tryToAsk, batched, inBackground, warn }: Connectio
   }
 
   /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */
-  const watched = new WeakMap<Outgoing, { route: string; hasThrown: boolean }>()
+  const watched = new WeakMap<Outgoing, WatchedRequest>()
+
+  function reportOnce(request: WatchedRequest, error: unknown, route: string): void {
+    if (!request.isErrorReported) track.error(error, route)
+    request.isErrorReported = true
+  }
+
+  /** Applications also pass a 404 to `next`, so only the final status tells whether an error is a failure. */
+  function maybeReportPassed(request: WatchedRequest): void {
+    if (request.passedError && (request.status ?? 0) >= 500) reportOnce(request, request.passedError, request.route)
+  }
+
+  function watch(incoming: Incoming, outgoing: Outgoing, route: string): WatchedRequest {
+    const began = performance.now()
+    const request: WatchedRequest = { route, isErrorReported: false }
+    watched.set(outgoing, request)
+
+    const closed = new Promise<void>(resolve => outgoing.closed ? resolve() : outgoing.once('close', resolve))
+    inBackground(closed.then(() => {
+      const took = performance.now() - began
+      request.status = finalStatus(incoming, outgoing, request.isErrorReported || Boolean(request.passedError), took)
+      maybeReportPassed(request)
+      track.request(request.route, request.status, took)
+    }))
+    return request
+  }
+
+  /** Wraps the `next` of Express, which takes an error or one of two words for routing. */
+  const watchNext = (request: WatchedRequest, next: Function) => (...all: unknown[]): unknown => {
+    const [error] = all
+    if (error && error !== 'route' && error !== 'router' && !isSignal(error)) {
+      request.passedError = error
+      maybeReportPassed(request)
+    }
+    return next(...all)
+  }
 
   /**
    * Such a handler may answer after it has returned, or leave the answer to an error handler. A plain one must stay
    * plain: Express 4 does not catch a rejected promise, and Fastify answers as soon as a promise resolves.
    */
-  function countAtClose(outgoing: Outgoing, route: string, run: () => unknown): unknown {
-    const began = performance.now()
-    const request = watched.get(outgoing) ?? { route, hasThrown: false }
+  function countAtClose(all: any[], outgoing: Outgoing, route: string, run: (all: unknown[]) => unknown): unknown {
+    const request = watched.get(outgoing) ?? watch(Object(all[0]?.raw ?? all[0]), outgoing, route)
     request.route = route
-    if (!watched.has(outgoing)) {
-      watched.set(outgoing, request)
-      const closed = new Promise<void>(resolve => outgoing.closed ? resolve() : outgoing.once('close', resolve))
-      inBackground(closed.then(() => {
-        // A response that was never sent still has the status 200.
-        const status = request.hasThrown && !outgoing.headersSent ? 500 : outgoing.statusCode
-        track.request(request.route, status, performance.now() - began)
-      }))
-    }
 
     function rethrow(error: unknown): never {
-      if (!request.hasThrown) track.error(error, route)
-      request.hasThrown ||= !isSignal(error)
+      if (!isSignal(error)) reportOnce(request, error, route)
       throw error
     }
 
     try {
-      const result = run()
+      const result = run(all.map((each, index) => index === 2 && typeof each === 'function' ? watchNext(request, each) : each))
       // Fastify's reply has a `then` too, and must be returned as it is.
       return result instanceof Promise ? result.catch(rethrow) : result
     } catch (error) {
@@ -130,13 +182,13 @@ export function metricsOver({ tryToAsk, batched, inBackground, warn }: Connectio
 
   function withMetrics(handler: (...all: unknown[]) => unknown, route?: string) {
     return function (this: unknown, ...all: unknown[]) {
-      const run = () => handler.apply(this, all)
+      const run = (given = all) => handler.apply(this, given)
       const outgoing = outgoingOf(all[1])
       if (!outgoing) return countAtReturn(all, route, run)
 
       // Express cuts the path of a router off `url`.
       const { originalUrl, url } = Object(all[0])
-      return countAtClose(outgoing, route ?? routeOf(String(originalUrl ?? url), {}), run)
+      return countAtClose(all, outgoing, route ?? routeOf(String(originalUrl ?? url), {}), run)
     }
   }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
 import { test } from 'node:test'
-import { connect, startNode } from './scripted-node.js'
+import { connect, passTime, startNode, stubNode } from './scripted-node.js'
 
 const events = node => node.requests.flatMap(({ body }) => body.events)
 
@@ -57,4 +58,24 @@ test('a handler that throws has failed, unless that is how Next.js redirects', a
   }
   await settled()
   assert.deepEqual(events(node).map(({ kind, status }) => status ?? kind), ['error', 500, 307, 404])
+})
+
+test('a response that closes unanswered is a time-out after 5 s, unless its upload is unfinished', async test => {
+  let now = performance.now()
+  test.mock.method(performance, 'now', () => now)
+  const cases = [[4900, true, [499]], [5100, true, [504, 'late']], [5100, false, [499]]]
+  for (const [time, complete, expected] of cases) {
+    const node = stubNode(() => ({ status: 202 }))
+    const { withMetrics, settled } = connect(node)
+    const response = Object.assign(new EventEmitter(), { statusCode: 200, headersSent: false })
+    const next = withMetrics((_, __, next) => next, '/slow')({ complete }, response, () => {})
+    now += time
+    response.emit('close')
+    await settled()
+
+    passTime(test, 1000)
+    next(new Error('late'))
+    await settled()
+    assert.deepEqual(events(node).map(({ status, message }) => status ?? message), expected)
+  }
 })
