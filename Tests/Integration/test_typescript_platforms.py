@@ -210,7 +210,7 @@ def test_a_request_that_the_runtime_repeats_unseen_still_gets_its_lease(applicat
     assert application.run("""
         const [send, sent] = [fetch, []]
         globalThis.fetch = async (url, options) => {
-          sent.push(options.method)
+          if (url.includes('/v1/cache/')) sent.push(options.method)
           if (url.includes('refresh=')) await (await send(url, options)).text()
           return send(url, options)
         }

@@ -1,7 +1,8 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isCallerError, isSignal } from './failures.js'
-import { outcomeOf, retryAfterOf, returnedError, type Failure } from './failures.js'
+import { outcomeOf, retryAfterOf, returnedError, statusOf, unauthorizedResponse, type Failure } from './failures.js'
+import type { HiddenWork } from './hidden-work.js'
 import type { Answer } from './platform.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
 import { segment } from './values.js'
@@ -14,6 +15,8 @@ const verdictTime = 5000
 const doubtTime = 200
 /** When no node answers, a process decides by its own calls, with the nodes' default settings. */
 const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
+/** Refusals that no node has seen are reported this often. */
+const refusalsInterval = 1000
 
 interface Permission {
   allow: boolean
@@ -79,11 +82,36 @@ function ownProbes() {
   }
 }
 
-function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
+/** Returns a function that counts a call which this process has refused by itself. */
+function refusalCounter(path: string, { tryToAsk, batched, onReset }: Connection): () => void {
+  let count = 0
+  let queuedAt = 0
+  onReset(() => { count = 0 })
+
+  const queueReport = batched(refusalsInterval, async () => {
+    if (!count) return
+    // Nodes of 0.5.0 ignore the header, but would refuse a new member of the body.
+    const headers = { 'X-Tribe-Refused': `${count}` }
+    count = 0
+    // The answer is discarded. As a verdict it would change when this process next asks for permission.
+    await tryToAsk('POST', `${path}/report`, { body: '{"reports":[]}', headers })
+  })
+
+  return () => {
+    count++
+    // One report carries the whole count, unless the platform has dropped its timer.
+    if (count > 1 && clock() < queuedAt + refusalsInterval) return
+    queuedAt = clock()
+    queueReport({})
+  }
+}
+
+function makeBreaker(name: string, connection: Connection, track: Tracker, hidden: HiddenWork): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
   let own = ownBreaker()
   const probes = ownProbes()
+  const countRefusal = refusalCounter(path, connection)
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
@@ -120,6 +148,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     await tryToAsk('POST', `${path}/report`, { body, insist: true })
   }))
 
+  /** A node counts only the refusals that it gives itself. */
+  function decideLocally(permission: Permission): Permission {
+    if (!permission.allow) countRefusal()
+    return permission
+  }
+
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
@@ -127,10 +161,10 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     const age = connection.standIn() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
-    if (isDenied) return { allow: false }
+    if (isDenied) return decideLocally({ allow: false })
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? own.acquire()
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? decideLocally(own.acquire())
   }
 
   /** Reports one call: once it is slow, and when it ends. */
@@ -150,7 +184,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       wasRunning = true
     })
 
-    return (failure?: Failure) => {
+    // `accessError`: the service has rejected the credentials. That opens no breaker, so it is reported as an error.
+    return (failure: Failure | undefined, accessError: unknown) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -158,7 +193,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         if (isProbe || wasRunning) report('ignored')
         return
       }
-      track.operation(name, !failure, performance.now() - began)
+      track.operation(name, !failure && !accessError, performance.now() - began)
+      if (accessError) hidden.maybeReportError(name, accessError)
       if (!failure) {
         own.note(false)
         return report('success')
@@ -194,13 +230,18 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      finish(error && { error, ...options?.isFailure && { isMistake: false } })
+      const rejection = error ?? unauthorizedResponse(result)
+      const lacksAccess = statusOf(rejection) === 401 && !classify(rejection, options)
+      finish(error && { error, ...options?.isFailure && { isMistake: false } }, lacksAccess ? rejection : undefined)
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      finish({ error, isMistake })
-      if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
-      if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
+      const isThrown = fallback === undefined || isSignal(error) || options?.throwIfTried
+        || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
+      const lacksAccess = !isMistake && (statusOf(error) === 401 || statusOf(error) === 403 && !isThrown)
+      finish({ error, isMistake }, lacksAccess ? error : undefined)
+
+      if (isThrown) throw error
       warnOfError(`the breaker '${name}' gave its fallback`, error)
       return fallback
     }
@@ -209,11 +250,11 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   return { call } as Breaker
 }
 
-export function breakersOver(connection: Connection, track: Tracker) {
+export function breakersOver(connection: Connection, track: Tracker, hidden: HiddenWork) {
   const breakers = new Map<string, Breaker>()
 
   function breaker(name: string): Breaker {
-    const known = breakers.get(name) ?? makeBreaker(name, connection, track)
+    const known = breakers.get(name) ?? makeBreaker(name, connection, track, hidden)
     breakers.set(name, known)
     return known
   }

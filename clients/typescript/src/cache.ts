@@ -1,6 +1,7 @@
 import type { CacheOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
+import type { HiddenWork } from './hidden-work.js'
 import type { Answer } from './platform.js'
 import { readsOver } from './reads.js'
 import { clock, inMilliseconds, spanText, within } from './time.js'
@@ -28,7 +29,7 @@ interface Storing {
 /** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
 type Found = Promise<() => unknown>
 
-export function cacheOver(connection: Connection) {
+export function cacheOver(connection: Connection, hidden: HiddenWork) {
   const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
@@ -124,7 +125,7 @@ export function cacheOver(connection: Connection) {
   }
 
   /** Replaces a stale value. If the load finds that the thing is gone, deletes it; after a failure it stays. */
-  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+  async function replace(key: string, load: () => unknown, storing: Storing, lease: string) {
     try {
       const value = (await loadAndStore(key, load, storing, lease))()
       const error = returnedError(value)
@@ -135,6 +136,26 @@ export function cacheOver(connection: Connection) {
     }
     forget(key)
     await tryToAsk('DELETE', `/v1/cache/${segment(key)}`, { patience: 1000 })
+  }
+
+  /** Callers have got the stale value, so none of them sees an error. */
+  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+    const call = hidden.beginLoad(key)
+    try {
+      await replace(key, load, storing, lease)
+      call.succeed()
+    } catch (error) {
+      call.fail(error)
+      throw error
+    }
+  }
+
+  /** The caller sees a failure. A success is reported, as it ends the alert for failed refreshes. */
+  async function loadInForeground(key: string, load: () => unknown): Promise<unknown> {
+    const call = hidden.beginLoad(key)
+    const value = await load()
+    if (!returnedError(value)) call.succeed()
+    return value
   }
 
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
@@ -166,7 +187,8 @@ export function cacheOver(connection: Connection) {
       return () => decode(text)
     }
     const text = answer ? undefined : recall(key)
-    return text === undefined ? loadAndStore(key, load, storing, lease) : () => decode(text)
+    if (text !== undefined) return () => decode(text)
+    return loadAndStore(key, () => loadInForeground(key, load), storing, lease)
   }
 
   /** Joins the load that this process has under way. If that takes too long, callers share one more. */

@@ -81,6 +81,9 @@ export function isCallerError(error: unknown): boolean {
   return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error) || isUnanswered(error)
 }
 
+/** A caller's error that every call may get, as after a key was revoked. */
+export const isAccessDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0)
+
 /** A call that failed. `isMistake`: the application's own rule says whether the caller is at fault. */
 export interface Failure {
   error: unknown
@@ -102,9 +105,12 @@ export function retryAfterOf(error: any): number | undefined {
   return seconds > 0 ? Math.min(seconds, 86_400) * 1000 : undefined
 }
 
+const looksLikeResponse = (result: any): boolean =>
+  typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+
 /** The error that a returned value stands for; undefined if it is a success. */
 export function returnedError(result: any, isFailure?: (result: any) => boolean): Error | undefined {
-  const isResponse = typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+  const isResponse = looksLikeResponse(result)
   // Supabase's auth has `data: { user: null, session: null }`.
   const isRefusal = !isResponse && result?.error && 'data' in result
     && (result.data === null || typeof result.data === 'object' && !Array.isArray(result.data)
@@ -118,6 +124,10 @@ export function returnedError(result: any, isFailure?: (result: any) => boolean)
     status: statusOf(result?.error) ?? statusOf(result), code: result?.error?.code,
   })
 }
+
+/** The error for a returned `Response` with 401, which is otherwise no failure. */
+export const unauthorizedResponse = (result: any): Error | undefined =>
+  looksLikeResponse(result) && result.status === 401 ? returnedError(result, () => true) : undefined
 
 /** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
 function joinedWithin(length: number, texts: string[]): string {

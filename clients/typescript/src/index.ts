@@ -4,6 +4,7 @@ import { breakersOver } from './breakers.js'
 import { cacheOver } from './cache.js'
 import { channelsOver } from './channels.js'
 import { connect, type Connection } from './connection.js'
+import { hiddenWorkOver } from './hidden-work.js'
 import { jobRequestsOver, jobsOver } from './jobs.js'
 import { metricsOver } from './metrics.js'
 import { testTribeOver } from './testing.js'
@@ -14,11 +15,12 @@ import { workersOver, type RunLeased } from './workers.js'
 function assemble(settings: Settings): { tribe: Tribe; connection: Connection; runLeased: RunLeased } {
   const connection = connect(settings)
   const metrics = metricsOver(connection)
+  const hidden = hiddenWorkOver(connection, metrics.track)
   const requests = jobRequestsOver(connection)
-  const { runLeased, ...workers } = workersOver(connection, requests)
+  const { runLeased, ...workers } = workersOver(connection, requests, hidden)
   const tribe = {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
-    ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
+    ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
+    ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
   }
   return { tribe, connection, runLeased }
 }

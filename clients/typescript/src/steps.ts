@@ -1,5 +1,7 @@
 import { Discard, TribeError, type Deadline, type Steps, type TimeSpan, type Tried } from './api.js'
-import { describe, isBreakerOpen, isDiscard, isNotImitated, isSignal, returnedError } from './failures.js'
+import { describe, isAccessDenied, isBreakerOpen, isCallerError, isDiscard } from './failures.js'
+import { isNotImitated, isSignal, returnedError } from './failures.js'
+import type { HiddenCall } from './hidden-work.js'
 import { areEventsOf, isJobName, resultMax, stepResultOf, stepsMax, waitEventsMax, type JobRequests, type StoredStep } from './jobs.js'
 import { RunEnd, type RunLimits } from './run-end.js'
 import { StepOrder } from './step-order.js'
@@ -34,6 +36,9 @@ interface RunSettings extends RunLimits {
   controller: AbortController
   insist: JobRequests['insist']
   warn(text: string): void
+  /** Called when the function of a `step.try` starts. */
+  beginTry(name: string): HiddenCall
+  onSavedFailure(error: unknown): void
 }
 
 const tryAttemptsDefault = 3
@@ -199,15 +204,17 @@ export class Run {
   }
 
   private async perform(name: string, label: string, work: StepWork, attempts?: number): Promise<StoredStep> {
+    const call = attempts ? this.settings.beginTry(name) : undefined
     let value: any
     try {
       value = await work(`${this.settings.id}:${segment(name)}`)
       const error = returnedError(value)
       if (error) throw error
     } catch (error) {
-      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error)
+      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error, call!)
       throw error
     }
+    call?.succeed()
 
     if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)
     return this.save(name, label, value)
@@ -221,15 +228,20 @@ export class Run {
     return isDiscard(error) || (this.end.hasSaved ? 1 : attempt) >= Math.min(attempts, maxAttempts)
   }
 
-  private async saveFailure(name: string, label: string, error: unknown): Promise<StoredStep> {
+  private async saveFailure(name: string, label: string, error: unknown, call: HiddenCall): Promise<StoredStep> {
     const { detail, ...failure } = describe(error)
-    const step = await this.save(name, label, { [failureMark]: failure })
+    const step = await this.save(name, label, { [failureMark]: failure }, () => {
+      const concernsOneJob = isDiscard(error) || isCallerError(error) && !isAccessDenied(error)
+      if (!concernsOneJob) call.fail(error)
+      this.settings.onSavedFailure(error)
+    })
     // If the error came from a nested step, it has stopped this run. It is handled now, so a new run goes on.
     if (this.stop?.word === 'fail' && this.stop.error === error) this.stop = { word: 'release' }
     return step
   }
 
-  private async save(name: string, label: string, value: unknown): Promise<StoredStep> {
+  /** `onSaved` is called even if the run then stops. */
+  private async save(name: string, label: string, value: unknown, onSaved?: () => void): Promise<StoredStep> {
     const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
     if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
       this.discard(`The result of the ${label} has more than 64 KiB`)
@@ -237,6 +249,7 @@ export class Run {
 
     const step = await this.order.afterOtherSaves(() => this.ask('step', label, { name, result }))
     this.end.hasSaved = true
+    onSaved?.()
     // The next run may find another result ahead of this one.
     if (this.hasLostTrack) throw stopped
     return step

@@ -50,7 +50,7 @@ export function testTribeOver(connection: Connection, runLeased: RunLeased, test
   }
 
   async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
-    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers')
+    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers onError')
     const drained: Drained = { completed: [], failed: [] }
     for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
       const next = inUse().jobs.leaseNext(Object.keys(handlers))

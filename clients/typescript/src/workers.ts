@@ -1,6 +1,7 @@
 import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isDiscard, isNotImitated, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
+import type { HiddenWork } from './hidden-work.js'
 import { isPassing, payloadOf, resultMax, type JobRequests } from './jobs.js'
 import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
@@ -39,13 +40,15 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
   lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
 })
 
-const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
+const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
 const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
-export function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
+export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
+  const { warn, checkOptions, standIn, inBackground } = connection
+
   /** A result that cannot be kept is no reason to do the job again. */
   function kept(value: unknown): object {
     try {
@@ -62,9 +65,16 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
+
+    function callOnError(error: unknown): void {
+      const { onError } = plan
+      if (onError) inBackground((async () => onError(error, { ...details }))())
+    }
+
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
     const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
@@ -84,6 +94,7 @@ export function workersOver({ warn, checkOptions, standIn }: Connection, { insis
       if (isBreakerOpen(error) && waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
+      callOnError(error)
       return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
     }
   }

@@ -119,3 +119,16 @@ test('without a node, nested calls close the breaker too', async test => {
   }
   assert.equal(await call(works), 'answer')
 })
+
+test('refusals that no node has seen are reported together, and the answer changes nothing', async test => {
+  const open = { body: { allow: false, state: 'open', retryAfter: '12s' } }
+  const node = stubNode(({ path }) => path.endsWith('/acquire') ? open : closed)
+  const { safeStripeCall, settled } = connect(node)
+  for (const count of [1501, 2]) {
+    for (let call = 0; call < count; call++) assert.equal(await safeStripeCall(works, null), null)
+    await settled()
+    passTime(test, 1000)
+  }
+  assert.deepEqual(node.requests.slice(1).map(({ headers, body }) => [headers['x-tribe-refused'], body]),
+    [['1500', { reports: [] }], ['2', { reports: [] }]])
+})

@@ -6,8 +6,8 @@ const lease = { 'X-Tribe-Refresh': 'lease' }
 const miss = { status: 404, headers: lease }
 const stale = { headers: lease, body: 'old' }
 const givenBack = 'DELETE /v1/cache/key/refresh'
-const changes = node =>
-  node.requests.filter(({ method }) => method !== 'GET').map(({ method, path }) => `${method} ${path}`)
+const changes = node => node.requests.filter(({ method, body }) => method !== 'GET' && !body?.events)
+  .map(({ method, path }) => `${method} ${path}`)
 
 /** Reads a key at a node that answers GET with `found`. Returns the result, and then the changes that followed. */
 async function visit(found, load) {

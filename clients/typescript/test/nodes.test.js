@@ -120,7 +120,7 @@ test('a value that JSON cannot say is returned and not cached', async test => {
   circular.self = circular
   assert.equal(await cacheWithRefresh('key', () => circular), circular)
   assert.equal(await cacheWithRefresh('key', () => undefined), undefined)
-  assert(node.requests.every(({ method }) => method === 'GET'))
+  assert(node.requests.every(({ method, body }) => method === 'GET' || body.events))
 })
 
 const noQuorum = { status: 503, body: { code: 'no_quorum' } }

@@ -6,7 +6,7 @@ import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
 const batch = 'POST /v1/cache/batch'
 const hit = (value, more) =>
   ({ status: 200, value: Buffer.from(JSON.stringify(value)).toString('base64'), ttl: null, ...more })
-const asked = node => node.requests.map(({ method, path }) => `${method} ${path}`)
+const asked = node => node.requests.filter(({ body }) => !body?.events).map(({ method, path }) => `${method} ${path}`)
 
 /** A node that gives `result(key)` for each key of a batch, and `single` to every other request. */
 const batchNode = (result = key => hit(key), single = { body: 'single' }) => stubNode(({ body: { operations } }) =>

@@ -11,6 +11,7 @@ const usualAnswers = {
   step: ({ body }) => ({ body: { ...body, state: 'done' } }),
   wait: ({ body }) => ({ body: { ...body, state: 'waiting' } }),
   release: () => ({}),
+  '/v1/metrics/events': () => ({ status: 202 }),
 }
 
 /** Pushes a job to `handler`. Returns the status of the answer, followed by the routes that the client has asked. */
@@ -23,7 +24,7 @@ async function push(handler, { answers, job, options } = {}) {
   const key = `whsec_${secret.toString('base64')}`
   const route = connect(node).receive({ a: (_, { step }) => handler(step) }, { key, ...options })
   const { status } = await route(new Request('http://shop/', { method: 'POST', headers, body }))
-  return [status, ...node.requests.map(routeOf)].join(' ')
+  return [status, ...node.requests.filter(({ body }) => !body.events).map(routeOf)].join(' ')
 }
 
 /** An answer that stays the same until the client gives up. */
