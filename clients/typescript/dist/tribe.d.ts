@@ -96,8 +96,13 @@ export interface WorkOptions {
     keepResult?: boolean;
     /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
     waitsForBreakers?: boolean;
+    /**
+     * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
+     * not affected if it throws.
+     */
+    onError?: (error: any, job: Omit<Job, 'signal' | 'step'>) => unknown;
 }
-export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult'> {
+export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
     key?: string;
 }
@@ -154,7 +159,8 @@ export interface Steps {
     run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>;
     /**
      * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-     * at most the job's). That outcome is saved, so every run takes the same branch. It raises no alert.
+     * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+     * raises the alert `only-failing`.
      *
      * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
      */
@@ -431,7 +437,7 @@ export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 
     cron: string;
     timeZone: string;
 }
-export declare type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers'>;
+export declare type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers' | 'onError'>;
 /** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
 export interface Drained {
     completed: TestJob[];

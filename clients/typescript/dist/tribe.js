@@ -47,15 +47,18 @@ const isUnanswered=e=>causes(e).some(e=>["PrismaClientValidationError","Response
 const isRateLimit=e=>statusOf(e)===429||statusOf(e)===400&&causes(e).some(e=>e?.code==="rate_limit");
 const isDisguisedOutage=e=>statusOf(e)===424||statusOf(e)===400&&isRateLimit(e);function isCallerError(e){if(
 isDisguisedOutage(e))return false;const t=statusOf(e)??0;return t>=400&&t<500&&![408,425,429].includes(t)||isBadQuery(e
-)||isUnanswered(e)}function outcomeOf({error:e,isMistake:t}){if(t!==false&&isUnanswered(e))return{outcome:"ignored"};if(
-t??isBadQuery(e))return{outcome:"ignored",status:400};return{outcome:"failure",status:t===false||isDisguisedOutage(e
-)?undefined:statusOf(e)}}function retryAfterOf(e){const t=e?.headers??e?.response?.headers;const n=Number(
-typeof t?.get==="function"?t.get("retry-after"):t?.["retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}
-function returnedError(e,t){const n=typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;
-const s=!n&&e?.error&&"data"in e&&(e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data
-).every(e=>e===null));if(!(t?t(e):s||n&&(e.status>=500||e.status===429))){return undefined}const{name:r,message:a
-}=describe(e?.error??e);return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{
-name:n?"Response":r,stack:"",headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}
+)||isUnanswered(e)}const isAccessDenied=e=>[401,403].includes(statusOf(e)??0);function outcomeOf({error:e,isMistake:t}){
+if(t!==false&&isUnanswered(e))return{outcome:"ignored"};if(t??isBadQuery(e))return{outcome:"ignored",status:400};return{
+outcome:"failure",status:t===false||isDisguisedOutage(e)?undefined:statusOf(e)}}function retryAfterOf(e){
+const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
+"retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}
+const looksLikeResponse=e=>typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;function returnedError(e,
+t){const n=looksLikeResponse(e);const s=!n&&e?.error&&"data"in e&&(
+e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e.data).every(e=>e===null));if(!(t?t(e
+):s||n&&(e.status>=500||e.status===429))){return undefined}const{name:r,message:a}=describe(e?.error??e);
+return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":r,stack:"",
+headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}
+const unauthorizedResponse=e=>looksLikeResponse(e)&&e.status===401?returnedError(e,()=>true):undefined;
 function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,a]of t.map(e=>e.length).sort((e,t)=>e-t).entries()
 ){s=Math.floor(n/(t.length-r));if(a>s)break;n-=a}return t.map(e=>shortened(e,s)).join(": ")}
 const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3){try{
@@ -100,42 +103,42 @@ s&&e!==413)throw new Error(`a web page came back, with status ${e}`);if(e>=502&&
 )&&!n.startsWith("filling")){throw new Error(`a proxy answered with status ${e}`)}}function lateAnswer(e,t){
 const n=after(lateTime,t);return e.then(readAnswer).catch(()=>undefined).finally(()=>clearTimeout(n))}const urlsIn=(e=""
 )=>e.split(",").map(e=>e.trim().replace(/\/+$/,"")).filter(e=>e).map(e=>e.includes("://")?e:`http://${e}`);
-const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const h=platformOf(t);const{warn:l,inBackground:p
-}=h;const u=makePlaces();let e;let y;h.checkOptions("createTribe",t,"url browserUrl token waitUntil");h.onReset(()=>{
+const withoutPassword=e=>e.replace(/\/\/.*@/,"//");function connect(t){const h=platformOf(t);const{warn:u,inBackground:p
+}=h;const l=makePlaces();let e;let y;h.checkOptions("createTribe",t,"url browserUrl token waitUntil");h.onReset(()=>{
 e=undefined});function allNodes(){if(e)return e;y=(t.token??variable("TRIBE_TOKEN",t.url===undefined))?.trim();if(
-y&&/[^ -~]/.test(y)){l("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
+y&&/[^ -~]/.test(y)){u("TRIBE_TOKEN has a character that no token has, and is not sent");y=undefined}return e=urlsIn(
 t.url??variable("TRIBE_URL",true)).map(e=>({url:e,idle:[],distance:0,failingSince:0,askAgainAt:0,doubtedUntil:0}))}
 function browserUrls(){const e=urlsIn(t.browserUrl??variable("TRIBE_BROWSER_URL",t.url===undefined));return(
 e.length?e:allNodes().map(e=>e.url)).map(withoutPassword)}async function exchange(e,t,n,s){let r=clock();
 e.idle=e.idle.filter(e=>r-e<connectionTime);const a=e.idle.pop()===undefined;const o=(!e.failingSince&&s.patience||250
-)+(a?750:0);const i=o+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const l=()=>new Error(
-`no answer in ${i} ms`);const u=()=>c.abort(l());let d=u;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
-)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)u();s.signal?.addEventListener(
-"abort",u);let f;let h=false;function startTimer(){r=clock();f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{
+)+(a?750:0);const i=o+e.distance*(a?3:1)+(s.wait??0);const c=new AbortController;const u=()=>new Error(
+`no answer in ${i} ms`);const l=()=>c.abort(u());let d=l;function rethrow(e){const t=!c.signal.aborted&&!isSignal(e
+)&&!isUnconnected(e);throw t?new ConnectionCut("",{cause:e}):e}if(s.signal?.aborted)l();s.signal?.addEventListener(
+"abort",l);let f;let h=false;function startTimer(){r=clock();f=after(i/2,()=>{const e=clock()+i/2;f=after(i/2,()=>{
 f=after(clock()>e+100?o:0,d)})})}try{const p=fetch(e.url+n,{method:t,headers:{"X-Request-Timeout":`${Math.round(o*.8
 )}ms`,...y&&{Authorization:`Bearer ${y}`},...s.body!==undefined&&{"Content-Type":"application/json"},...s.headers},
 ...s.body!==undefined&&{body:s.body},get signal(){if(f===undefined&&!h)startTimer();return c.signal},cache:"no-store"});
-const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(l());if(s.onGivenUp)s.onGivenUp(lateAnswer(p,u)
-);else u()}});clearTimeout(f);f=after(1e4,u);const w=await readAnswer(m).catch(rethrow);checkServes(w);e.idle.push(
+const m=await new Promise((e,t)=>{p.catch(rethrow).then(e,t);d=()=>{t(u());if(s.onGivenUp)s.onGivenUp(lateAnswer(p,l)
+);else l()}});clearTimeout(f);f=after(1e4,l);const w=await readAnswer(m).catch(rethrow);checkServes(w);e.idle.push(
 clock());e.distance=Math.max(Math.min(e.distance||500,clock()-r),1);e.failingSince=0;return w}finally{h=true;
-clearTimeout(f);s.signal?.removeEventListener("abort",u)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false
+clearTimeout(f);s.signal?.removeEventListener("abort",l)}}async function askNow(n,e,s,r){for(let t=n.distance>0;;t=false
 ){try{return await exchange(n,e,s,r)}catch(e){if(isSignal(e))throw e;const{message:a}=describe(e);
 const o=`${withoutPassword(n.url)}: ${a.replace(/\/\/\S*@/,"//")}`;if(r.signal?.aborted)throw new TribeError(o);n.idle=[
 ];const i=e instanceof ConnectionCut;if(i)r.onGivenUp?.(Promise.resolve(undefined));if(t&&i)continue;const c=clock();
-n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))l(
-`cannot reach ${o}`,n.url);u.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
-const r=s.wait?undefined:u.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
+n.failingSince||=c;n.askAgainAt=c+Math.min(Math.max(c-n.failingSince,500),1e4);if(!n.distance||/cert/i.test(a))u(
+`cannot reach ${o}`,n.url);l.dismiss(n,o);throw new TribeError(o)}}}async function askNode(e,t,n,s){
+const r=s.wait?undefined:l.take(e);const a=typeof r==="object"?await r:r;try{return await askNow(e,t,n,s)}finally{a?.()}
 }async function ask(e,t,n={}){const s=h.standIn();if(s)return s.answer(e,t,n);const r=allNodes();if(!r.length
 )throw new TribeError("TRIBE_URL is not set",0,"no_url");const a=r.filter(e=>e.failingSince);for(const d of a.filter(
 e=>e.askAgainAt<clock())){d.askAgainAt=clock()+1e4;p(askNode(d,"GET","/readyz",{}).catch(()=>undefined))}
-let o="none did lately";let i;const c=[];const l=clock();const u=r.filter(e=>!e.failingSince).sort((e,t)=>Number(
-e.doubtedUntil>l)-Number(t.doubtedUntil>l));for(const d of[...u,...n.insist?a:[]]){try{const f=await askNode(d,e,t,n);
+let o="none did lately";let i;const c=[];const u=clock();const l=r.filter(e=>!e.failingSince).sort((e,t)=>Number(
+e.doubtedUntil>u)-Number(t.doubtedUntil>u));for(const d of[...l,...n.insist?a:[]]){try{const f=await askNode(d,e,t,n);
 if(n.skipsOlderNodes&&f.status===404&&problemOf(f).code==="no_such_route"){c.push(f);continue}if(
 f.status!==503||problemOf(f).code!=="no_quorum")return f;i=f;d.doubtedUntil=clock()+cutOffTime}catch(e){if(!(
 e instanceof TribeError))throw e;o=e.message;if(n.signal?.aborted)break}}if(i)return i;if(c.length===r.length)return c[0
 ];throw new TribeError(`No Tribe node answers (${o})`)}async function tryToAsk(e,t,n){const s=await ask(e,t,n).catch(
 e=>{if(isSignal(e)||isNotImitated(e))throw e;return undefined});if(!s||s.status<400||[404,409].includes(s.status)
-)return s;const{status:r,code:a,message:o}=problemOf(s);if(r<500)l(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,
+)return s;const{status:r,code:a,message:o}=problemOf(s);if(r<500)u(`a node refuses ${e} ${t.replace(/\?.*/,"")}: ${o}`,
 a+r);return undefined}const n=()=>h.standIn()!==undefined||allNodes().length>0;return{...h,ask:ask,tryToAsk:tryToAsk,
 browserUrls:browserUrls,hasNodes:n}}function problemOf({status:e,text:t}){let n={};try{n=Object(JSON.parse(t))}catch{}
 const{title:s="Refused",detail:r="no reason given",code:a="unknown",errors:o=[]}=n;const i=o.map(
@@ -144,57 +147,68 @@ e=>`${e.pointer??e.parameter??e.header??""} ${e.detail}`.trim());return new Trib
 "not_imitated");const answerWith=(e,t={},n={})=>({status:e,headers:new Headers({"Content-Type":"application/json",...n}
 ),text:JSON.stringify(t)});class Refusal extends Error{answer;constructor(e,t,n){super(n);this.answer=answerWith(e,{
 code:t,detail:n})}}const utf8Of=e=>(new TextEncoder).encode(e);const base64Of=e=>btoa(Array.from(e,
-e=>String.fromCharCode(e)).join(""));const batchKeysMax=100;const keyBytesMax=512;const batchTime="50ms";
-const batchPause=1e4;function keyInBatch(e){const t=segment(e);const n=!/^\.{0,2}$/.test(t)&&t.replace(/%../g,"%"
-).length<=keyBytesMax;return n?decodeURIComponent(t):undefined}function textFromBase64(e){const t=atob(e);if(
-!/[\x80-\xff]/.test(t))return t;const n=new Uint8Array(t.length);for(let e=0;e<n.length;e++)n[e]=t.charCodeAt(e);return(
-new TextDecoder).decode(n)}function answerOfHit({value:e,ttl:t}){const n=t===null?"":`; ttl=${Math.floor(inMilliseconds(
-t,"ttl")/1e3)}`;return{status:200,headers:new Headers({"Cache-Status":`tribe; hit${n}`}),text:textFromBase64(e)}}
-function readsOver({ask:s,onReset:e}){const c=new Map;let l=0;e(()=>{l=0});async function send(e){const{status:t,text:n
-}=await s("POST","/v1/cache/batch",{body:JSON.stringify({operations:e.map(e=>({op:"get",key:e}))}),headers:{
-"X-Request-Timeout":batchTime}});if(t===200)return JSON.parse(n).results;l=clock()+batchPause;return[]}function begin(e
-){const t=[];const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});const s={keys:t,results:n};
-c.set(e,s);return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<l
-)return undefined;const n=currentRequest();const s=c.get(n);const{keys:r,results:a
-}=s&&s.keys.length<batchKeysMax?s:begin(n);const o=r.push(t)-1;try{const i=(await a)[o];
-return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{return undefined}}}
-const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
-let loadCount=0;function cacheOver(e){const{tryToAsk:l,inBackground:u,handOverOrFinish:i,hasNodes:o,warn:a,
-checkOptions:c}=e;const t=readsOver(e);const r=new Map;let d=0;const f=new Map;let h=0;e.onReset(hasChanged);
-function forget(e){d-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);r.set(e,{text:t,
-until:clock()+(o()?Math.min(n,memoryTime):n)});d+=t.length;for(const s of r.keys()){if(d<=memoryMax)break;forget(s)}}
-function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
+e=>String.fromCharCode(e)).join(""));const hiddenErrorInterval=17e3;const hiddenNamesMax=50;const refreshNamesMax=40;
+function hiddenWorkOver({hasNodes:n,onReset:e,warn:s},r){const a=new Set;const o=new Map;e(()=>{a.clear();o.clear()});
+function admit(e,t){if(!n())return false;if(a.size<t)a.add(e);if(a.has(e))return true;s(
+`'${e}' raises no alerts: this process has too many names of refreshes and steps`,`names ${t}`);return false}
+function maybeReportError(e,t){if(clock()-(o.get(e)??-Infinity)<hiddenErrorInterval)return;o.set(e,clock());r.error(t,e)
+}function begin(e,t){const n=shortened(e,80).trim();const s=performance.now();return{succeed(){if(admit(n,t)
+)r.operation(n,true,performance.now()-s)},fail(e){if(isSignal(e)||isBreakerOpen(e)||!admit(n,t))return;r.operation(n,
+false,performance.now()-s);maybeReportError(n,e)}}}return{maybeReportError:maybeReportError,beginLoad:e=>begin(
+`refresh ${/^[a-z]*/i.exec(e)[0]}`,refreshNamesMax),beginStep:(e,t)=>begin(`step ${e} ${t.split(/[\d:/]/,1)[0]}`,
+hiddenNamesMax)}}const batchKeysMax=100;const keyBytesMax=512;const batchTime="50ms";const batchPause=1e4;
+function keyInBatch(e){const t=segment(e);const n=!/^\.{0,2}$/.test(t)&&t.replace(/%../g,"%").length<=keyBytesMax;
+return n?decodeURIComponent(t):undefined}function textFromBase64(e){const t=atob(e);if(!/[\x80-\xff]/.test(t))return t;
+const n=new Uint8Array(t.length);for(let e=0;e<n.length;e++)n[e]=t.charCodeAt(e);return(new TextDecoder).decode(n)}
+function answerOfHit({value:e,ttl:t}){const n=t===null?"":`; ttl=${Math.floor(inMilliseconds(t,"ttl")/1e3)}`;return{
+status:200,headers:new Headers({"Cache-Status":`tribe; hit${n}`}),text:textFromBase64(e)}}function readsOver({ask:s,
+onReset:e}){const c=new Map;let u=0;e(()=>{u=0});async function send(e){const{status:t,text:n}=await s("POST",
+"/v1/cache/batch",{body:JSON.stringify({operations:e.map(e=>({op:"get",key:e}))}),headers:{"X-Request-Timeout":batchTime
+}});if(t===200)return JSON.parse(n).results;u=clock()+batchPause;return[]}function begin(e){const t=[];
+const n=Promise.resolve().then(()=>{c.delete(e);return t.length>1?send(t):[]});const s={keys:t,results:n};c.set(e,s);
+return s}return async function readTogether(e){const t=keyInBatch(e);if(t===undefined||clock()<u)return undefined;
+const n=currentRequest();const s=c.get(n);const{keys:r,results:a}=s&&s.keys.length<batchKeysMax?s:begin(n);
+const o=r.push(t)-1;try{const i=(await a)[o];return i?.status===200&&!i.contentEncoding?answerOfHit(i):undefined}catch{
+return undefined}}}const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;
+const batchValueMax=16e3;let loadCount=0;function cacheOver(e,a){const{tryToAsk:u,inBackground:l,handOverOrFinish:i,
+hasNodes:o,warn:c,checkOptions:d}=e;const t=readsOver(e);const r=new Map;let f=0;const h=new Map;let p=0;e.onReset(
+hasChanged);function forget(e){f-=r.get(e)?.text.length??0;r.delete(e)}function remember(e,t,n){forget(e);r.set(e,{
+text:t,until:clock()+(o()?Math.min(n,memoryTime):n)});f+=t.length;for(const s of r.keys()){if(f<=memoryMax)break;forget(
+s)}}function recall(e){const t=r.get(e);return t&&t.until>clock()?t.text:undefined}function rememberAnswer(e,{headers:t,
 text:n}){const s=/ttl=(-?\d+)/.exec(t.get("Cache-Status")??"")?.[1];remember(e,n,s===undefined?Infinity:Number(s)*1e3)}
-const p=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);function readOptions(t,e){c(t,e,"ttl stale tags");
+const m=e=>(r.get(e)?.text.length??0)>batchValueMax?undefined:t(e);function readOptions(t,e){d(t,e,"ttl stale tags");
 try{const n=inMilliseconds(e.ttl??Infinity,"ttl");const s=inMilliseconds(e.stale??0,"stale");if(n<=0)throw new Error(
 `ttl: ${e.ttl} is over at once`);const r=[n<Infinity&&`ttl=${spanText(n)}`,n<Infinity&&s>0&&`stale=${spanText(Math.min(s
 ,3650*864e5))}`,e.tags?.length&&`tags=${[e.tags].flat().map(segment)}`];return{ttl:n,query:r.filter(e=>e).join("&")}
-}catch(e){a(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
-,a).text}catch(e){a(`cannot cache this value: ${describe(e).message}`);return undefined}}const m=(e,t)=>l("DELETE",
+}catch(e){c(`${t} caches nothing: ${describe(e).message}`);return undefined}}function textOf(e){try{return encode(e,true
+,c).text}catch(e){c(`cannot cache this value: ${describe(e).message}`);return undefined}}const w=(e,t)=>u("DELETE",
 `/v1/cache/${segment(e)}/refresh`,{headers:{[leaseField]:t},insist:true});async function store(e,t,{query:n},s){
-const r=await l("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...s&&{headers:{[leaseField]:s}}});if(s&&!r
-)await m(e,s);return r!==undefined&&r.status<300}async function loadAndStore(e,t,n,s){const r=h;let a;try{
+const r=await u("PUT",`/v1/cache/${segment(e)}?${n}`,{body:t,patience:1e3,...s&&{headers:{[leaseField]:s}}});if(s&&!r
+)await w(e,s);return r!==undefined&&r.status<300}async function loadAndStore(e,t,n,s){const r=p;let a;try{
 const o=await t();if(returnedError(o))return()=>o;a=textOf(o);if(a===undefined)return()=>o}finally{if(s&&a===undefined
-)await i(m(e,s))}if(h===r)remember(e,a,n.ttl);if(s)await i(store(e,a,n,s));return()=>decode(a)}async function refresh(e,
+)await i(w(e,s))}if(p===r)remember(e,a,n.ttl);if(s)await i(store(e,a,n,s));return()=>decode(a)}async function replace(e,
 t,n,s){try{const r=(await loadAndStore(e,t,n,s))();const a=returnedError(r);if(a&&statusOf(a)!==404)throw a;if(
-!a&&r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await l("DELETE",`/v1/cache/${segment(e)}`,{
-patience:1e3})}async function findOrLoad(n,e,t){let s=false;function onGivenUp(e){s=true;u(e.then(async e=>{
-const t=e?.headers.get(leaseField);if(t)await m(n,t)}))}const r=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;
-const a={[leaseField]:`${performance.timeOrigin}-${performance.now()}-${++loadCount}`};let o=await p(n)??await l("GET",r
-,{headers:a,onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!s){o=await l("GET",
+!a&&r!==undefined)return}catch(a){if(!isNotFound(a))throw a}forget(e);await u("DELETE",`/v1/cache/${segment(e)}`,{
+patience:1e3})}async function refresh(e,t,n,s){const r=a.beginLoad(e);try{await replace(e,t,n,s);r.succeed()}catch(e){
+r.fail(e);throw e}}async function loadInForeground(e,t){const n=a.beginLoad(e);const s=await t();if(!returnedError(s)
+)n.succeed();return s}async function findOrLoad(n,e,t){let s=false;function onGivenUp(e){s=true;l(e.then(async e=>{
+const t=e?.headers.get(leaseField);if(t)await w(n,t)}))}const r=`/v1/cache/${segment(n)}?refresh=${spanText(loadTime)}`;
+const a={[leaseField]:`${performance.timeOrigin}-${performance.now()}-${++loadCount}`};let o=await m(n)??await u("GET",r
+,{headers:a,onGivenUp:onGivenUp});if(o?.status===404&&!o.headers.has(leaseField)&&!s){o=await u("GET",
 `${r}&wait=${spanText(loadTime)}`,{headers:a,wait:loadTime,onGivenUp:onGivenUp})}const i=o?.headers.get(leaseField);if(
-o?.status===200){const{text:c}=o;rememberAnswer(n,o);if(i)u(refresh(n,e,t,i));return()=>decode(c)}
-const c=o?undefined:recall(n);return c===undefined?loadAndStore(n,e,t,i):()=>decode(c)}function share(e,t,n=false){
-const s=f.get(e);const r=(s?.until??0)-clock();if(s&&r>0){const o=s.found.catch(e=>isSignal(e)?t():Promise.reject(e));
-return n?o:within(r+10,o,()=>share(e,t,true))}const a=t().finally(()=>{if(f.get(e)?.found===a)f.delete(e)});f.set(e,{
-found:a,until:clock()+loadTime});return a}function hasChanged(e){h++;for(const t of e===undefined?[...r.keys()]:[e]
-)forget(t);if(e===undefined)f.clear();else f.delete(e)}async function remove(e,t){const n=await l("DELETE",e,{
-patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}return{async cacheWithRefresh(e,t,
-n={}){const s=readOptions("cacheWithRefresh",n);return s?(await share(e,()=>findOrLoad(e,t,s)))():t()},async get(e){
-const t=await p(e)??await l("GET",`/v1/cache/${segment(e)}`);if(t?.status===200)rememberAnswer(e,t);else if(t)forget(e);
-const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},async set(e,t,n={}){const s=readOptions(
-"set",n);const r=textOf(t);if(!s||r===undefined)return false;const a=await store(e,r,s);hasChanged(e);remember(e,r,s.ttl
-);return a||!o()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){c("invalidate",e,"tag prefix");
+o?.status===200){const{text:c}=o;rememberAnswer(n,o);if(i)l(refresh(n,e,t,i));return()=>decode(c)}
+const c=o?undefined:recall(n);if(c!==undefined)return()=>decode(c);return loadAndStore(n,()=>loadInForeground(n,e),t,i)}
+function share(e,t,n=false){const s=h.get(e);const r=(s?.until??0)-clock();if(s&&r>0){const o=s.found.catch(e=>isSignal(
+e)?t():Promise.reject(e));return n?o:within(r+10,o,()=>share(e,t,true))}const a=t().finally(()=>{if(h.get(e)?.found===a
+)h.delete(e)});h.set(e,{found:a,until:clock()+loadTime});return a}function hasChanged(e){p++;for(
+const t of e===undefined?[...r.keys()]:[e])forget(t);if(e===undefined)h.clear();else h.delete(e)}async function remove(e
+,t){const n=await u("DELETE",e,{patience:t===undefined?5e3:2e3,insist:true});hasChanged(t);return n?n.status<300:!o()}
+return{async cacheWithRefresh(e,t,n={}){const s=readOptions("cacheWithRefresh",n);return s?(await share(e,(
+)=>findOrLoad(e,t,s)))():t()},async get(e){const t=await m(e)??await u("GET",`/v1/cache/${segment(e)}`);if(
+t?.status===200)rememberAnswer(e,t);else if(t)forget(e);const n=t?.status===200?t.text:recall(e);
+return n===undefined?null:decode(n)},async set(e,t,n={}){const s=readOptions("set",n);const r=textOf(t);if(
+!s||r===undefined)return false;const a=await store(e,r,s);hasChanged(e);remember(e,r,s.ttl);return a||!o()},
+del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){d("invalidate",e,"tag prefix");
 const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[t]:[...new Set([e.tag].flat()
 )].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(n.map(e=>remove(`/v1/cache?${e.join("&")}`)));
 return s.every(e=>e)}}}const restartTime=2e3;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t}
@@ -228,8 +242,8 @@ isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));a||=i.
 e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,...s}={}){
 const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const{id:o,duplicate:i}=await c(s.queue??"default",
 r,jobOf(e,t,s,d),{headers:a});return{id:o,duplicate:i===true}},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:o,
-misfire:i,...c}=r;const l={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,d)};const{next:u}=await h(p(e,a),l,clock(
-)+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:u}},
+misfire:i,...c}=r;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,d)};const{next:l}=await h(p(e,a),u,clock(
+)+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:l}},
 unschedule:async(e,t={})=>await a(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){
 const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
 return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,
@@ -237,11 +251,11 @@ return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{}
 )return e!==""&&notify(e,s);if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");r(
 "notifyJob",e,"tag queue");return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
-const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const u=new DataView(s.buffer);
-u.setUint32(s.length-8,n/2**29);u.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
+const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);
+l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
 )r.push(t);const d=Int32Array.from(r,e=>Math.cbrt(e)%1*2**32);const f=Int32Array.from(r.slice(0,8),e=>Math.sqrt(e
-)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let l=0;l<s.length;l+=64){for(let e=0;e<16;e++)p[
-e]=u.getInt32(l+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
+)%1*2**32);const h=(e,t)=>e>>>t|e<<32-t;const p=new Int32Array(64);for(let u=0;u<s.length;u+=64){for(let e=0;e<16;e++)p[
+e]=l.getInt32(u+4*e);for(let e=16;e<64;e++){const m=p[e-15],w=p[e-2];p[e]=p[e-16]+(h(m,7)^h(m,18)^m>>>3)+p[e-7]+(h(w,17
 )^h(w,19)^w>>>10)}let[t=0,n=0,s=0,r=0,a=0,o=0,i=0,c=0]=Array.from(f);for(let e=0;e<64;e++){const y=c+(h(a,6)^h(a,11)^h(a
 ,25))+(a&o^~a&i)+d[e]+p[e];const g=(h(t,2)^h(t,13)^h(t,22))+(t&n^t&s^n&s);c=i;i=o;o=a;a=r+y|0;r=s;s=n;n=t;t=y+g|0}f.set(
 [t,n,s,r,a,o,i,c].map((e,t)=>e+f[t]))}return new Uint8Array(32).map((e,t)=>f[t>>2]>>>24-t%4*8)}function hmacOf(e,t){
@@ -249,9 +263,9 @@ const n=new Uint8Array(64);n.set(e.length>64?sha256(e.subarray(0,64),e.subarray(
 sha256(n.map(e=>e^54),t))}function isHMAC(s,e,t){const n=hmacOf(e,t);return e.length>0&&!n.reduce((e,t,n)=>e|t^s[n],0)}
 async function isSigned(t,e,n){const[s,r,a]=["id","timestamp","signature"].map(e=>t.get(`webhook-${e}`)??"");if(!(
 Math.abs(Date.now()/1e3-+r)<300))return false;const o=(new TextEncoder).encode(`${s}.${r}.${e}`);
-const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const l=bytesOf(c);
-const u=await i?.importKey("raw",l,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d]of a.matchAll(
-/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(u?await i.verify("HMAC",u,f,o):isHMAC(f,l,o))return true}}return false}
+const i=globalThis.crypto?.subtle;for(const[,c]of n.matchAll(/whsec_([\w+/=]+)/g)){const u=bytesOf(c);
+const l=await i?.importKey("raw",u,{name:"HMAC",hash:"SHA-256"},false,["verify"]);for(const[,d]of a.matchAll(
+/v1,([a-z\d+/]{43}=)/gi)){const f=bytesOf(d);if(l?await i.verify("HMAC",l,f,o):isHMAC(f,u,o))return true}}return false}
 const reactionTicks=200;class StepOrder{lastSave=Promise.resolve();turns=[];replayEnd;afterOtherSaves(e){
 const t=this.lastSave.then(e,e);this.lastSave=t;return t}turnOf(n=Infinity){return new Promise(e=>{
 const t=this.turns.findIndex(e=>e.place>n);this.turns.splice(t<0?this.turns.length:t,0,{place:n,resolve:e});if(
@@ -296,18 +310,20 @@ s=tryAttemptsDefault){if(!(s>=1&&Math.floor(s)===s)){this.discard(
 const r=await this.find(t);const a=r??await this.start(t,()=>this.perform(e,t,n,s));await this.order.turnOf(r?.place);
 const o=resultOf(a);return o?.[failureMark]?{failure:o[failureMark]}:{value:o}}async start(e,t){
 await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached
-)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(e,t,n,s){let r;try{r=await n(
-`${this.settings.id}:${segment(e)}`);const a=returnedError(r);if(a)throw a}catch(a){if(s&&this.isFinalFailure(a,s)
-)return this.saveFailure(e,t,a);throw a}if(r?.[failureMark])this.discard(
-`The result of the ${t} has the reserved member '${failureMark}'`);return this.save(e,t,r)}isFinalFailure(e,t){const{
-attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings;if(!this.maySaveFailures||r.signal.aborted
-)return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e))return false;return isDiscard(e)||(
-this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n){const{detail:s,...r}=describe(n);const a=await this.save(
-e,t,{[failureMark]:r});if(this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"};return a}async save(e
-,t,n){const s=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((
-new TextEncoder).encode(JSON.stringify(s)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)
-}const r=await this.order.afterOtherSaves(()=>this.ask("step",t,{name:e,result:s}));this.end.hasSaved=true;if(
-this.hasLostTrack)throw stopped;return r}async waitFor(e,t,n){const s=await this.wait(e,t,n);
+)return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(e,t,n,s){
+const r=s?this.settings.beginTry(e):undefined;let a;try{a=await n(`${this.settings.id}:${segment(e)}`);
+const o=returnedError(a);if(o)throw o}catch(o){if(s&&this.isFinalFailure(o,s))return this.saveFailure(e,t,o,r);throw o}
+r?.succeed();if(a?.[failureMark])this.discard(`The result of the ${t} has the reserved member '${failureMark}'`);
+return this.save(e,t,a)}isFinalFailure(e,t){const{attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings
+if(!this.maySaveFailures||r.signal.aborted)return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e)
+)return false;return isDiscard(e)||(this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n,s){const{detail:r,...a
+}=describe(n);const o=await this.save(e,t,{[failureMark]:a},()=>{const e=isDiscard(n)||isCallerError(n
+)&&!isAccessDenied(n);if(!e)s.fail(n);this.settings.onSavedFailure(n)});if(this.stop?.word==="fail"&&this.stop.error===n
+)this.stop={word:"release"};return o}async save(e,t,n,s){const r=this.orDiscard(
+`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((new TextEncoder).encode(
+JSON.stringify(r)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)}
+const a=await this.order.afterOtherSaves(()=>this.ask("step",t,{name:e,result:r}));this.end.hasSaved=true;s?.();if(
+this.hasLostTrack)throw stopped;return a}async waitFor(e,t,n){const s=await this.wait(e,t,n);
 return s.state==="notified"?{data:resultOf(s)}:null}async waitForAny(e,t,n,s){if(!areEventsOf(e,s)){this.discard(
 `The ${t} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)}
 const r=await this.wait(e,t,n,s);if(r.state!=="notified")return null;if(!r.event)this.discard(
@@ -320,9 +336,9 @@ const n="Upgrade all nodes; in a unit test, use drain.";this.fail(new TribeError
 this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLabel(e.state!=="done",e.name),{...e,
 place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(t.size+this.newCount>stepsMax
 )this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(e,t,n){const{
-id:s,token:r,lease:a,controller:o,insist:i,warn:c}=this.settings;const l=this.hasLostTrack?0:clock()+a;const u=e=>n?.[
-"on"]!==undefined&&needsUpgrade(e);try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},l,{isLasting:u})
-}catch(e){if(u(e)){c("step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute");
+id:s,token:r,lease:a,controller:o,insist:i,warn:c}=this.settings;const u=this.hasLostTrack?0:clock()+a;const l=e=>n?.[
+"on"]!==undefined&&needsUpgrade(e);try{return await i(`/v1/jobs/${segment(s)}/${e}`,n&&{token:r,...n},u,{isLasting:l})
+}catch(e){if(l(e)){c("step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute");
 this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:d,code:f}=Object(e);if(n&&(
 f==="conflict"||[400,413,422].includes(d))){this.discard(`The ${t} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
 n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))o.abort(e);throw stopped}}checkGoesOn(){const{signal:e
@@ -330,20 +346,21 @@ n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))o.abort(e);throw s
 }catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
 );throw n}}const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
 t.timeout??Infinity,"timeout")});
-const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers";const pushLease=15e3;
-const pauseMax=1e4;function workersOver({warn:k,checkOptions:a,standIn:O},{insist:w,askQueue:v}){function kept(e){try{
-const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");
-warnOfLosses(e,k);return{result:JSON.parse(t)}}catch(e){k(`the result of a job is not kept: ${describe(e).message}`);
-return{}}}async function attempt(e,t,n){const{token:s,payload:r,...a}=e;const{lease:o,timeout:i,
-waitsForBreakers:c=false,isWorkerEnding:l=()=>false}=t;const u=new Run({id:e.id,attempt:e.attempt,
-maxAttempts:e.maxAttempts,token:s,lease:o,timeout:i,waitsForBreakers:c,isWorkerEnding:l,endsAfterEachStep:O(
-)?.replay??false,controller:n,insist:w,warn:k});const d=()=>t.handler(payloadOf(e),{...a,signal:n.signal,step:u.step});
-try{const f=await limited(i,n,()=>u.follow(d)).catch(e=>u.timeOut(e));if(f.word==="fail")throw f.error;if(
-f.word!=="complete")return f;const h=returnedError(f.result,t.isFailure);if(h)throw h;return{word:"complete",
-report:t.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){k(
-`the handler of '${e.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:h}}const{name:p,...m}=u.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
-retryIn:"5s"}}}return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
+const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
+const pauseMax=1e4;function workersOver(e,{insist:w,askQueue:k},y){const{warn:O,checkOptions:a,standIn:v,inBackground:g
+}=e;function kept(e){try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error(
+"it has more than 64 KiB");warnOfLosses(e,O);return{result:JSON.parse(t)}}catch(e){O(
+`the result of a job is not kept: ${describe(e).message}`);return{}}}async function attempt(t,n,e){const{token:s,
+payload:r,...a}=t;const{lease:o,timeout:i,waitsForBreakers:c=false,isWorkerEnding:u=()=>false}=n;function callOnError(e
+){const{onError:t}=n;if(t)g((async()=>t(e,{...a}))())}const l=new Run({id:t.id,attempt:t.attempt,
+maxAttempts:t.maxAttempts,token:s,lease:o,timeout:i,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:v(
+)?.replay??false,controller:e,insist:w,warn:O,beginTry:e=>y.beginStep(t.type,e),onSavedFailure:callOnError});const d=(
+)=>n.handler(payloadOf(t),{...a,signal:e.signal,step:l.step});try{const f=await limited(i,e,()=>l.follow(d)).catch(
+e=>l.timeOut(e));if(f.word==="fail")throw f.error;if(f.word!=="complete")return f;const h=returnedError(f.result,
+n.isFailure);if(h)throw h;return{word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){O(
+`the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
+report:{retryIn:"1m"},error:h}}const{name:p,...m}=l.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
+retryIn:"5s"}}}callOnError(h);return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
 async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;
 const a=new AbortController;let o=clock();const i=setInterval(()=>{w(`${r}/extend`,{token:n,lease:spanText(s)},clock(
 )+s/3).then(()=>{o=clock()},e=>{if([404,409].includes(e.status)||clock()>o+s)a.abort()})},s/3);const c=await attempt(e,t
@@ -355,30 +372,30 @@ const e=s.rate||s.concurrency||s.breakerState==="half_open";for(const r of e?["h
 let e=s.counts?.[r]?"":undefined;e!=null;){const a=new URLSearchParams({queue:t,type:n,state:r,limit:"1",...e&&{cursor:e
 }});const o=await w(`/v1/jobs?${a}`,undefined,0);if(o.items.length)return true;e=o.next}}return false}
 async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:o=Infinity}=n;const i=s?Infinity:clock(
-)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:l
-}=c;const u=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[
+)+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:u
+}=c;const l=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[
 h,p,m]=[0,0,false];let w;function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);if(
-e==="release"||e==="wait")w??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!O())p=clock()+Math.min(
+e==="release"||e==="wait")w??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!v())p=clock()+Math.min(
 retryAfterOf(t)??1e3,pauseMax)});f.add(s);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
 p-clock());const y=f.size>0;const g=s?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;let e=[];try{({jobs:e
-}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:u,types:[t],max:Math.min(a-f.size,o-h,1e3),lease:spanText(l),
+}=await k(r,`/v1/queues/${segment(r)}/lease`,{worker:l,types:[t],max:Math.min(a-f.size,o-h,1e3),lease:spanText(u),
 wait:spanText(g)},{wait:g,signal:s}));m=!e.length&&!s&&await isHeldBack(r,t)}catch(e){if(!s&&!h||isNotImitated(e)
-)throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))k(`the worker for '${t}' gets no jobs: ${describe(e
+)throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))O(`the worker for '${t}' gets no jobs: ${describe(e
 ).message}`);await sleep(1e3)}e.forEach(start);const b=!e.length&&!s&&!m;if(b&&!y)break;if(f.size&&(b||f.size>=a)
-)await Promise.race(f)}await Promise.all(f);if(w&&!s)throw w;return d}const e=(e,t,n)=>perform(e,planOf(t,n));return{
-runLeased:e,processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={}
-)=>async e=>{const t=await e.text();const n=[w.key??variable("TRIBE_SIGNING_KEY",true),O()?.signingKey].filter(e=>e
-).join(" ");if(!n)k("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
+)await Promise.race(f)}await Promise.all(f);if(w&&!s)throw w;return d}const t=(e,t,n)=>perform(e,planOf(t,n));return{
+runLeased:t,processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={}
+)=>async e=>{const t=await e.text();const n=[w.key??variable("TRIBE_SIGNING_KEY",true),v()?.signingKey].filter(e=>e
+).join(" ");if(!n)O("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
 )return new Response("Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response(
 "{}");if(!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,
 handler:m[s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const o=new AbortController;
 const i=()=>o.abort(e.signal.reason);if(e.signal?.aborted)i();e.signal?.addEventListener("abort",i);
-const c=await attempt(s,{...r,timeout:a},o);const{word:l,report:u,error:d}=c;e.signal?.removeEventListener("abort",i);
-if(isSignal(d))throw d;if(l==="wait"||l==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202})
-return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(u);
-const p=retryAfterOf(d);return new Response(JSON.stringify(l==="complete"?f:u),{
-status:l==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
-"worker",n,workOptions);const s=new AbortController;O()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>k(
+const c=await attempt(s,{...r,timeout:a},o);const{word:u,report:l,error:d}=c;e.signal?.removeEventListener("abort",i);
+if(isSignal(d))throw d;if(u==="wait"||u==="release"){if(await tell(s,c,pushLease))return new Response("{}",{status:202})
+return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(l);
+const p=retryAfterOf(d);return new Response(JSON.stringify(u==="complete"?f:l),{
+status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
+"worker",n,workOptions);const s=new AbortController;v()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>O(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
 const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
@@ -392,70 +409,82 @@ id:s}},async grant(e,t={}){a("grant",t,"ttl");if(!Array.isArray(e))throw optionE
 e.forEach(checkChannel);const n=t.ttl===undefined?undefined:spanText(inMilliseconds(t.ttl,"ttl"));const{grant:s,
 expiresAt:r}=await i("/v1/grants",{body:JSON.stringify({channels:e,ttl:n})});return{grant:s,expiresAt:r,urls:shuffled(o(
 ))}},async revokeGrants(e){const{id:t}=await i(`${channelPath(e)}/revoke`);return{id:t}}}}const verdictTime=5e3;
-const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};function ownBreaker(r=clock){let a=[];
-let o={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i)i=r()+ownRule.openFor;return{
-allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;a=[]}o={since:o.count?o.since:t,count:e?o.count+1:0};a=[...a,
-{at:t,failed:e}].slice(-ownRule.calls).filter(e=>t-e.at<ownRule.window);const n=a.length===ownRule.calls&&a.filter(
-e=>e.failed).length*2>=a.length;const s=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}
-function ownProbes(){const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){
-const t={until:clock()+e};n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function makeBreaker(u,r,d
-){const{tryToAsk:a,batched:e,checkOptions:f,inBackground:t,warn:n,warnOfError:h}=r;const o=`/v1/breakers/${segment(u)}`;
-let p=ownBreaker();const m=ownProbes();let i={state:"",heardAt:0,deniedUntil:0};let w;let y=0;r.onReset(()=>{
-p=ownBreaker();m.reset();i={state:"",heardAt:0,deniedUntil:0};w=undefined;y=0});function hear(e){if(
+const doubtTime=200;const ownRule={calls:20,window:3e4,inARow:5,openFor:5e3};const refusalsInterval=1e3;
+function ownBreaker(r=clock){let a=[];let o={since:0,count:0};let i=0;return{acquire(){if(r()<i)return{allow:false};if(i
+)i=r()+ownRule.openFor;return{allow:true,isProbe:i>0}},note(e){const t=r();if(!e&&i){i=0;a=[]}o={
+since:o.count?o.since:t,count:e?o.count+1:0};a=[...a,{at:t,failed:e}].slice(-ownRule.calls).filter(
+e=>t-e.at<ownRule.window);const n=a.length===ownRule.calls&&a.filter(e=>e.failed).length*2>=a.length;
+const s=o.count>=ownRule.inARow&&t-o.since>ownRule.window;if(n||s)i=t+ownRule.openFor}}}function ownProbes(){
+const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.until),begin(e){const t={until:clock()+e
+};n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
+onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
+"X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
+r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(h,r,d,f){const{tryToAsk:a,batched:e,
+checkOptions:p,inBackground:t,warn:n,warnOfError:m}=r;const o=`/v1/breakers/${segment(h)}`;let w=ownBreaker();
+const y=ownProbes();const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let g;let b=0;r.onReset(()=>{
+w=ownBreaker();y.reset();i={state:"",heardAt:0,deniedUntil:0};g=undefined;b=0});function hear(e){if(
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:s="5s"}=t;const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,
-heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};w=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
-n==="closed")m.reset();return{...t,isProbe:n==="half_open"}}const g=e(200,async e=>{hear(await a("POST",`${o}/report`,{
+heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};g=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
+n==="closed")y.reset();return{...t,isProbe:n==="half_open"}}const k=e(200,async e=>{hear(await a("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
-await a("POST",`${o}/report`,{body:s,insist:true})}));async function askPermission(){const e=clock();const t=r.standIn(
-)?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(m.letCallsPass()&&(!n||i.state==="half_open"))return{
-allow:true};if(n)return{allow:false};const s=t<(i.heardAt<y+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
-"observe"].includes(i.state))return{allow:true};return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??p.acquire()}
-function watch({token:s,isProbe:a}){const o=performance.now();const i=a?m.begin(w||ownRule.openFor):undefined;
-let c=false;function report(e,t){if(e==="failure"||e==="running")y=clock();const n=spanText(Math.min(performance.now()-o
-,864e5));g({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...c&&{wasRunning:c}})}const l=w&&after(w,()=>{report(
-"running");c=true});return e=>{clearTimeout(l);const t=isBreakerOpen(e?.error);i?.(t);if(t||isSignal(e?.error)){if(a||c
-)report("ignored");return}d.operation(u,!e,performance.now()-o);if(!e){p.note(false);return report("success")}const{
-outcome:n,status:s}=outcomeOf(e);if(n==="failure"||s)p.note(!(e.isMistake??isCallerError(e.error)));
-const r=retryAfterOf(e.error);report(n,{class:describe(e.error).name,status:s,retryAfter:r&&spanText(r)})}}
-function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(`isCallerError threw: ${describe(e).message}`,
-"isCallerError");return undefined}}async function call(e,t,n){f("a breaker",n??{},
-"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(n?.timeout??Infinity,"timeout")
-const r=await askPermission();if(!r.allow){if(t!==undefined)return t;throw new TribeError(
-`The circuit breaker '${u}' is open`,503,"breaker_open")}const a=watch(r);try{const o=new AbortController;
-const i=await limited(s,o,()=>n?e(o.signal):e());const c=returnedError(i,n?.isFailure);a(c&&{error:c,...n?.isFailure&&{
-isMistake:false}});return i}catch(c){const l=classify(c,n);a({error:c,isMistake:l});if(t===undefined||isSignal(c
-)||n?.throwIfTried)throw c;if(n?.throwCallerErrors&&(l??isCallerError(c)))throw c;h(
-`the breaker '${u}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s){const r=new Map;
-function breaker(e){const t=r.get(e)??makeBreaker(e,n,s);r.set(e,t);return t}return{breaker:breaker,
-safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
-const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;const figureMax=1e15;const outgoingOf=e=>[e,
-e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");function metricsOver({tryToAsk:t,batched:e,
-inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
-const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
-const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
-Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
+await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
+async function askPermission(){const e=clock();const t=r.standIn()?Infinity:e-i.heardAt;
+const n=t<verdictTime&&e<i.deniedUntil;if(y.letCallsPass()&&(!n||i.state==="half_open"))return{allow:true};if(n
+)return decideLocally({allow:false});const s=t<(i.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
+"observe"].includes(i.state))return{allow:true};return hear(await a("POST",`${o}/acquire`,{onGivenUp:c})
+)??decideLocally(w.acquire())}function watch({token:s,isProbe:o}){const i=performance.now();const c=o?y.begin(
+g||ownRule.openFor):undefined;let u=false;function report(e,t){if(e==="failure"||e==="running")b=clock();
+const n=spanText(Math.min(performance.now()-i,864e5));k({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...u&&{
+wasRunning:u}})}const l=g&&after(g,()=>{report("running");u=true});return(e,t)=>{clearTimeout(l);const n=isBreakerOpen(
+e?.error);c?.(n);if(n||isSignal(e?.error)){if(o||u)report("ignored");return}d.operation(h,!e&&!t,performance.now()-i);
+if(t)f.maybeReportError(h,t);if(!e){w.note(false);return report("success")}const{outcome:s,status:r}=outcomeOf(e);if(
+s==="failure"||r)w.note(!(e.isMistake??isCallerError(e.error)));const a=retryAfterOf(e.error);report(s,{class:describe(
+e.error).name,status:r,retryAfter:a&&spanText(a)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
+`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n){p(
+"a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
+n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined)return t;
+throw new TribeError(`The circuit breaker '${h}' is open`,503,"breaker_open")}const a=watch(r);try{
+const o=new AbortController;const i=await limited(s,o,()=>n?e(o.signal):e());const c=returnedError(i,n?.isFailure);
+const u=c??unauthorizedResponse(i);const l=statusOf(u)===401&&!classify(u,n);a(c&&{error:c,...n?.isFailure&&{
+isMistake:false}},l?u:undefined);return i}catch(c){const d=classify(c,n);const f=t===undefined||isSignal(c
+)||n?.throwIfTried||n?.throwCallerErrors&&(d??isCallerError(c));const l=!d&&(statusOf(c)===401||statusOf(c)===403&&!f);
+a({error:c,isMistake:d},l?c:undefined);if(f)throw c;m(`the breaker '${h}' gave its fallback`,c);return t}}return{
+call:call}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);
+a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,
+safeDatabaseCall:breaker("database").call}}const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;
+const figureMax=1e15;const hangTime=5e3;function finalStatus(e,t,n,s){const r=t.headersSent===false;if(
+e.complete===false&&(r||e.aborted))return 499;if(n&&!t.headersSent)return 500;if(r)return s>=hangTime?504:499;
+return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");
+function metricsOver({tryToAsk:t,batched:e,inBackground:u,warn:c}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{
+body:`{"events":${e}}`,patience:1e3}));const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),
+864e5)/1e3||0;const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t
+)}'`;if(!(Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
 const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
 );for(const[i]of a.filter(e=>!o.includes(e))){c(
-`${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>u({kind:"request",
-route:d(e),status:r(t),duration:s(n)}),query:e=>u({kind:"query",duration:s(e)}),user:e=>u({kind:"user",id:d(e)}),error(e
-,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)
-}})},operation:(e,t,n)=>u({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
+`${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}l({kind:e,
+name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>l({kind:"request",
+route:d(e),status:r(t),duration:s(n)}),query:e=>l({kind:"query",duration:s(e)}),user:e=>l({kind:"user",id:d(e)}),error(e
+,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);l({kind:"error",class:d(n),message:s,...t&&{route:d(t)
+}})},operation:(e,t,n)=>l({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
 )=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
-,e,s(t),n)};const i=new WeakMap;function countAtClose(t,n,e){const s=performance.now();const r=i.get(t)??{route:n,
-hasThrown:false};r.route=n;if(!i.has(t)){i.set(t,r);const a=new Promise(e=>t.closed?e():t.once("close",e));l(a.then((
-)=>{const e=r.hasThrown&&!t.headersSent?500:t.statusCode;f.request(r.route,e,performance.now()-s)}))}function rethrow(e
-){if(!r.hasThrown)f.error(e,n);r.hasThrown||=!isSignal(e);throw e}try{const o=e();return o instanceof Promise?o.catch(
-rethrow):o}catch(e){return rethrow(e)}}async function countAtReturn([a,o],i,e){const c=performance.now();function count(
+,e,s(t),n)};const o=new WeakMap;function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}
+function maybeReportPassed(e){if(e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,
+n,e){const s=performance.now();const r={route:e,isErrorReported:false};o.set(n,r);const a=new Promise(e=>n.closed?e(
+):n.once("close",e));u(a.then(()=>{const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(
+r.passedError),e);maybeReportPassed(r);f.request(r.route,r.status,e)}));return r}const i=(n,s)=>(...e)=>{const[t]=e;if(
+t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
+,t,n,s){const r=o.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(!isSignal(e))reportOnce(r,
+e,n);throw e}try{const a=s(e.map((e,t)=>t===2&&typeof e==="function"?i(r,e):e));return a instanceof Promise?a.catch(
+rethrow):a}catch(e){return rethrow(e)}}async function countAtReturn([a,o],i,e){const c=performance.now();function count(
 n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(Object(a).url),Object(e));if(s)f.error(s.error,t)
-f.request(t,n,r)};const t=i===undefined&&Object(o).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
+f.request(t,n,r)};const t=i===undefined&&Object(o).params;u((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
 const t=await e();count(Object(t).status??200);return t}catch(e){if(!isSignal(e))count(500,{error:e});const[,n,s
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(e).digest)??[];if(n)count(Number(s??(
-n==="REDIRECT"?307:404)));throw e}}function withMetrics(a,o){return function(...e){const t=()=>a.apply(this,e);
-const n=outgoingOf(e[1]);if(!n)return countAtReturn(e,o,t);const{originalUrl:s,url:r}=Object(e[0]);return countAtClose(n
-,o??routeOf(String(s??r),{}),t)}}return{track:f,withMetrics:withMetrics}}
+n==="REDIRECT"?307:404)));throw e}}function withMetrics(a,o){return function(...t){const e=(e=t)=>a.apply(this,e);
+const n=outgoingOf(t[1]);if(!n)return countAtReturn(t,o,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t
+,n,o??routeOf(String(s??r),{}),e)}}return{track:f,withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,o
 ]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(
@@ -464,12 +493,12 @@ r=n}return s.map(e=>idLike.test(e)?":id":e).join("/")||"/"}function unescaped(e)
 return e}}const adminRoutes={"/api/health":["GET","HEAD"],"/api/admin/metrics":["GET","HEAD"],
 "/api/admin/circuit-breakers":["GET","HEAD","POST"]};const respond=(e,t)=>new Response(
 typeof t==="string"?t:JSON.stringify(t),{status:e,headers:{"Content-Type":"application/json","Cache-Control":"no-store"}
-});const adminOver=({ask:u,warn:d})=>l=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
+});const adminOver=({ask:l,warn:d})=>u=>async e=>{const{pathname:t}=new URL(e.url);const n=Object.keys(adminRoutes
 ).find(e=>t.replace(/\/$/,"").endsWith(e));if(!n)return respond(404,{error:"Not found"});if(!adminRoutes[n].includes(
-e.method))return respond(405,{error:"Method not allowed"});const s=await l(e)===true;if(!s&&n!=="/api/health"
+e.method))return respond(405,{error:"Method not allowed"});const s=await u(e)===true;if(!s&&n!=="/api/health"
 )return respond(403,{error:"For administrators only"});const r=e.method==="POST";if(r&&!e.headers.get("Content-Type"
 )?.startsWith("application/json")){return respond(415,{error:"Send Content-Type: application/json"})}try{
-const a=await u(r?"POST":"GET",n,{patience:3e3,insist:true,...r&&{body:await e.text()}});if([401,403].includes(a.status)
+const a=await l(r?"POST":"GET",n,{patience:3e3,insist:true,...r&&{body:await e.text()}});if([401,403].includes(a.status)
 )throw problemOf(a);if(s)return respond(a.status,a.text);const{status:o,score:i}=JSON.parse(a.text);return respond(
 a.status,{status:i===undefined?"unknown":o,score:i})}catch(e){if(isSignal(e)||isNotImitated(e))throw e;const{message:c
 }=describe(e);d(`${n} cannot be served: ${c}`,n);return respond(503,{status:"unknown",...s&&{error:c}})}};
@@ -556,31 +585,31 @@ const keyIn=(e,t)=>JSON.stringify([e,t]);function shownParts(e){const{type:t,pay
 }=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);return{type:t,payload:payloadOf({payload:n,tags:r}),
 options:{...a,...o?.length&&{tags:o}}}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){
 const{type:o,payload:i,options:c}=shownParts(n);return{id:e,type:o,payload:i,queue:t,options:{...c,...s&&{
-idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:u,waitFor:c}){const o=new Map;const d=new Map
+idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:l,waitFor:c}){const o=new Map;const d=new Map
 const s=new Map;const f=new Map;const a=new Map;function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,t.key));
-return n&&u()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,
+return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,
 e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{job:e,
 until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue,
 e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function add(e,t,n){if(o.size>=imitatedJobsMax)throw notImitated(
-`more than ${imitatedJobsMax} jobs`);const s=u();const r=t.runAt?Date.parse(t.runAt):s+inMilliseconds(t.delay??0,"delay"
+`more than ${imitatedJobsMax} jobs`);const s=l();const r=t.runAt?Date.parse(t.runAt):s+inMilliseconds(t.delay??0,"delay"
 );const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:Math.max(r,s),attempt:0,
 attempts:[],steps:new ImitatedSteps};o.set(a.id,a);takeUniqueKey(a);return a}function enqueueOnce({body:e,headers:t,
-query:n}){const s=JSON.parse(e);checkJob(s,u());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
+query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
 !isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const o=f.get(keyIn(r,
-a));if(o&&u()<o.until){if(o.body===e)return o.answer;throw new Refusal(422,"idempotency_key_reused",
+a));if(o&&l()<o.until){if(o.body===e)return o.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const i=n.get("keyFor");const c=uniqueHolder(r,s);
-const l=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,i?undefined:a).id});f.set(keyIn(r,a),{
-body:e,answer:l,until:u()+inMilliseconds(i??"24h","keyFor")});return l}function countAgainstLimit({queue:t,given:{
-limit:n}}){if(!n)return;const s=u()-inMilliseconds(n.rate?.per??0,"per");const e=(a.get(keyIn(t,n.key))??[]).filter(
+const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,i?undefined:a).id});f.set(keyIn(r,a),{
+body:e,answer:u,until:l()+inMilliseconds(i??"24h","keyFor")});return u}function countAgainstLimit({queue:t,given:{
+limit:n}}){if(!n)return;const s=l()-inMilliseconds(n.rate?.per??0,"per");const e=(a.get(keyIn(t,n.key))??[]).filter(
 e=>e>s);const r=[...o.values()].filter(e=>e.state==="leased"&&e.queue===t&&e.given.limit?.key===n.key);if(e.length>=(
 n.rate?.count??Infinity)||r.length>=(n.concurrency??Infinity)){throw notImitated(
-`a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,u()])}function due(t,n){const s=u();return[
+`a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,l()])}function due(t,n){const s=l();return[
 ...o.values()].filter(e=>e.state==="waiting"&&e.runAt<=s).filter(e=>t.includes(e.given.type)&&e.queue===(n??e.queue)
 ).sort(byTurn)}function lease(e){countAgainstLimit(e);freeUniqueKey(e,"started");e.state="leased";e.keepsPlace=false;
 e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}].slice(-attemptsShownMax);
 return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,queue:e.queue,type:e.given.type,
 payload:e.given.payload??null,tags:e.given.tags??[],attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e
-),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=u(
+),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=l(
 )?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function known(e){const t=o.get(e);if(!t
 )throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){e.state=t;e.keepsPlace=false;
 freeUniqueKey(e,"started","finished");const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];
@@ -588,8 +617,8 @@ if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.
 payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function heldWith(e,t){const n=known(t);if(
 n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
 body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=u()+t}
-const i=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const l=()=>new Refusal(409,"conflict",
+error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=l()+t}
+const i=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const u=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
 body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;const i=await c(()=>{const e=due(r
 ,n).slice(0,a).map(lease);return e.length?e:undefined},inMilliseconds(o,"wait"),t);return answerWith(200,{jobs:i??[]})},
@@ -601,35 +630,35 @@ e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);e.keepsPlace=n===0&
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
 token:n,name:s,result:r}=JSON.parse(e);const a=heldWith(n,t);const{step:o,isNew:i}=a.steps.save(s,r);if(i){a.attempt=1;
 a.attempts.at(-1).number=1;a.savedWith=n}return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,
-name:s,delay:r,runAt:a,on:o}=JSON.parse(e);const i=heldWith(n,t);const c=i.steps.wait(s,a?Date.parse(a):u(
-)+inMilliseconds(r,"delay"),u(),o);if(c.state==="waiting"){i.attempts.at(-1).outcome="released";Object.assign(i,{
+name:s,delay:r,runAt:a,on:o}=JSON.parse(e);const i=heldWith(n,t);const c=i.steps.wait(s,a?Date.parse(a):l(
+)+inMilliseconds(r,"delay"),l(),o);if(c.state==="waiting"){i.attempts.at(-1).outcome="released";Object.assign(i,{
 state:"waiting",runAt:c.until,attempt:i.attempt-1})}return answerWith(200,c)},"POST /v1/jobs/*/notify"({body:e},t){
-const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o}=n.steps.notify(s,r,u(),["completed",
+const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o}=n.steps.notify(s,r,l(),["completed",
 "cancelled"].includes(n.state));if(o&&i(n))putBack(n,0);return answerWith(200,a)},"GET /v1/jobs"({query:n}){const e=[
 ...o.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(n.get("queue")??e));return answerWith(
 200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get(
 "wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);
 if(e.has("wait")&&["waiting","leased"].includes(n.state))throw notImitated("waiting for a job to end");
 return answerWith(200,{...r(n),state:stateOf(n),result:n.result,attempts:n.attempts})},"POST /v1/jobs/*/cancel"(e,t){
-const n=known(t);if(n.state==="completed"||n.state==="dead")throw l();if(n.state==="leased")n.attempts.at(-1
+const n=known(t);if(n.state==="completed"||n.state==="dead")throw u();if(n.state==="leased")n.attempts.at(-1
 ).outcome="cancelled";end(n,"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"(e,t){const n=known(t);if(
-n.state==="leased")throw l();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;n.result=undefined;
+n.state==="leased")throw u();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;n.result=undefined;
 takeUniqueKey(n)}putBack(n,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,
-timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,u());const{type:i,payload:c,options:l}=shownParts(o);
-d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...l,...a&&{misfire:a}}});return answerWith(
+timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u}=shownParts(o);
+d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(
 200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
 ...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
 return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
 const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
-const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const l=new Map;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
 function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
 s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
-`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=l.get(r);if(a&&i(
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&i(
 )<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
-return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});l.set(r,{id:o,body:e,until:i(
+return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:o,body:e,until:i(
 )+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
 "POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
 t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
@@ -651,8 +680,8 @@ return answerWith(204)}}}}function imitatedNode(){const d=testClock();const e=im
 "POST /v1/metrics/events":()=>answerWith(202)}).map(([e,t])=>({pattern:new RegExp(`^${e.replace(/\*/g,"([^/]*)")}$`),
 route:t}));return{jobs:e,channels:t,advance:d.advance,end:d.end,setBreaker:n.setBreaker,async answer(e,t,{body:n="",
 headers:s={},signal:r}){const[a,o=""]=t.split("?");const i=`${e} ${a}`;const c=f.find(({pattern:e})=>e.test(i));if(!c
-)throw notImitated(i);const l=new URLSearchParams(o.replace(/,/g,"&tags="));try{const u=c.pattern.exec(i).slice(1).map(
-decodeURIComponent);return await c.route({query:l,headers:s,body:n,signal:r},...u)}catch(e){if(e instanceof Refusal
+)throw notImitated(i);const u=new URLSearchParams(o.replace(/,/g,"&tags="));try{const l=c.pattern.exec(i).slice(1).map(
+decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...l)}catch(e){if(e instanceof Refusal
 )return e.answer;throw e}finally{d.wake()}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){
 const{queue:n,priority:s,maxAttempts:r}=jobDefaults;const[a,o]=[nextSerial(),Math.floor(Date.now()/1e3)];
 const i=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],...e});
@@ -661,10 +690,10 @@ headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`$
 function testTribeOver(i,c,e){const n=utf8Of(randomName());let t=imitatedNode();const s={answer:(...e)=>t.answer(...e),
 signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true};function inUse(){if(i.standIn()===s)return t;
 throw new TribeError("This test has restored the client. Call useTestTribe() again.",0,"restored")}async function drain(
-t,n={}){i.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers");const s={completed:[],failed:[]};for(
-let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,error:o
-}=await c(r.leased,t[r.leased.type],n);if(isSignal(o))throw o;if(a==="complete")s.completed.push(r.shown);if(a==="fail"
-)s.failed.push({...r.shown,error:o,isDead:r.isDead()})}throw new TribeError(
+t,n={}){i.checkOptions("drain",n,"timeout isFailure keepResult waitsForBreakers onError");const s={completed:[],failed:[
+]};for(let e=0;e<drainAttemptsMax;e++){const r=inUse().jobs.leaseNext(Object.keys(t));if(!r)return s;const{word:a,
+error:o}=await c(r.leased,t[r.leased.type],n);if(isSignal(o))throw o;if(a==="complete")s.completed.push(r.shown);if(
+a==="fail")s.failed.push({...r.shown,error:o,isDead:r.isDead()})}throw new TribeError(
 `drain gives up after ${drainAttemptsMax} attempts. Do jobs enqueue each other?`,0,"endless_drain")}function restore(){
 if(i.standIn()!==s)return;for(const e of s.workers)e.abort();t.end();i.reset(undefined)}restoreCurrent?.();
 restoreCurrent=restore;i.reset(s);return{get jobs(){return inUse().jobs.waiting()},get schedules(){return inUse(
@@ -673,15 +702,15 @@ get revocations(){return[...inUse().channels.revocations]},drain:drain,restore:r
 const t=inMilliseconds(e,"advance");if(t<0||t===Infinity)throw optionError(`advance: the clock cannot move by ${e}`);
 inUse().advance(t)},breaker:e=>({open:()=>inUse().setBreaker(e,true),close:()=>inUse().setBreaker(e,false)}),request:(e,
 t)=>pushedRequest(jobOf(e,t??null,{},i.warn),n),reset(){inUse().end();t=imitatedNode();i.reset(s)}}}function assemble(e
-){const t=connect(e);const n=metricsOver(t);const s=jobRequestsOver(t);const{runLeased:r,...a}=workersOver(t,s);
-const o={...cacheOver(t),...jobsOver(t,s),...a,...channelsOver(t),...breakersOver(t,n.track),...n,
-adminHandler:adminOver(t)};return{tribe:o,connection:t,runLeased:r}}export function createTribe(e={}){return assemble(e
-).tribe}const standardParts=assemble({});const standard=standardParts.tribe;export function useTestTribe(e={}){
-return testTribeOver(standardParts.connection,standardParts.runLeased,e)}
-export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
-export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
-export const processQueue=standard.processQueue;export const worker=standard.worker;
-export const receive=standard.receive;export const schedule=standard.schedule;
+){const t=connect(e);const n=metricsOver(t);const s=hiddenWorkOver(t,n.track);const r=jobRequestsOver(t);const{
+runLeased:a,...o}=workersOver(t,r,s);const i={...cacheOver(t,s),...jobsOver(t,r),...o,...channelsOver(t),
+...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t)};return{tribe:i,connection:t,runLeased:a}}
+export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
+const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
+standardParts.runLeased,e)}export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;
+export const set=standard.set;export const del=standard.del;export const invalidate=standard.invalidate;
+export const enqueue=standard.enqueue;export const processQueue=standard.processQueue;
+export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;
 export const cancelJob=standard.cancelJob;export const retryJob=standard.retryJob;
 export const notifyJob=standard.notifyJob;export const publish=standard.publish;export const grant=standard.grant;

@@ -88,9 +88,14 @@ export interface WorkOptions {
   keepResult?: boolean
   /** A job that meets an open breaker waits 5 s and spends no attempt. Default: it fails. */
   waitsForBreakers?: boolean
+  /**
+   * Called for each failed attempt, and for each failure that `step.try` saves. The job does not wait for it, and is
+   * not affected if it throws.
+   */
+  onError?: (error: any, job: Omit<Job, 'signal' | 'step'>) => unknown
 }
 
-export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult'> {
+export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
   /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
   key?: string
 }
@@ -146,7 +151,8 @@ export interface Steps {
   run<Result>(name: string, work: (key: string) => Result | PromiseLike<Result>): Promise<Result>
   /**
    * Like `run`, but returns a `failure` once `work` throws a `Discard` or fails the last of its `attempts` (default: 3,
-   * at most the job's). That outcome is saved, so every run takes the same branch. It raises no alert.
+   * at most the job's). That outcome is saved, so every run takes the same branch. A step that fails for every job
+   * raises the alert `only-failing`.
    *
    * @example if ((await step.try('confirm', confirm)).failure) await step.run('refund', refund)
    */
@@ -405,7 +411,7 @@ export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 
   timeZone: string
 }
 
-export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers'>
+export type DrainOptions = Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'waitsForBreakers' | 'onError'>
 
 /** The attempts of one `drain`, in order. `isDead`: the job is not tried again. */
 export interface Drained {
@@ -684,6 +690,9 @@ function isCallerError(error: unknown): boolean {
   return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error) || isUnanswered(error)
 }
 
+/** A caller's error that every call may get, as after a key was revoked. */
+const isAccessDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0)
+
 /** A call that failed. `isMistake`: the application's own rule says whether the caller is at fault. */
 interface Failure {
   error: unknown
@@ -705,9 +714,12 @@ function retryAfterOf(error: any): number | undefined {
   return seconds > 0 ? Math.min(seconds, 86_400) * 1000 : undefined
 }
 
+const looksLikeResponse = (result: any): boolean =>
+  typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+
 /** The error that a returned value stands for; undefined if it is a success. */
 function returnedError(result: any, isFailure?: (result: any) => boolean): Error | undefined {
-  const isResponse = typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
+  const isResponse = looksLikeResponse(result)
   // Supabase's auth has `data: { user: null, session: null }`.
   const isRefusal = !isResponse && result?.error && 'data' in result
     && (result.data === null || typeof result.data === 'object' && !Array.isArray(result.data)
@@ -721,6 +733,10 @@ function returnedError(result: any, isFailure?: (result: any) => boolean): Error
     status: statusOf(result?.error) ?? statusOf(result), code: result?.error?.code,
   })
 }
+
+/** The error for a returned `Response` with 401, which is otherwise no failure. */
+const unauthorizedResponse = (result: any): Error | undefined =>
+  looksLikeResponse(result) && result.status === 401 ? returnedError(result, () => true) : undefined
 
 /** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
 function joinedWithin(length: number, texts: string[]): string {
@@ -1305,6 +1321,75 @@ const utf8Of = (text: string): Uint8Array => new TextEncoder().encode(text)
 
 const base64Of = (bytes: Uint8Array): string => btoa(Array.from(bytes, byte => String.fromCharCode(byte)).join(''))
 
+// ---- Work whose errors the application may never see ----
+//
+// A fallback, a stale value and `step.try` all hide errors. For the alert `only-failing`, an operation fails by an error
+// event under its name, which has to follow the operation's own event. The outcome `failure` alone does not count,
+// because a declined card has it too.
+
+/** Nodes count failures that are 15 s apart. More errors would add nothing, and would fire the alert `errors`. */
+const hiddenErrorInterval = 17_000
+/** Names of refreshes and steps together. Each takes series on the nodes. */
+const hiddenNamesMax = 50
+/** Keys that begin with random letters must leave some names for steps. */
+const refreshNamesMax = 40
+
+/** One call that has begun. It is reported only if one of these is called. */
+interface HiddenCall {
+  succeed(): void
+  fail(error: unknown): void
+}
+
+type HiddenWork = ReturnType<typeof hiddenWorkOver>
+
+function hiddenWorkOver({ hasNodes, onReset, warn }: Connection, track: Tracker) {
+  const names = new Set<string>()
+  const lastErrorTimes = new Map<string, number>()
+  onReset(() => {
+    names.clear()
+    lastErrorTimes.clear()
+  })
+
+  function admit(name: string, namesMax: number): boolean {
+    // A cache without nodes, as in development, leaves no timer behind.
+    if (!hasNodes()) return false
+    if (names.size < namesMax) names.add(name)
+    if (names.has(name)) return true
+    warn(`'${name}' raises no alerts: this process has too many names of refreshes and steps`, `names ${namesMax}`)
+    return false
+  }
+
+  /** For an operation whose failure has just been tracked. */
+  function maybeReportError(name: string, error: unknown): void {
+    if (clock() - (lastErrorTimes.get(name) ?? -Infinity) < hiddenErrorInterval) return
+    lastErrorTimes.set(name, clock())
+    track.error(error, name)
+  }
+
+  function begin(fullName: string, namesMax: number): HiddenCall {
+    const name = shortened(fullName, 80).trim()
+    const began = performance.now()
+
+    return {
+      succeed() {
+        if (admit(name, namesMax)) track.operation(name, true, performance.now() - began)
+      },
+
+      fail(error) {
+        if (isSignal(error) || isBreakerOpen(error) || !admit(name, namesMax)) return
+        track.operation(name, false, performance.now() - began)
+        maybeReportError(name, error)
+      },
+    }
+  }
+
+  return {
+    maybeReportError,
+    beginLoad: (key: string) => begin(`refresh ${/^[a-z]*/i.exec(key)![0]}`, refreshNamesMax),
+    beginStep: (type: string, name: string) => begin(`step ${type} ${name.split(/[\d:/]/, 1)[0]}`, hiddenNamesMax),
+  }
+}
+
 // ---- Reading several keys in one request ----
 
 /** Keys in one batch. A node takes 1,000, but all of them wait for the slowest. */
@@ -1426,7 +1511,7 @@ interface Storing {
 /** Gives every caller a copy of its own: a miss and a hit return the same, and nobody changes another's value. */
 type Found = Promise<() => unknown>
 
-function cacheOver(connection: Connection) {
+function cacheOver(connection: Connection, hidden: HiddenWork) {
   const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
@@ -1522,7 +1607,7 @@ function cacheOver(connection: Connection) {
   }
 
   /** Replaces a stale value. If the load finds that the thing is gone, deletes it; after a failure it stays. */
-  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+  async function replace(key: string, load: () => unknown, storing: Storing, lease: string) {
     try {
       const value = (await loadAndStore(key, load, storing, lease))()
       const error = returnedError(value)
@@ -1533,6 +1618,26 @@ function cacheOver(connection: Connection) {
     }
     forget(key)
     await tryToAsk('DELETE', `/v1/cache/${segment(key)}`, { patience: 1000 })
+  }
+
+  /** Callers have got the stale value, so none of them sees an error. */
+  async function refresh(key: string, load: () => unknown, storing: Storing, lease: string) {
+    const call = hidden.beginLoad(key)
+    try {
+      await replace(key, load, storing, lease)
+      call.succeed()
+    } catch (error) {
+      call.fail(error)
+      throw error
+    }
+  }
+
+  /** The caller sees a failure. A success is reported, as it ends the alert for failed refreshes. */
+  async function loadInForeground(key: string, load: () => unknown): Promise<unknown> {
+    const call = hidden.beginLoad(key)
+    const value = await load()
+    if (!returnedError(value)) call.succeed()
+    return value
   }
 
   async function findOrLoad(key: string, load: () => unknown, storing: Storing): Found {
@@ -1564,7 +1669,8 @@ function cacheOver(connection: Connection) {
       return () => decode(text)
     }
     const text = answer ? undefined : recall(key)
-    return text === undefined ? loadAndStore(key, load, storing, lease) : () => decode(text)
+    if (text !== undefined) return () => decode(text)
+    return loadAndStore(key, () => loadInForeground(key, load), storing, lease)
   }
 
   /** Joins the load that this process has under way. If that takes too long, callers share one more. */
@@ -2054,6 +2160,9 @@ interface RunSettings extends RunLimits {
   controller: AbortController
   insist: JobRequests['insist']
   warn(text: string): void
+  /** Called when the function of a `step.try` starts. */
+  beginTry(name: string): HiddenCall
+  onSavedFailure(error: unknown): void
 }
 
 const tryAttemptsDefault = 3
@@ -2219,15 +2328,17 @@ class Run {
   }
 
   private async perform(name: string, label: string, work: StepWork, attempts?: number): Promise<StoredStep> {
+    const call = attempts ? this.settings.beginTry(name) : undefined
     let value: any
     try {
       value = await work(`${this.settings.id}:${segment(name)}`)
       const error = returnedError(value)
       if (error) throw error
     } catch (error) {
-      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error)
+      if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error, call!)
       throw error
     }
+    call?.succeed()
 
     if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)
     return this.save(name, label, value)
@@ -2241,15 +2352,20 @@ class Run {
     return isDiscard(error) || (this.end.hasSaved ? 1 : attempt) >= Math.min(attempts, maxAttempts)
   }
 
-  private async saveFailure(name: string, label: string, error: unknown): Promise<StoredStep> {
+  private async saveFailure(name: string, label: string, error: unknown, call: HiddenCall): Promise<StoredStep> {
     const { detail, ...failure } = describe(error)
-    const step = await this.save(name, label, { [failureMark]: failure })
+    const step = await this.save(name, label, { [failureMark]: failure }, () => {
+      const concernsOneJob = isDiscard(error) || isCallerError(error) && !isAccessDenied(error)
+      if (!concernsOneJob) call.fail(error)
+      this.settings.onSavedFailure(error)
+    })
     // If the error came from a nested step, it has stopped this run. It is handled now, so a new run goes on.
     if (this.stop?.word === 'fail' && this.stop.error === error) this.stop = { word: 'release' }
     return step
   }
 
-  private async save(name: string, label: string, value: unknown): Promise<StoredStep> {
+  /** `onSaved` is called even if the run then stops. */
+  private async save(name: string, label: string, value: unknown, onSaved?: () => void): Promise<StoredStep> {
     const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
     if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
       this.discard(`The result of the ${label} has more than 64 KiB`)
@@ -2257,6 +2373,7 @@ class Run {
 
     const step = await this.order.afterOtherSaves(() => this.ask('step', label, { name, result }))
     this.end.hasSaved = true
+    onSaved?.()
     // The next run may find another result ahead of this one.
     if (this.hasLostTrack) throw stopped
     return step
@@ -2387,13 +2504,15 @@ const planOf = (handler: Handler<never>, options: ProcessOptions): Plan => ({
   lease: inMilliseconds(options.lease ?? '30s', 'lease'), timeout: inMilliseconds(options.timeout ?? Infinity, 'timeout'),
 })
 
-const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers'
+const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsForBreakers onError'
 /** How long the lease of a pushed job lasts. The node extends it. */
 const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
 
-function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
+function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
+  const { warn, checkOptions, standIn, inBackground } = connection
+
   /** A result that cannot be kept is no reason to do the job again. */
   function kept(value: unknown): object {
     try {
@@ -2410,9 +2529,16 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
   async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
+
+    function callOnError(error: unknown): void {
+      const { onError } = plan
+      if (onError) inBackground((async () => onError(error, { ...details }))())
+    }
+
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+      beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
     const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
     try {
@@ -2432,6 +2558,7 @@ function workersOver({ warn, checkOptions, standIn }: Connection, { insist, askQ
       if (isBreakerOpen(error) && waitsForBreakers) {
         return { word: 'release', report: { retryIn: '5s' } }
       }
+      callOnError(error)
       return { word: 'fail', report: { error: { class: name, ...words }, ...isDiscard(error) && { retry: false } }, error }
     }
   }
@@ -2649,6 +2776,8 @@ const verdictTime = 5000
 const doubtTime = 200
 /** When no node answers, a process decides by its own calls, with the nodes' default settings. */
 const ownRule = { calls: 20, window: 30_000, inARow: 5, openFor: 5000 }
+/** Refusals that no node has seen are reported this often. */
+const refusalsInterval = 1000
 
 interface Permission {
   allow: boolean
@@ -2714,11 +2843,36 @@ function ownProbes() {
   }
 }
 
-function makeBreaker(name: string, connection: Connection, track: Tracker): Breaker {
+/** Returns a function that counts a call which this process has refused by itself. */
+function refusalCounter(path: string, { tryToAsk, batched, onReset }: Connection): () => void {
+  let count = 0
+  let queuedAt = 0
+  onReset(() => { count = 0 })
+
+  const queueReport = batched(refusalsInterval, async () => {
+    if (!count) return
+    // Nodes of 0.5.0 ignore the header, but would refuse a new member of the body.
+    const headers = { 'X-Tribe-Refused': `${count}` }
+    count = 0
+    // The answer is discarded. As a verdict it would change when this process next asks for permission.
+    await tryToAsk('POST', `${path}/report`, { body: '{"reports":[]}', headers })
+  })
+
+  return () => {
+    count++
+    // One report carries the whole count, unless the platform has dropped its timer.
+    if (count > 1 && clock() < queuedAt + refusalsInterval) return
+    queuedAt = clock()
+    queueReport({})
+  }
+}
+
+function makeBreaker(name: string, connection: Connection, track: Tracker, hidden: HiddenWork): Breaker {
   const { tryToAsk, batched, checkOptions, inBackground, warn, warnOfError } = connection
   const path = `/v1/breakers/${segment(name)}`
   let own = ownBreaker()
   const probes = ownProbes()
+  const countRefusal = refusalCounter(path, connection)
   let verdict = { state: '', heardAt: 0, deniedUntil: 0 }
   /** Milliseconds; undefined: the node takes no reports of running calls. */
   let slowAfter: number | undefined
@@ -2755,6 +2909,12 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     await tryToAsk('POST', `${path}/report`, { body, insist: true })
   }))
 
+  /** A node counts only the refusals that it gives itself. */
+  function decideLocally(permission: Permission): Permission {
+    if (!permission.allow) countRefusal()
+    return permission
+  }
+
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
@@ -2762,10 +2922,10 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
     const age = connection.standIn() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
-    if (isDenied) return { allow: false }
+    if (isDenied) return decideLocally({ allow: false })
     const isTrusted = age < (verdict.heardAt < failedAt + 1000 ? doubtTime : verdictTime)
     if (isTrusted && ['closed', 'disabled', 'observe'].includes(verdict.state)) return { allow: true }
-    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? own.acquire()
+    return hear(await tryToAsk('POST', `${path}/acquire`, { onGivenUp })) ?? decideLocally(own.acquire())
   }
 
   /** Reports one call: once it is slow, and when it ends. */
@@ -2785,7 +2945,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       wasRunning = true
     })
 
-    return (failure?: Failure) => {
+    // `accessError`: the service has rejected the credentials. That opens no breaker, so it is reported as an error.
+    return (failure: Failure | undefined, accessError: unknown) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -2793,7 +2954,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
         if (isProbe || wasRunning) report('ignored')
         return
       }
-      track.operation(name, !failure, performance.now() - began)
+      track.operation(name, !failure && !accessError, performance.now() - began)
+      if (accessError) hidden.maybeReportError(name, accessError)
       if (!failure) {
         own.note(false)
         return report('success')
@@ -2829,13 +2991,18 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      finish(error && { error, ...options?.isFailure && { isMistake: false } })
+      const rejection = error ?? unauthorizedResponse(result)
+      const lacksAccess = statusOf(rejection) === 401 && !classify(rejection, options)
+      finish(error && { error, ...options?.isFailure && { isMistake: false } }, lacksAccess ? rejection : undefined)
       return result
     } catch (error) {
       const isMistake = classify(error, options)
-      finish({ error, isMistake })
-      if (fallback === undefined || isSignal(error) || options?.throwIfTried) throw error
-      if (options?.throwCallerErrors && (isMistake ?? isCallerError(error))) throw error
+      const isThrown = fallback === undefined || isSignal(error) || options?.throwIfTried
+        || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
+      const lacksAccess = !isMistake && (statusOf(error) === 401 || statusOf(error) === 403 && !isThrown)
+      finish({ error, isMistake }, lacksAccess ? error : undefined)
+
+      if (isThrown) throw error
       warnOfError(`the breaker '${name}' gave its fallback`, error)
       return fallback
     }
@@ -2844,11 +3011,11 @@ function makeBreaker(name: string, connection: Connection, track: Tracker): Brea
   return { call } as Breaker
 }
 
-function breakersOver(connection: Connection, track: Tracker) {
+function breakersOver(connection: Connection, track: Tracker, hidden: HiddenWork) {
   const breakers = new Map<string, Breaker>()
 
   function breaker(name: string): Breaker {
-    const known = breakers.get(name) ?? makeBreaker(name, connection, track)
+    const known = breakers.get(name) ?? makeBreaker(name, connection, track, hidden)
     breakers.set(name, known)
     return known
   }
@@ -2867,6 +3034,14 @@ function breakersOver(connection: Connection, track: Tracker) {
 const labelsMax = 10
 const labelName = /^(?!__|metric$)[a-zA-Z_]\w{0,63}$/
 const figureMax = 1e15
+/** A visitor who leaves without an answer after this many milliseconds has met a handler that hangs. */
+const hangTime = 5000
+
+/** The request of Node.js. `complete`: its whole body has arrived. */
+interface Incoming {
+  complete?: boolean
+  aborted?: boolean
+}
 
 /** The response of Node.js, through which a handler of Express or Fastify answers. */
 interface Outgoing {
@@ -2874,6 +3049,26 @@ interface Outgoing {
   headersSent?: boolean
   closed?: boolean
   once(event: 'close', listener: () => void): unknown
+}
+
+interface WatchedRequest {
+  route: string
+  isErrorReported: boolean
+  /** The latest error that a handler gave to `next`. */
+  passedError?: unknown
+  /** Set once the response has closed. */
+  status?: number
+}
+
+/** The status to count for a closed response. 499 is nginx's status for a visitor who has left. */
+function finalStatus(incoming: Incoming, outgoing: Outgoing, hasError: boolean, milliseconds: number): number {
+  // A response that was never sent still has the status 200.
+  const isUnsent = outgoing.headersSent === false
+  // An error handler may have answered a broken upload, but nobody got that answer.
+  if (incoming.complete === false && (isUnsent || incoming.aborted)) return 499
+  if (hasError && !outgoing.headersSent) return 500
+  if (isUnsent) return milliseconds >= hangTime ? 504 : 499
+  return outgoing.statusCode
 }
 
 const outgoingOf = (argument: any): Outgoing | undefined =>
@@ -2921,34 +3116,58 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   }
 
   /** Responses that will be counted. A request may pass through several wrapped handlers, and the last names it. */
-  const watched = new WeakMap<Outgoing, { route: string; hasThrown: boolean }>()
+  const watched = new WeakMap<Outgoing, WatchedRequest>()
+
+  function reportOnce(request: WatchedRequest, error: unknown, route: string): void {
+    if (!request.isErrorReported) track.error(error, route)
+    request.isErrorReported = true
+  }
+
+  /** Applications also pass a 404 to `next`, so only the final status tells whether an error is a failure. */
+  function maybeReportPassed(request: WatchedRequest): void {
+    if (request.passedError && (request.status ?? 0) >= 500) reportOnce(request, request.passedError, request.route)
+  }
+
+  function watch(incoming: Incoming, outgoing: Outgoing, route: string): WatchedRequest {
+    const began = performance.now()
+    const request: WatchedRequest = { route, isErrorReported: false }
+    watched.set(outgoing, request)
+
+    const closed = new Promise<void>(resolve => outgoing.closed ? resolve() : outgoing.once('close', resolve))
+    inBackground(closed.then(() => {
+      const took = performance.now() - began
+      request.status = finalStatus(incoming, outgoing, request.isErrorReported || Boolean(request.passedError), took)
+      maybeReportPassed(request)
+      track.request(request.route, request.status, took)
+    }))
+    return request
+  }
+
+  /** Wraps the `next` of Express, which takes an error or one of two words for routing. */
+  const watchNext = (request: WatchedRequest, next: Function) => (...all: unknown[]): unknown => {
+    const [error] = all
+    if (error && error !== 'route' && error !== 'router' && !isSignal(error)) {
+      request.passedError = error
+      maybeReportPassed(request)
+    }
+    return next(...all)
+  }
 
   /**
    * Such a handler may answer after it has returned, or leave the answer to an error handler. A plain one must stay
    * plain: Express 4 does not catch a rejected promise, and Fastify answers as soon as a promise resolves.
    */
-  function countAtClose(outgoing: Outgoing, route: string, run: () => unknown): unknown {
-    const began = performance.now()
-    const request = watched.get(outgoing) ?? { route, hasThrown: false }
+  function countAtClose(all: any[], outgoing: Outgoing, route: string, run: (all: unknown[]) => unknown): unknown {
+    const request = watched.get(outgoing) ?? watch(Object(all[0]?.raw ?? all[0]), outgoing, route)
     request.route = route
-    if (!watched.has(outgoing)) {
-      watched.set(outgoing, request)
-      const closed = new Promise<void>(resolve => outgoing.closed ? resolve() : outgoing.once('close', resolve))
-      inBackground(closed.then(() => {
-        // A response that was never sent still has the status 200.
-        const status = request.hasThrown && !outgoing.headersSent ? 500 : outgoing.statusCode
-        track.request(request.route, status, performance.now() - began)
-      }))
-    }
 
     function rethrow(error: unknown): never {
-      if (!request.hasThrown) track.error(error, route)
-      request.hasThrown ||= !isSignal(error)
+      if (!isSignal(error)) reportOnce(request, error, route)
       throw error
     }
 
     try {
-      const result = run()
+      const result = run(all.map((each, index) => index === 2 && typeof each === 'function' ? watchNext(request, each) : each))
       // Fastify's reply has a `then` too, and must be returned as it is.
       return result instanceof Promise ? result.catch(rethrow) : result
     } catch (error) {
@@ -2987,13 +3206,13 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
 
   function withMetrics(handler: (...all: unknown[]) => unknown, route?: string) {
     return function (this: unknown, ...all: unknown[]) {
-      const run = () => handler.apply(this, all)
+      const run = (given = all) => handler.apply(this, given)
       const outgoing = outgoingOf(all[1])
       if (!outgoing) return countAtReturn(all, route, run)
 
       // Express cuts the path of a router off `url`.
       const { originalUrl, url } = Object(all[0])
-      return countAtClose(outgoing, route ?? routeOf(String(originalUrl ?? url), {}), run)
+      return countAtClose(all, outgoing, route ?? routeOf(String(originalUrl ?? url), {}), run)
     }
   }
 
@@ -3968,7 +4187,7 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
   }
 
   async function drain(handlers: Record<string, Handler<any>>, options: DrainOptions = {}): Promise<Drained> {
-    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers')
+    connection.checkOptions('drain', options, 'timeout isFailure keepResult waitsForBreakers onError')
     const drained: Drained = { completed: [], failed: [] }
     for (let attempts = 0; attempts < drainAttemptsMax; attempts++) {
       const next = inUse().jobs.leaseNext(Object.keys(handlers))
@@ -4024,11 +4243,12 @@ function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions
 function assemble(settings: Settings): { tribe: Tribe; connection: Connection; runLeased: RunLeased } {
   const connection = connect(settings)
   const metrics = metricsOver(connection)
+  const hidden = hiddenWorkOver(connection, metrics.track)
   const requests = jobRequestsOver(connection)
-  const { runLeased, ...workers } = workersOver(connection, requests)
+  const { runLeased, ...workers } = workersOver(connection, requests, hidden)
   const tribe = {
-    ...cacheOver(connection), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
-    ...breakersOver(connection, metrics.track), ...metrics, adminHandler: adminOver(connection),
+    ...cacheOver(connection, hidden), ...jobsOver(connection, requests), ...workers, ...channelsOver(connection),
+    ...breakersOver(connection, metrics.track, hidden), ...metrics, adminHandler: adminOver(connection),
   }
   return { tribe, connection, runLeased }
 }
