@@ -246,10 +246,13 @@ misfire:i,...c}=r;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,d)};const
 )+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:l}},
 unschedule:async(e,t={})=>await a(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){
 const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
-return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,retryJob:async e=>await o(e,
-"/retry",{})!==null,async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,d)};if(typeof e==="string"
-)return e!==""&&notify(e,s);if(!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");r(
-"notifyJob",e,"tag queue");return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
+return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,async retryJob(e){
+const t=e?await o(e,""):null;if(!t||t.state==="leased")return false;if(t.state==="ready"||t.state==="held")return true;
+const n={if:{state:t.state,at:t.runAt??t.finishedAt}};return h(`/v1/jobs/${segment(e)}/retry`,n,clock()+restartTime
+).then(()=>true,e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return e.status===409;throw e})},
+async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,d)};if(typeof e==="string")return e!==""&&notify(e,s);if(
+!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");r("notifyJob",e,"tag queue");
+return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
 const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);
 l.setUint32(s.length-8,n/2**29);l.setUint32(s.length-4,n*8);const r=[];for(let t=2;r.length<64;t++)if(r.every(e=>t%e)
@@ -288,11 +291,13 @@ const needsUpgrade=e=>e?.code==="upgrade_pending"||e?.status===422&&e.message.in
 step={run:(t,n)=>this.begin(false,t,e=>this.runStep(t,e,n)),try:(t,n,s)=>this.begin(false,t,e=>this.tryStep(t,e,n,
 s?.attempts)),sleep:(t,n)=>this.begin(true,t,async e=>{await this.wait(t,e,n)}),waitFor:(t,n)=>this.begin(true,t,
 e=>this.waitFor(t,e,n)),waitForAny:(t,n,s)=>this.begin(true,t,e=>this.waitForAny(t,e,s,n))};settings;order=new StepOrder
-end;stored;newCount=0;usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;stop;
-noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){this.settings=e;this.end=new RunEnd(e)
-}async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e)});const n=await Promise.race([t,this.stalled]);while(
-this.open.size){const s=Promise.allSettled(this.open.keys());if(!await Promise.race([s,this.stalled.then(()=>within(
-graceTime,s,()=>undefined))]))break}return this.stop??={word:"complete",result:n}}timeOut(e){const[t,...n
+end;stored;newCount=0;usedLabels=new Set;open=new Map;sources=new Map;maySaveFailures=true;hasLostTrack=false;
+wasSignalRead=false;stop;noteStall=()=>undefined;stalled=new Promise(e=>{this.noteStall=e});constructor(e){
+this.settings=e;this.end=new RunEnd(e)}async follow(e){const t=(async()=>e())().catch(e=>{this.fail(e)});
+const n=await Promise.race([t,this.stalled]);while(this.open.size){const s=Promise.allSettled(this.open.keys());if(
+!await Promise.race([s,this.stalled.then(()=>within(graceTime,s,()=>undefined))]))break}return this.stop??={
+word:"complete",result:n}}readSignal(){this.wasSignalRead=true;return this.settings.controller.signal}checkNotCutShort(
+){const{signal:e}=this.settings.controller;if(this.wasSignalRead&&e.aborted)throw e.reason}timeOut(e){const[t,...n
 ]=this.end.workingLabels;if(t)this.sources.set(e,n.length?`${t} and ${n.length} more`:t);this.maySaveFailures=false;
 return this.fail(e)}describe(e){const t=describe(e);const n=this.sources.get(e);return!n||t.message.includes(n)?t:{...t,
 message:`${t.message} (in the ${n})`}}fail(e){const{stop:t}=this;if(t?.word==="wait"||t?.word==="fail"&&(isDiscard(
@@ -313,18 +318,19 @@ await this.order.afterReplay();const n=this.end.maybePause();if(n)await n;this.c
 )return this.end.track(e,t);this.stop={word:"release"};throw stopped}async perform(e,t,n,s){
 const r=s?this.settings.beginTry(e):undefined;let a;try{a=await n(`${this.settings.id}:${segment(e)}`);
 const o=returnedError(a);if(o)throw o}catch(o){if(s&&this.isFinalFailure(o,s))return this.saveFailure(e,t,o,r);throw o}
-r?.succeed();if(a?.[failureMark])this.discard(`The result of the ${t} has the reserved member '${failureMark}'`);
-return this.save(e,t,a)}isFinalFailure(e,t){const{attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings
-if(!this.maySaveFailures||r.signal.aborted)return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e)
-)return false;return isDiscard(e)||(this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n,s){const{detail:r,...a
-}=describe(n);const o=await this.save(e,t,{[failureMark]:a},()=>{const e=isDiscard(n)||isCallerError(n
-)&&!isAccessDenied(n);if(!e)s.fail(n);this.settings.onSavedFailure(n)});if(this.stop?.word==="fail"&&this.stop.error===n
-)this.stop={word:"release"};return o}async save(e,t,n,s){const r=this.orDiscard(
-`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,this.settings.warn));if((new TextEncoder).encode(
-JSON.stringify(r)).length>resultMax){this.discard(`The result of the ${t} has more than 64 KiB`)}
-const a=await this.order.afterOtherSaves(()=>this.ask("step",t,{name:e,result:r}));this.end.hasSaved=true;s?.();if(
-this.hasLostTrack)throw stopped;return a}async waitFor(e,t,n){const s=await this.wait(e,t,n);
-return s.state==="notified"?{data:resultOf(s)}:null}async waitForAny(e,t,n,s){if(!areEventsOf(e,s)){this.discard(
+this.checkNotCutShort();r?.succeed();if(a?.[failureMark])this.discard(
+`The result of the ${t} has the reserved member '${failureMark}'`);return this.save(e,t,a)}isFinalFailure(e,t){const{
+attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings;if(!this.maySaveFailures||r.signal.aborted
+)return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e))return false;return isDiscard(e)||(
+this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);
+const o=await this.save(e,t,{[failureMark]:a},()=>{const e=isDiscard(n)||isCallerError(n)&&!isAccessDenied(n);if(!e
+)s.fail(n);this.settings.onSavedFailure(n)});if(this.stop?.word==="fail"&&this.stop.error===n)this.stop={word:"release"}
+return o}async save(e,t,n,s){const r=this.orDiscard(`The result of the ${t} cannot be encoded`,()=>stepResultOf(n,
+this.settings.warn));if((new TextEncoder).encode(JSON.stringify(r)).length>resultMax){this.discard(
+`The result of the ${t} has more than 64 KiB`)}const a=await this.order.afterOtherSaves(()=>this.ask("step",t,{name:e,
+result:r}));this.end.hasSaved=true;s?.();if(this.hasLostTrack)throw stopped;return a}async waitFor(e,t,n){
+const s=await this.wait(e,t,n);return s.state==="notified"?{data:resultOf(s)}:null}async waitForAny(e,t,n,s){if(
+!areEventsOf(e,s)){this.discard(
 `The ${t} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)}
 const r=await this.wait(e,t,n,s);if(r.state!=="notified")return null;if(!r.event)this.discard(
 `The ${t} was notified under its own name; notify one of its events`);return{event:r.event,data:resultOf(r)}}async wait(
@@ -355,9 +361,10 @@ payload:r,...a}=t;const{lease:o,timeout:i,waitsForBreakers:c=false,isWorkerEndin
 ){const{onError:t}=n;if(t)g((async()=>t(e,{...a}))())}const l=new Run({id:t.id,attempt:t.attempt,
 maxAttempts:t.maxAttempts,token:s,lease:o,timeout:i,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:v(
 )?.replay??false,controller:e,insist:w,warn:O,beginTry:e=>y.beginStep(t.type,e),onSavedFailure:callOnError});const d=(
-)=>n.handler(payloadOf(t),{...a,signal:e.signal,step:l.step});try{const f=await limited(i,e,()=>l.follow(d)).catch(
-e=>l.timeOut(e));if(f.word==="fail")throw f.error;if(f.word!=="complete")return f;const h=returnedError(f.result,
-n.isFailure);if(h)throw h;return{word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){O(
+)=>n.handler(payloadOf(t),{...a,get signal(){return l.readSignal()},set signal(e){Object.defineProperty(this,"signal",{
+value:e,writable:true})},step:l.step});try{const f=await limited(i,e,()=>l.follow(d)).catch(e=>l.timeOut(e));if(
+f.word==="fail")throw f.error;if(f.word!=="complete")return f;const h=returnedError(f.result,n.isFailure);if(h)throw h;
+l.checkNotCutShort();return{word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){O(
 `the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
 report:{retryIn:"1m"},error:h}}const{name:p,...m}=l.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
 retryIn:"5s"}}}callOnError(h);return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
@@ -610,48 +617,51 @@ e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"runn
 return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,queue:e.queue,type:e.given.type,
 payload:e.given.payload??null,tags:e.given.tags??[],attempt:e.attempt,maxAttempts:attemptsMaxOf(e),priority:priorityOf(e
 ),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(e.state!=="waiting")return e.state;return e.runAt<=l(
-)?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function known(e){const t=o.get(e);if(!t
-)throw new Refusal(404,"not_found","There is no such job.");return t}function end(e,t,n){e.state=t;e.keepsPlace=false;
-freeUniqueKey(e,"started","finished");const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];
-if(!s)return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,
-payload:r,tags:[...s.tags??[],`parent:${e.id}`]})}function heldWith(e,t){const n=known(t);if(
-n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
-body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=l()+t}
-const i=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const u=()=>new Refusal(409,"conflict",
-"The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
-body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;const i=await c(()=>{const e=due(r
-,n).slice(0,a).map(lease);return e.length?e:undefined},inMilliseconds(o,"wait"),t);return answerWith(200,{jobs:i??[]})},
-"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),"POST /v1/jobs/*/extend":e("running",()=>undefined),
-"POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t;end(e,"completed",{result:t??null})}),
-"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{
-error:t});else putBack(e,pauseAfter(e.attempt,e.given))}),"POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{
-e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);e.keepsPlace=n===0&&e.savedWith===e.token}),
-"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
-token:n,name:s,result:r}=JSON.parse(e);const a=heldWith(n,t);const{step:o,isNew:i}=a.steps.save(s,r);if(i){a.attempt=1;
-a.attempts.at(-1).number=1;a.savedWith=n}return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,
-name:s,delay:r,runAt:a,on:o}=JSON.parse(e);const i=heldWith(n,t);const c=i.steps.wait(s,a?Date.parse(a):l(
-)+inMilliseconds(r,"delay"),l(),o);if(c.state==="waiting"){i.attempts.at(-1).outcome="released";Object.assign(i,{
-state:"waiting",runAt:c.until,attempt:i.attempt-1})}return answerWith(200,c)},"POST /v1/jobs/*/notify"({body:e},t){
-const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o}=n.steps.notify(s,r,l(),["completed",
-"cancelled"].includes(n.state));if(o&&i(n))putBack(n,0);return answerWith(200,a)},"GET /v1/jobs"({query:n}){const e=[
-...o.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(n.get("queue")??e));return answerWith(
-200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get(
-"wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);
-if(e.has("wait")&&["waiting","leased"].includes(n.state))throw notImitated("waiting for a job to end");
-return answerWith(200,{...r(n),state:stateOf(n),result:n.result,attempts:n.attempts})},"POST /v1/jobs/*/cancel"(e,t){
-const n=known(t);if(n.state==="completed"||n.state==="dead")throw u();if(n.state==="leased")n.attempts.at(-1
-).outcome="cancelled";end(n,"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"(e,t){const n=known(t);if(
-n.state==="leased")throw u();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;n.result=undefined;
-takeUniqueKey(n)}putBack(n,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,
-timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u}=shownParts(o);
-d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(
-200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
-...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
-return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
-const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
-const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
-function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+)?"ready":e.attempts.at(-1)?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","leased"
+].includes(stateOf(e)))return{};return e.state==="waiting"?{runAt:new Date(e.runAt)}:{finishedAt:new Date(e.finishedAt)}
+}function isAsSeen(e,t){const{runAt:n,finishedAt:s}=stateTimeOf(e);return t.state===stateOf(e)&&t.at===(n??s
+)?.toISOString()}function known(e){const t=o.get(e);if(!t)throw new Refusal(404,"not_found","There is no such job.");
+return t}function end(e,t,n){e.state=t;e.finishedAt=l();e.keepsPlace=false;freeUniqueKey(e,"started","finished");
+const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s)return;const r={
+payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,tags:[...s.tags??[]
+,`parent:${e.id}`]})}function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e)throw new Refusal(409,
+"lease_lost","The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(
+n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200)};
+function putBack(e,t){e.state="waiting";e.runAt=l()+t}const i=e=>e.state==="waiting"&&e.attempts.at(-1
+)?.outcome==="released";const u=()=>new Refusal(409,"conflict","The job's current state does not allow this.");const t={
+"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);
+const{types:r,max:a,wait:o}=s;const i=await c(()=>{const e=due(r,n).slice(0,a).map(lease);return e.length?e:undefined},
+inMilliseconds(o,"wait"),t);return answerWith(200,{jobs:i??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
+paused:false}),"POST /v1/jobs/*/extend":e("running",()=>undefined),"POST /v1/jobs/*/complete":e("completed",(e,{result:t
+})=>{e.result=t;end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(
+n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{error:t});else putBack(e,pauseAfter(e.attempt,e.given))}),
+"POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);
+e.keepsPlace=n===0&&e.savedWith===e.token}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),
+"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r}=JSON.parse(e);const a=heldWith(n,t);const{step:o,
+isNew:i}=a.steps.save(s,r);if(i){a.attempt=1;a.attempts.at(-1).number=1;a.savedWith=n}return answerWith(200,o)},
+"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,runAt:a,on:o}=JSON.parse(e);const i=heldWith(n,t);
+const c=i.steps.wait(s,a?Date.parse(a):l()+inMilliseconds(r,"delay"),l(),o);if(c.state==="waiting"){i.attempts.at(-1
+).outcome="released";Object.assign(i,{state:"waiting",runAt:c.until,attempt:i.attempt-1})}return answerWith(200,c)},
+"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o
+}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(o&&i(n))putBack(n,0);return answerWith(200,a)},
+"GET /v1/jobs"({query:n}){const e=[...o.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(
+n.get("queue")??e));return answerWith(200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({
+query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter",
+"wait may be up to a minute")}const n=known(t);if(e.has("wait")&&["waiting","leased"].includes(n.state)
+)throw notImitated("waiting for a job to end");return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),
+result:n.result,attempts:n.attempts})},"POST /v1/jobs/*/cancel"(e,t){const n=known(t);if(
+n.state==="completed"||n.state==="dead")throw u();if(n.state==="leased")n.attempts.at(-1).outcome="cancelled";end(n,
+"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"({body:e},t){const n=known(t);const s=JSON.parse(e).if;if(
+n.state==="leased"||s&&!isAsSeen(n,s))throw u();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;
+n.result=undefined;takeUniqueKey(n)}putBack(n,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){
+const{cron:s,timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u
+}=shownParts(o);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});
+return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{
+routes:t,waiting:()=>[...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],
+leaseNext(e){const[t]=due(e);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}
+const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
+const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[]
+const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(

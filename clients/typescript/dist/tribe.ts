@@ -121,7 +121,8 @@ export interface Job {
   attempt: number
   /**
    * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
-   * the request's signal.
+   * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
+   * fails with the abort's reason, because its work may be incomplete.
    */
   signal: AbortSignal
   step: Steps
@@ -324,7 +325,10 @@ export interface Tribe {
   getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
   /** Cancels a job. False: it has already ended, or is unknown. */
   cancelJob(id: string): Promise<boolean>
-  /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
+  /**
+   * Runs a job now that has ended or waits for its time. False: it is running, or is unknown. A job that is ready or
+   * held, or that changes during the call, is left alone, and the result is true.
+   */
   retryJob(id: string): Promise<boolean>
   /**
    * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
@@ -1917,7 +1921,20 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     },
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
-    retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+
+    async retryJob(id: string): Promise<boolean> {
+      const job = id ? await askAbout(id, '') : null
+      if (!job || job.state === 'leased') return false
+      if (job.state === 'ready' || job.state === 'held') return true
+
+      // Without the condition, a request that is sent again would also end the job's next wait.
+      const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
+      return insist(`/v1/jobs/${segment(id)}/retry`, content, clock() + restartTime).then(() => true, error => {
+        // A conflict may come from this call's own first try, whose answer was lost.
+        if (error instanceof TribeError && [404, 409].includes(error.status)) return error.status === 409
+        throw error
+      })
+    },
 
     async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn) }
@@ -2215,6 +2232,7 @@ class Run {
   private maySaveFailures = true
   /** A request was given up, so the node may have a step that this run does not know of. */
   private hasLostTrack = false
+  private wasSignalRead = false
   private stop: Stop | undefined
   private noteStall = (): void => undefined
   /** Resolves once a step's promise is left pending. */
@@ -2234,6 +2252,21 @@ class Run {
       if (!await Promise.race([finished, this.stalled.then(() => within(graceTime, finished, () => undefined))])) break
     }
     return this.stop ??= { word: 'complete', result }
+  }
+
+  /** The handler's `job.signal`. */
+  readSignal(): AbortSignal {
+    this.wasSignalRead = true
+    return this.settings.controller.signal
+  }
+
+  /**
+   * Throws if work may have returned only because its signal aborted. A handler that never read the signal has really
+   * finished. Its work must count, or every long outage would repeat all running jobs.
+   */
+  checkNotCutShort(): void {
+    const { signal } = this.settings.controller
+    if (this.wasSignalRead && signal.aborted) throw signal.reason
   }
 
   /** Fails the run, and blames the step that has been working longest. */
@@ -2338,6 +2371,7 @@ class Run {
       if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error, call!)
       throw error
     }
+    this.checkNotCutShort()
     call?.succeed()
 
     if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)
@@ -2540,13 +2574,20 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
       beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
-    const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
+    const handle = () => plan.handler(payloadOf(job) as never, {
+      ...details,
+      get signal() { return run.readSignal() },
+      // A wrapper around the handler may put its own signal here.
+      set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
+      step: run.step,
+    })
     try {
       const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = returnedError(stop.result, plan.isFailure)
       if (error) throw error
+      run.checkNotCutShort()
       return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
     } catch (error) {
       if (isSignal(error)) {
@@ -3642,6 +3683,8 @@ interface StoredJob {
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** When it last ended. */
+  finishedAt?: number
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
@@ -3782,6 +3825,17 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
+  /** The time that a node shows for a delayed or finished job. */
+  function stateTimeOf(job: StoredJob): { runAt?: Date; finishedAt?: Date } {
+    if (['ready', 'leased'].includes(stateOf(job))) return {}
+    return job.state === 'waiting' ? { runAt: new Date(job.runAt) } : { finishedAt: new Date(job.finishedAt!) }
+  }
+
+  function isAsSeen(job: StoredJob, seen: { state: string; at?: string }): boolean {
+    const { runAt, finishedAt } = stateTimeOf(job)
+    return seen.state === stateOf(job) && seen.at === (runAt ?? finishedAt)?.toISOString()
+  }
+
   function known(id: string): StoredJob {
     const job = jobs.get(id)
     if (!job) throw new Refusal(404, 'not_found', 'There is no such job.')
@@ -3790,6 +3844,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
     job.state = state
+    job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
@@ -3904,7 +3959,9 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
-      return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })
+      return answerWith(200, {
+        ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+      })
     },
 
     'POST /v1/jobs/*/cancel'(_, id) {
@@ -3915,9 +3972,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200)
     },
 
-    'POST /v1/jobs/*/retry'(_, id) {
+    'POST /v1/jobs/*/retry'({ body }, id) {
       const job = known(id)
-      if (job.state === 'leased') throw wrongState()
+      const seen = JSON.parse(body).if
+      if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0

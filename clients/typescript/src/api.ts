@@ -121,7 +121,8 @@ export interface Job {
   attempt: number
   /**
    * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
-   * the request's signal.
+   * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
+   * fails with the abort's reason, because its work may be incomplete.
    */
   signal: AbortSignal
   step: Steps
@@ -324,7 +325,10 @@ export interface Tribe {
   getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
   /** Cancels a job. False: it has already ended, or is unknown. */
   cancelJob(id: string): Promise<boolean>
-  /** Runs a job now that has ended or waits for its time. False: it is running, or is unknown. */
+  /**
+   * Runs a job now that has ended or waits for its time. False: it is running, or is unknown. A job that is ready or
+   * held, or that changes during the call, is left alone, and the result is true.
+   */
   retryJob(id: string): Promise<boolean>
   /**
    * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet

@@ -29,6 +29,8 @@ interface StoredJob {
   state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
   enqueuedAt: number
   runAt: number
+  /** When it last ended. */
+  finishedAt?: number
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
@@ -169,6 +171,17 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return job.runAt <= now() ? 'ready' : job.attempts.at(-1)?.outcome === 'failed' ? 'retrying' : 'scheduled'
   }
 
+  /** The time that a node shows for a delayed or finished job. */
+  function stateTimeOf(job: StoredJob): { runAt?: Date; finishedAt?: Date } {
+    if (['ready', 'leased'].includes(stateOf(job))) return {}
+    return job.state === 'waiting' ? { runAt: new Date(job.runAt) } : { finishedAt: new Date(job.finishedAt!) }
+  }
+
+  function isAsSeen(job: StoredJob, seen: { state: string; at?: string }): boolean {
+    const { runAt, finishedAt } = stateTimeOf(job)
+    return seen.state === stateOf(job) && seen.at === (runAt ?? finishedAt)?.toISOString()
+  }
+
   function known(id: string): StoredJob {
     const job = jobs.get(id)
     if (!job) throw new Refusal(404, 'not_found', 'There is no such job.')
@@ -177,6 +190,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
     job.state = state
+    job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
@@ -291,7 +305,9 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
-      return answerWith(200, { ...fieldsOf(job), state: stateOf(job), result: job.result, attempts: job.attempts })
+      return answerWith(200, {
+        ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+      })
     },
 
     'POST /v1/jobs/*/cancel'(_, id) {
@@ -302,9 +318,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200)
     },
 
-    'POST /v1/jobs/*/retry'(_, id) {
+    'POST /v1/jobs/*/retry'({ body }, id) {
       const job = known(id)
-      if (job.state === 'leased') throw wrongState()
+      const seen = JSON.parse(body).if
+      if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0

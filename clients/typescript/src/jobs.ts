@@ -181,7 +181,20 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     },
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
-    retryJob: async (id: string) => await askAbout(id, '/retry', {}) !== null,
+
+    async retryJob(id: string): Promise<boolean> {
+      const job = id ? await askAbout(id, '') : null
+      if (!job || job.state === 'leased') return false
+      if (job.state === 'ready' || job.state === 'held') return true
+
+      // Without the condition, a request that is sent again would also end the job's next wait.
+      const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
+      return insist(`/v1/jobs/${segment(id)}/retry`, content, clock() + restartTime).then(() => true, error => {
+        // A conflict may come from this call's own first try, whose answer was lost.
+        if (error instanceof TribeError && [404, 409].includes(error.status)) return error.status === 409
+        throw error
+      })
+    },
 
     async notifyJob(job: string | { tag: string; queue?: string }, name: string, data?: unknown) {
       const content = { name, result: stepResultOf(data, warn) }

@@ -91,6 +91,7 @@ export class Run {
   private maySaveFailures = true
   /** A request was given up, so the node may have a step that this run does not know of. */
   private hasLostTrack = false
+  private wasSignalRead = false
   private stop: Stop | undefined
   private noteStall = (): void => undefined
   /** Resolves once a step's promise is left pending. */
@@ -110,6 +111,21 @@ export class Run {
       if (!await Promise.race([finished, this.stalled.then(() => within(graceTime, finished, () => undefined))])) break
     }
     return this.stop ??= { word: 'complete', result }
+  }
+
+  /** The handler's `job.signal`. */
+  readSignal(): AbortSignal {
+    this.wasSignalRead = true
+    return this.settings.controller.signal
+  }
+
+  /**
+   * Throws if work may have returned only because its signal aborted. A handler that never read the signal has really
+   * finished. Its work must count, or every long outage would repeat all running jobs.
+   */
+  checkNotCutShort(): void {
+    const { signal } = this.settings.controller
+    if (this.wasSignalRead && signal.aborted) throw signal.reason
   }
 
   /** Fails the run, and blames the step that has been working longest. */
@@ -214,6 +230,7 @@ export class Run {
       if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error, call!)
       throw error
     }
+    this.checkNotCutShort()
     call?.succeed()
 
     if (value?.[failureMark]) this.discard(`The result of the ${label} has the reserved member '${failureMark}'`)

@@ -76,13 +76,20 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
       beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
-    const handle = () => plan.handler(payloadOf(job) as never, { ...details, signal: controller.signal, step: run.step })
+    const handle = () => plan.handler(payloadOf(job) as never, {
+      ...details,
+      get signal() { return run.readSignal() },
+      // A wrapper around the handler may put its own signal here.
+      set signal(value) { Object.defineProperty(this, 'signal', { value, writable: true }) },
+      step: run.step,
+    })
     try {
       const stop = await limited(timeout, controller, () => run.follow(handle)).catch(error => run.timeOut(error))
       if (stop.word === 'fail') throw stop.error
       if (stop.word !== 'complete') return stop
       const error = returnedError(stop.result, plan.isFailure)
       if (error) throw error
+      run.checkNotCutShort()
       return { word: 'complete', report: plan.keepResult ? kept(stop.result) : {} }
     } catch (error) {
       if (isSignal(error)) {

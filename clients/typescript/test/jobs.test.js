@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard } from '../dist/tribe.js'
-import { connect, silence, startNode, timed } from './scripted-node.js'
+import { connect, silence, startNode, stubNode, timed } from './scripted-node.js'
 
 /** A node with these jobs in its queue. `settle` answers what comes later. */
 function startQueue(test, payloads, settle = () => ({})) {
@@ -102,6 +102,31 @@ test('a long job keeps its lease, and hears that it was cancelled', async test =
   await connect(node).processQueue('greet', (_, { signal }) =>
     new Promise(resolve => signal.addEventListener('abort', resolve)), { lease: '60ms' })
   assert.equal(extensions, 3)
+})
+
+test('retryJob repeats the condition that it first read, and takes a conflict as done', async () => {
+  for (const [state, time] of [['dead', 'finishedAt'], ['scheduled', 'runAt']]) {
+    const answers = [{ body: { state, [time]: 'then' } }, { status: 503, body: { code: 'deadline' } }, { status: 409 }]
+    const node = stubNode(() => answers.shift())
+    const content = { if: { state, at: 'then' } }
+    assert.equal(await connect(node).retryJob('1'), true)
+    assert.deepEqual(node.requests.map(({ body }) => body), ['', content, content])
+  }
+})
+
+test('retryJob only reads a job that is running or due', async () => {
+  for (const state of ['leased', 'ready', 'held']) {
+    const node = stubNode(() => ({ body: { state } }))
+    assert.deepEqual([await connect(node).retryJob('1'), node.requests.length], [state !== 'leased', 1])
+  }
+})
+
+test('retryJob returns false for a job that is gone, and throws other refusals', async () => {
+  const retry = (...answers) => connect(stubNode(() => answers.shift())).retryJob('1')
+  const dead = { body: { state: 'dead', finishedAt: 'then' } }
+  assert.equal(await retry({ status: 404 }), false)
+  assert.equal(await retry(dead, { status: 404 }), false)
+  await assert.rejects(retry(dead, { status: 422 }), { status: 422 })
 })
 
 test('what is done is noted, though the node is away for a moment', async test => {

@@ -15,15 +15,15 @@ const usualAnswers = {
 }
 
 /** Pushes a job to `handler`. Returns the status of the answer, followed by the routes that the client has asked. */
-async function push(handler, { answers, job, options } = {}) {
+async function push(handler, { answers, job, options, signal } = {}) {
   const routeOf = ({ path }) => path.replace('/v1/jobs/1/', '')
   const node = stubNode(request => ({ ...usualAnswers, ...answers })[routeOf(request)](request))
   const [body, time] = [JSON.stringify({ id: '1', type: 'a', token: 't', attempt: 1, maxAttempts: 20, ...job }), Math.floor(Date.now() / 1000)]
   const signature = createHmac('sha256', secret).update(`1.${time}.${body}`).digest('base64')
   const headers = { 'webhook-id': '1', 'webhook-timestamp': time, 'webhook-signature': `v1,${signature}` }
   const key = `whsec_${secret.toString('base64')}`
-  const route = connect(node).receive({ a: (_, { step }) => handler(step) }, { key, ...options })
-  const { status } = await route(new Request('http://shop/', { method: 'POST', headers, body }))
+  const route = connect(node).receive({ a: (_, job) => handler(job.step, job) }, { key, ...options })
+  const { status } = await route(new Request('http://shop/', { method: 'POST', headers, body, signal }))
   return [status, ...node.requests.filter(({ body }) => !body.events).map(routeOf)].join(' ')
 }
 
@@ -41,6 +41,33 @@ function skipLongTimers(test) {
 
 test('a job without steps asks for none', async () => {
   assert.equal(await push(() => {}), '200')
+})
+
+for (const [name, wrap, whenRead, whenUnread] of [
+  ['a handler', (_, work) => work(), '500', '200'],
+  ['step.run', (step, work) => step.run('a', work), '500 steps', '200 steps step'],
+  ['step.try', (step, work) => step.try('a', work, { attempts: 1 }), '500 steps', '200 steps step'],
+]) {
+  test(`${name} that returns after an abort counts only if the signal was never read`, async () => {
+    for (const isRead of [true, false]) {
+      const call = new AbortController()
+      const errors = []
+      const outcome = await push((step, job) => wrap(step, () => {
+        call.abort(new Error('cut off'))
+        return isRead && job.signal.aborted
+      }), { signal: call.signal, options: { onError: error => errors.push(error.message) } })
+      assert.deepEqual([outcome, errors], isRead ? [whenRead, ['cut off']] : [whenUnread, []])
+    }
+  })
+}
+
+test("a job's signal can be copied and replaced", async () => {
+  const { signal } = new AbortController()
+  assert.equal(await push((_, job) => {
+    assert.equal({ ...job }.signal.aborted, false)
+    job.signal = signal
+    assert.equal({ ...job }.signal, signal)
+  }), '200')
 })
 
 test('a push that waits is answered with 202, unless the wait was refused', async () => {
