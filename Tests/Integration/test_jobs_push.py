@@ -150,8 +150,9 @@ def test_jobs_wait_while_their_breaker_is_open_and_spend_no_attempt(node):
 
     with Receiver(answer) as target:
         queue = pushed(node, target.url, breaker="gate")
-        first = enqueue(node, queue, maxAttempts=1)
+        first = enqueue(node, queue, maxAttempts=1, backoff={"base": "1s"})
         wait_until(lambda: target.calls, "the first call")
+        job_in(node, first, "scheduled")
         assert job_in(node, first, "ready")["attempts"][0]["outcome"] == "released"
         second = enqueue(node, queue, maxAttempts=1)
         assert send(node, "POST", f"/v1/queues/{queue}/lease", {"wait": "1s"}).json()["jobs"] == []

@@ -110,12 +110,15 @@ def test_a_new_cluster_that_began_without_a_node_waits_for_one_of_two_events(tmp
 def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
     with running(1, jobPartitions=1) as cluster, Connection(cluster["n1"].port) as client:
         first, second = cluster["n1"], ClusterMember("n2")
-        job = leased(client)
         set_roster(cluster, [first, second])
         wait_until(lambda: "n2" in first.states(), "the roster has grown")
+        job = leased(client)
         assert settle(client, job, "step", name="a").status == 200
         refusal = settle(client, job, "wait", name="b", on=["c"], delay="1h").json()
         assert refusal["code"] == "upgrade_pending" and refusal["detail"].endswith(": n2.")
+        later = look(client, enqueue(client, job["queue"], delay="1h"))
+        seen = {"if": {"state": "scheduled", "at": later["runAt"]}}
+        assert [post_json(client, f"/v1/jobs/{later['id']}/retry", seen).status for _ in range(2)] == [200, 409]
         first.stop()
         assert stored(first, "PRAGMA user_version") == 5
 
@@ -135,15 +138,16 @@ def test_a_job_between_runs_comes_first_on_every_page(client):
     assert lease(client, job["queue"])[0]["id"] == job["id"]
 
 
-def test_a_single_node_opens_the_gate_for_good_only_at_its_first_step():
+def test_a_single_node_opens_the_gate_for_good_only_once_it_has_jobs():
     with running(1) as cluster, Connection(cluster["n1"].port) as client:
-        def is_open():
-            return any(b"state/protocol-8" in file.read_bytes() for file in data(cluster["n1"]).glob("registry*"))
+        def open_gates():
+            kept = b"".join(file.read_bytes() for file in data(cluster["n1"]).glob("registry"))
+            return [number for number in (8, 9) if b"state/protocol-%d" % number in kept]
 
-        job = leased(client)
         expect_problem(notify(client, {"id": "0" * 16}, "a"), 404)
-        assert steps(client, job) == [] and not is_open()
-        assert notify(client, job, "a").status == 200 and is_open()
+        assert open_gates() == []
+        leased(client)
+        wait_until(lambda: open_gates() == [8, 9], "both gates are open")
 
 
 @pytest.mark.parametrize("harm", ["DELETE FROM steps", "UPDATE steps SET result = zeroblob(length(result))"])

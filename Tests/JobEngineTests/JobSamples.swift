@@ -126,6 +126,7 @@ enum JobSamples {
         ("entry-settle", .settle(settlements)),
         ("entry-cancel", .cancel(id)),
         ("entry-retry", .retry(id)),
+        ("entry-retry-if", .retry(id, if: SeenState(.scheduled, at: 1_798_761_600_000))),
         ("entry-configure", .configure(queue: "mail", change)),
         ("entry-purge", .purge(queue: "mail", states: [.ready, .scheduled])),
         ("entry-redrive", .redrive(queue: "mail", type: "send_email", max: 500)),

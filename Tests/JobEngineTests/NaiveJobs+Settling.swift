@@ -26,7 +26,9 @@ extension NaiveJobs {
             makeRoom(job.queue)
             return .done(.completed, expiresAt: nil)
         case .fail(let error, let retryIn, let isFinal):
-            if isLate {
+            if isLate, isFinal, job.state != .dead {
+                takeBackLoss(place)
+            } else if isLate {
                 for index in jobs[place].ended.indices where jobs[place].ended[index].token == job.token {
                     jobs[place].ended[index].attempt.error = error
                 }

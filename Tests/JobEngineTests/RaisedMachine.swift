@@ -11,6 +11,8 @@ final class RaisedMachine {
     private(set) var time: UInt64 = 1_798_761_600_000
     /// Queues whose workers were woken since this was last cleared.
     var woken: Set<String> = []
+    /// The wake-ups of each transaction, in order.
+    var wakeUps: [[ReadyJobs]] = []
 
     init() throws {
         machine = try JobMachine(try Database(nil), JobPartitionID(rawValue: 0))
@@ -20,19 +22,21 @@ final class RaisedMachine {
     func transact<Value>(_ body: () throws -> Value) throws -> Value {
         try machine.begin()
         let value = try body()
-        woken.formUnion(try machine.takeReady().map(\.queue))
+        let ready = try machine.takeReady()
+        woken.formUnion(ready.map(\.queue))
+        if !ready.isEmpty { wakeUps.append(ready) }
         try machine.commit()
         return value
     }
 
     /// As an entry of the log.
     @discardableResult
-    func apply(_ command: JobCommand) throws -> JobAnswer {
+    func apply(_ command: JobCommand, id: WriteID? = nil) throws -> JobAnswer {
         let entry = try JobEntry(reading: JobEntry(command).bytes.span)
-        return try transact { try machine.apply(entry.command, id: nil, at: time) }
+        return try transact { try machine.apply(entry.command, id: id, at: time) }
     }
 
-    func pass(_ span: UInt64) throws {
+    func pass(_ span: UInt64, afterTick: () throws -> Void = {}) throws {
         let end = time + span
         while true {
             let dues = try [JobState.scheduled, .retrying, .leased].map(machine.tables.nextDue)
@@ -41,6 +45,7 @@ final class RaisedMachine {
             }
             time = max(time, next)
             _ = try transact { try machine.advance(to: time, leasesMayEnd: true) }
+            try afterTick()
         }
         time = end
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import MetricsEngine
 
 struct FailureRunTests {
-    /// A word is an event, the node that gets it and its second: `e1@180` is an error at node 1. `d` is a declined card,
+    /// A word is an event, its node and its second: `e1@180` is an error at node 1. `d` is a declined card,
     /// `s` a success, `r` a restart and `-` nothing; `5`, `4` and `2` are requests with 500, 499 and 200.
     @Test(arguments: [
         ("e0@0 e1@180", false), ("e0@0 e1@180 e2@360", true), ("50@0 50@15 50@30", true),

@@ -14,7 +14,7 @@ extension JobsCommand {
                   tribe jobs list
                   tribe jobs list --queue mail --state dead --limit 100
                   tribe jobs list --search user@example.com
-                  tribe jobs list --state dead --json | jq -r .id | xargs tribe jobs retry
+                  tribe jobs list --state dead --limit 1000 --json | jq -r .id | xargs tribe jobs retry
                 """)
 
         @Option(help: ArgumentHelp("Only jobs of this queue.", valueName: "name"))
@@ -104,7 +104,7 @@ extension NodeClient {
             }
             cursor = page.root.member("next")?.string
         } while cursor != nil && left > 0
-        return missing
+        return cursor == nil ? missing : (missing ?? "") + "more may match; raise --limit\n"
     }
 }
 

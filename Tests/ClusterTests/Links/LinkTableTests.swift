@@ -55,7 +55,7 @@ struct LinkTableTests {
         #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...9)
     }
 
-    @Test(arguments: [Hello.versionOldest, Hello.versionWithGate])
+    @Test(arguments: [Hello.versionOldest, 8])
     func theGateWaitsForEveryPeerAndThenRefusesOlderOnes(required: UInt16) {
         var random = SeededRandom(seed: 1)
         let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))

@@ -210,8 +210,9 @@ struct JobProcess: SimulatedProcess {
         clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
         let trusted = mutant == .leadByOwnClock ? .machine : clock
         replica?.clock = trusted
-        // The gate opens in mid-run, so some files have steps by then and others have none.
-        if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.isGateOpen = true }
+        // The gates open in mid-run, so some files have steps by then and others have none.
+        if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.readableVersion = 6 }
+        if replica?.status.applied.rawValue ?? 0 > 80 { replica?.settings.readableVersion = 7 }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

@@ -33,12 +33,14 @@ package struct Hello: Hashable, Sendable {
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 7
-    package static let versionWithGate: UInt16 = 8
     /// From this version on, a follower reports no pressure that eviction cannot relieve.
     package static let versionWithRelief: UInt16 = 9
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2
+
+    /// The release that introduced a version from `versionOldest` on.
+    package static func release(of version: UInt16) -> String { [7: "0.4.0", 8: "0.5.0"][version] ?? "0.6.0" }
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }
 

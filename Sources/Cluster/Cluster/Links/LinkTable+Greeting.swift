@@ -53,7 +53,9 @@ extension LinkTable {
             return (.version, "it runs a release before 0.4.0: upgrade all nodes to 0.4.0 before any to this release")
         }
         guard hello.versions.upperBound >= versionRequired else {
-            return (.version, "it runs 0.4.0, and this cluster needs 0.5.0 or later: upgrade it")
+            let its = Hello.release(of: hello.versions.upperBound)
+            let needed = Hello.release(of: versionRequired)
+            return (.version, "it runs \(its), and this cluster needs \(needed) or later: upgrade it")
         }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }

@@ -12,8 +12,9 @@ package enum JobCommand: Hashable, Sendable {
     case settle([Settlement])
     /// Cancels an unsettled job. A worker that is running it finds out at its next settlement.
     case cancel(JobID)
-    /// Restarts a settled job with all its attempts, or makes a delayed job ready now.
-    case retry(JobID)
+    /// Restarts a settled job with all its attempts, or makes a delayed job ready now. A condition needs version 7 of
+    /// the tables.
+    case retry(JobID, if: SeenState? = nil)
     indirect case configure(queue: String, QueueChange)
     /// Removes up to 1,000 jobs in these states, but no leased ones. The answer says whether any are left.
     case purge(queue: String, states: [JobState])

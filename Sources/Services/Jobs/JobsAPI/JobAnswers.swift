@@ -44,7 +44,7 @@ extension JobSummary {
         json.member("attempt", Int(attempt))
         json.member("maxAttempts", Int(attemptsMax))
         json.member("enqueuedAt", time: enqueuedAt)
-        json.member(timeName, time: stateAt == 0 ? enqueuedAt : stateAt)
+        json.member(timeName, time: shownAt)
         json.member("tags", texts: tags)
     }
 

@@ -21,7 +21,7 @@ extension JobService {
         let storage = storage + automation
         return await withCheckedContinuation { waiter in
             collectFigures { [self] queues, partitions in
-                parts?.pusher.failures.forgetIdle(among: queues)
+                parts?.pusher.forgetIdleFailures(among: queues)
                 waiter.resume(returning: families(of: queues) + [Self.reported(partitions)] + storage)
             }
         }

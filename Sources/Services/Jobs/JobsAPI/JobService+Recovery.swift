@@ -37,7 +37,7 @@ extension JobService.Parts {
 
         found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time) { result in
             guard case .success = result else { return completion(result) }
-            cluster.openGate(without: nodes) { _ in completion(result) }
+            cluster.openGate(.nine, without: nodes) { _ in completion(result) }
         }
     }
 
@@ -64,7 +64,10 @@ extension JobService.Parts {
         recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
         recovery.rewoundDatabases = databases(in: blocked.filter { $0.bestCopy != nil })
         let gone = nodes.filter { !isLinked($0) }
-        found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time, completion)
+        found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time) { result in
+            guard case .success = result else { return completion(result) }
+            cluster.openGate(.nine, without: gone) { _ in completion(result) }
+        }
     }
 
     /// The durable databases whose logs lie in these partitions.

@@ -98,9 +98,12 @@ package actor JobService: NodeService {
         updateGuard(parts.held.peers.view.snapshot.roster)
     }
 
+    /// The retention of queues that have none of their own, as last reloaded.
+    var defaultRetention: JobRetention { JobRetention((parts?.held.settings ?? LoopParts.of(loop).node.settings).jobs) }
+
     package func registryChanged(_ view: RegistryView) {
         parts?.held.wasRestored = view.lastRestore != nil
-        parts?.held.isGateOpen = view.isGateOpen
+        parts?.held.gate = ProtocolGate.allCases.last(where: view.isOpen)
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -193,8 +196,8 @@ extension JobService.Parts {
             calls.changed(held.currentRoutes())
         }
 
-        if !held.isGateOpen, held.isAlone, held.statuses.contains(where: { $0.copy?.hasSteps == true }) {
-            cluster.openGate { _ in }
+        if held.gate != .nine, held.isAlone, held.statuses.contains(where: { $0.copy?.isUsed == true }) {
+            cluster.openGate(.nine) { _ in }
         }
         pusher.review()
         schedules.review()

@@ -20,7 +20,7 @@ extension OpenAPIComponent {
     }
 
     private static let missingPart: [Schema.Member] = [
-        .required("partition", .integerWithin(0...15), "A part of the queues."),
+        .required("partition", .integerWithin(0...255), "A part of the queues."),
         .optional("node", .string, "The node that keeps it, if that cannot be reached."),
     ]
 

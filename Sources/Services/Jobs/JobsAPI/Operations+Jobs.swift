@@ -102,10 +102,18 @@ extension Operation {
         tag: .jobs, role: .jobs, parameters: [job],
         answers: [Answer(204, "It is deleted.")], problems: [.notFound, .conflict] + jobProblems)
 
+    private static let seenState: [Schema.Member] = [
+        .required("state", .string, "The job's state."),
+        .optional("at", .string, "Its runAt or finishedAt. Required unless the state is ready or held."),
+    ]
+
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
         detail: "A finished job starts over with all its attempts; a scheduled one becomes ready. Steps stay.",
         tag: .jobs, role: .jobs, parameters: [job],
+        body: .json(
+            .object([.optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it.")]),
+            "A condition that makes the request safe to repeat.", isRequired: false),
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
 

@@ -57,7 +57,8 @@ extension Operation {
             .object(
                 [
                     .optional(
-                        "retention", .object(OpenAPIComponent.retentionMembers), "How long finished jobs are kept.")
+                        "retention", .nullable(.object(OpenAPIComponent.retentionMembers)),
+                        "How long finished jobs are kept; null copies the present defaults.")
                 ] + OpenAPIComponent.ruleMembers(push: target)), "The settings."),
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
         problems: [.invalidKey, .conflict] + jobProblems)

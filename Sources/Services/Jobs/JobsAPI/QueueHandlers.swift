@@ -28,28 +28,31 @@ enum QueueHandlers {
 
     private static func setPaused(_ call: JobExchange, _ isPaused: Bool) {
         guard let queue = call.queueInPath() else { return }
-        configure(queue, RulesChange(), call) { change, _ in change.isPaused = isPaused }
+        configure(queue, RulesChange(), call) { change, _, _ in change.isPaused = isPaused }
     }
 
     /// Fields that the body omits keep their values. For a new queue, they default to `jobs.retention`.
     static let put: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        guard let queue = call.queueInPath(),
-            let (asked, rules) = exchange.readJSON(
-                body, { ($0.optional("retention", RetentionBody.shape), RulesChange.read(&$0)) })
-        else { return }
-        let standard = JobRetention(call.node.settings.jobs)
-        configure(queue, rules, call) { change, present in
-            guard asked != nil || rules.members.isEmpty else { return }
-            change.retention = (asked ?? RetentionBody()).retention(over: present ?? standard)
+        guard let queue = call.queueInPath() else { return }
+        let found = exchange.readJSON(body) { fields -> (RetentionBody?, isReset: Bool, RulesChange)? in
+            let rules = RulesChange.read(&fields)
+            let faults = fields.faults
+            guard let value = fields.value("retention") else { return (nil, false, rules) }
+            return value.isNull ? (nil, true, rules) : (RetentionBody.shape.read(value, faults), false, rules)
+        }
+        guard let (asked, isReset, rules) = found else { return }
+        configure(queue, rules, call) { change, present, standard in
+            guard asked != nil || isReset || rules.members.isEmpty else { return }
+            change.retention = isReset ? standard : (asked ?? RetentionBody()).retention(over: present ?? standard)
         }
     }
 
     /// Creates the queue if it is unknown, and flags that in the response in case the name was misspelled. `edit`
-    /// receives the queue's current retention.
+    /// receives the queue's current retention, and that of the settings in force.
     private static func configure(
         _ queue: String, _ rules: RulesChange, _ call: JobExchange,
-        _ edit: @escaping @Sendable (inout QueueChange, JobRetention?) -> Void
+        _ edit: @escaping @Sendable (inout QueueChange, JobRetention?, JobRetention) -> Void
     ) {
         let partition = call.jobs.partition(of: queue)
         let author = call.exchange.authorName
@@ -62,7 +65,7 @@ enum QueueHandlers {
             guard case .answer(let present) = reply else { throw Problem(reply) ?? .unexpectedAnswer }
             let former: QueueFigures? = if case .queues(let queues) = present { queues.first } else { nil }
             var change = QueueChange()
-            edit(&change, former?.retention)
+            edit(&change, former?.retention, await call.jobs.defaultRetention)
 
             // The rules go first, because they are refused during an upgrade.
             var commands: [JobCommand] = rules.members.isEmpty ? [] : [.setRules(queue: queue, rules)]

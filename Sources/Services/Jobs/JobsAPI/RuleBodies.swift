@@ -76,8 +76,34 @@ extension NewJob {
         json.member("priority", Int(priority))
         json.member("maxAttempts", Int(attemptsMax))
         json.member("timeout", duration: timeout)
+        if case .after(let delay) = start { json.member("delay", duration: delay) }
+        json.object("backoff", backoff.write)
+        if let unique { json.object("unique", unique.write) }
         json.member("tags", texts: tags)
         plan?.write(to: &json)
+    }
+}
+
+extension Backoff {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("kind", "\(kind)")
+        json.member("base", duration: base)
+        json.member("max", duration: max)
+        json.key("jitter")
+        json.double(Double(jitter) / 1_000)
+    }
+}
+
+extension UniqueKey {
+    fileprivate func write(to json: inout JSONWriter) {
+        json.member("key", key)
+        switch until {
+        case .started: json.member("until", "started")
+        case .finished: json.member("until", "finished")
+        case .window(let time):
+            json.member("until", "window")
+            json.member("window", duration: time)
+        }
     }
 }
 

@@ -98,10 +98,10 @@ enum WorkerHandlers {
     /// before it is truncated.
     static let reportMax = 1 << 20
 
-    private static func settle(_ settlements: [Settlement], except forbidden: Set<JobID>, _ call: JobExchange) {
+    private static func settle(_ settlements: [Settlement], except forbidden: [JobID: Problem], _ call: JobExchange) {
         let requestID = call.exchange.requestID.text
         var shares: [JobPartitionID: [Int]] = [:]
-        for (place, settlement) in settlements.enumerated() where !forbidden.contains(settlement.id) {
+        for (place, settlement) in settlements.enumerated() where forbidden[settlement.id] == nil {
             shares[call.home(of: settlement.id), default: []].append(place)
         }
 
@@ -121,10 +121,9 @@ enum WorkerHandlers {
             }
         }
 
-        let problem = Problem(.forbidden, "The token is not bound to the queue of this job.")
         results.add(
-            settlements.indices.filter { forbidden.contains(settlements[$0].id) }.map { place in
-                Result(place, settlements[place].id, problem, requestID)
+            settlements.indices.compactMap { place in
+                forbidden[settlements[place].id].map { Result(place, settlements[place].id, $0, requestID) }
             })
     }
 
@@ -172,16 +171,19 @@ extension Settled {
 }
 
 extension JobExchange {
-    /// Finds the jobs whose queues the caller may not use. Looks them up only if the token is bound to queues.
-    fileprivate func findForbidden(_ ids: [JobID], _ body: @escaping @Sendable (Set<JobID>) -> Void) {
+    /// Finds the jobs whose queues the caller may not use, or whose lookup has failed, each with its problem. Looks
+    /// them up only if the token is bound to queues.
+    fileprivate func findForbidden(_ ids: [JobID], _ body: @escaping @Sendable ([JobID: Problem]) -> Void) {
         let ids = isBound ? Array(Set(ids)) : []
-        guard !ids.isEmpty else { return body([]) }
-        let found = Collected<JobID>(from: ids.count) { body(Set($0)) }
+        guard !ids.isEmpty else { return body([:]) }
+        let forbidden = Problem(.forbidden, "The token is not bound to the queue of this job.")
+        let found = Collected<(JobID, Problem)>(from: ids.count) { body(Dictionary(uniqueKeysWithValues: $0)) }
         for id in ids {
             jobs.ask(.job(id), in: home(of: id), on: exchange.loop, time: time) { reply in
-                // If the lookup fails, the job's queue is unknown, so treat the job as forbidden.
-                guard case .answer(.job(let details)) = reply else { return found.add(isMissing(reply) ? [] : [id]) }
-                found.add(permits(details.summary.queue) ? [] : [id])
+                guard case .answer(.job(let details)) = reply else {
+                    return found.add(isMissing(reply) ? [] : [(id, Problem(reply) ?? .unexpectedAnswer)])
+                }
+                found.add(permits(details.summary.queue) ? [] : [(id, forbidden)])
             }
         }
     }

@@ -124,13 +124,6 @@ final class RuleTable {
         remember(row, queue.id)
     }
 
-    /// How many more leases the queue may have now.
-    func room(in queue: QueueRow, at time: UInt64) -> Int {
-        guard !rows.isEmpty, let row = rows[queue.id] else { return .max }
-        let running = queue[.leased] + (row.setup.rules.isOrdered ? queue[.retrying] : 0)
-        return row.setup.rules.effectiveLimit.room(running: running, row.window, at: time)
-    }
-
     func noteLeases(_ count: Int, in queue: QueueID, at time: UInt64) throws(DatabaseFault) {
         guard count > 0, let rate = self[queue]?.limit.rate else { return }
         try changeWindow(of: queue) { $0.add(count, of: rate, at: time) }

@@ -8,7 +8,7 @@ extension JobMachine {
         for name in request.queues {
             guard let place = queues.place(of: name), !queues.rows[place].isPaused else { continue }
             let queue = queues.rows[place].id
-            let room = room(in: place)
+            let room = turns(of: queue).room
             let before = grant.jobs.count
             // Loop, so that further jobs make up for any damaged ones.
             while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
@@ -24,7 +24,7 @@ extension JobMachine {
     /// Returns false if `lease` would hand out nothing, and the request has no stored outcome to repeat.
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
-        for place in request.queues.compactMap(queues.place) where room(in: place) > 0 {
+        for place in request.queues.compactMap(queues.place) where turns(of: queues.rows[place].id).room > 0 {
             let row = queues.rows[place]
             if !row.isPaused, row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
         }
@@ -54,15 +54,15 @@ extension JobMachine {
         }
     }
 
-    /// The ready jobs that come first, of the types that were asked for.
+    /// The ready jobs that come first and may start, of the types that were asked for.
     private func candidates(
         _ queue: QueueID, _ request: LeaseRequest, _ max: Int
     ) throws(DatabaseFault) -> [JobPosition] {
-        guard !request.types.isEmpty else { return try tables.first(max, .ready, in: queue) }
+        guard !request.types.isEmpty else { return try eligible(tables.first(max, .ready, in: queue), in: queue) }
         var found: [JobPosition] = []
         for type in request.types { found += try tables.first(max, .ready, in: queue, type: type) }
         if request.types.count > 1 { found.sort { ($0.rank, $0.id) < ($1.rank, $1.id) } }
-        return Array(found.prefix(max))
+        return try eligible(Array(found.prefix(max)), in: queue)
     }
 
     private func lease(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {

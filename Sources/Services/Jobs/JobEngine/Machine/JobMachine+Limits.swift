@@ -24,12 +24,31 @@ extension JobMachine {
         try table.set(table[queue.id].map(RulesChange(rules, [.messages]).applied) ?? rules, of: queue, at: time)
     }
 
-    /// How many more leases the queue may have now.
-    func room(in place: Int) -> Int { automation?.rules.room(in: queues.rows[place], at: time) ?? .max }
+    func turns(of queue: QueueID) -> Turns {
+        guard let rules = automation?.rules, !rules.rows.isEmpty, let row = rules.rows[queue] else {
+            return Turns(isStrict: hasStrictTurns)
+        }
+        let counts = queues.rows[queues.place(of: queue)]
+        return Turns(row.setup.rules, row.window, counts: counts, isStrict: hasStrictTurns, at: time)
+    }
 
-    func isOrdered(_ queue: QueueID) -> Bool { automation?.rules[queue]?.isOrdered == true }
+    /// Those of a queue's `ready` jobs that may start.
+    func eligible(_ ready: [JobPosition], in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
+        let turns = turns(of: queue)
+        return turns.eligible(ready, frontCount: try tables.countAtFront(of: queue, max: turns.frontCountMax))
+    }
 
-    /// Counts a lease against the job's key. Returns false if the key's limit was lowered after the job became ready.
+    /// Whether the concurrencies of its queue and its key let a ready or held job run.
+    func hasSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
+        let turns = turns(of: job.queue)
+        let frontCount = try tables.countAtFront(of: job.queue, max: turns.frontCountMax)
+        guard turns.hasSlot(rank: job.rank, frontCount: frontCount) else { return false }
+        guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
+        let key = try keys.key(of: job)
+        return try keys.count(.leased, of: key) < keys.row(of: key)?.limit.concurrency ?? .max
+    }
+
+    /// Counts a lease against the job's key. Returns false if the key has lost its room since the job became ready.
     func takeSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
         guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
         let key = try keys.key(of: job)
@@ -77,7 +96,9 @@ extension JobMachine {
 
         row.window.prune(at: time)
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
-        let wanted = room - (try keys.count(.ready, of: key, max: room))
+        let ready = try keys.count(.ready, of: key, max: room)
+        let heldAtFront = ready == 0 ? 0 : try keys.countHeldAtFront(of: key, max: room)
+        let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
         let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
         let admitted = held.prefix(min(wanted, budget))
         for id in admitted {
@@ -106,9 +127,17 @@ extension JobMachine {
         return KeyTable.Row(limit: try tables.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
     }
 
-    /// Announces the ready jobs of queues that have gained room.
+    /// Announces the ready jobs of queues that have gained room, or in which several types compete for it.
     func noteFreedQueues() throws(DatabaseFault) {
-        guard let rules = automation?.rules, !rules.freed.isEmpty else { return }
+        guard let rules = automation?.rules else { return }
+        if ready.all.count > 1, !rules.rows.isEmpty {
+            for (name, types) in Dictionary(grouping: ready.all, by: \.queue) where types.count > 1 {
+                if rules.byName[name] != nil, let place = queues.place(of: name) {
+                    rules.freed.insert(queues.rows[place].id)
+                }
+            }
+        }
+        guard !rules.freed.isEmpty else { return }
         let places = rules.freed.map(queues.place).sorted()
         rules.freed = []
         for place in places where !queues.rows[place].isPaused && queues.rows[place][.ready] > 0 {

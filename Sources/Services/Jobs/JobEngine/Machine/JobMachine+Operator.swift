@@ -21,8 +21,10 @@ extension JobMachine {
         return answer
     }
 
-    func retry(_ id: JobID) throws(DatabaseFault) -> JobAnswer {
+    func retry(_ id: JobID, if seen: SeenState?) throws(DatabaseFault) -> JobAnswer {
+        guard seen == nil || hasStrictTurns else { return .refused(.upgradePending) }
         guard var job = try findJob(id) else { return .refused(.notFound) }
+        guard seen?.matches(job.summary(queue: "")) != false else { return .refused(.conflict) }
         switch job.state {
         case .leased: return .refused(.conflict)
         case .ready: return try details(of: id)
@@ -78,15 +80,20 @@ extension JobMachine {
     /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
     func noteReadyJobs(of place: Int) throws(DatabaseFault) {
         let row = queues.rows[place]
-        let room = min(room(in: place), JobLimits.jobsPerEntryMax)
+        let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
+        var firsts: [(type: String, job: JobPosition)] = []
         var type = ""
         for _ in 0..<JobLimits.jobsPerEntryMax {
-            let count = try tables.first(room, .ready, in: row.id, type: type).count
-            if count > 0 { noteReady(count, queue: row.name, type: type) }
-            guard let next = try tables.nextType(after: type, in: row.id) else { return }
+            let found = try eligible(tables.first(room, .ready, in: row.id, type: type), in: row.id)
+            if let first = found.first {
+                ready.add(found.count, queue: row.name, type: type)
+                firsts.append((type, first))
+            }
+            guard let next = try tables.nextType(after: type, in: row.id) else { break }
             type = next
         }
+        if firsts.count > 1 { ready.arrange(Turns.wakeOrder(firsts), of: row.name) }
     }
 
     func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {

@@ -37,18 +37,23 @@ extension JobMachine {
         }
     }
 
-    /// Settles a job whose lease has expired, but which has not been leased again (Job rule 23).
+    /// Settles a job whose lease has expired, but which has not been leased again (Job rules 21 and 23).
     private func settleLate(_ job: inout JobRow, _ outcome: Settlement.Outcome) throws(DatabaseFault) -> Settled {
         beginChange()
         switch outcome {
         case .complete(let result):
+            if hasStrictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
             try takeBackLoss(&job)
             return try complete(&job, result)
         case .extend(let lease, let progress):
             // The unique key may have gone to another job when this one died.
             guard job.state != .dead else { return .leaseLost }
+            if hasStrictTurns, try !hasSlot(for: job) { return .leaseLost }
             try takeBackLoss(&job)
             return try extend(&job, lease, progress)
+        case .fail(let error, _, isFinal: true) where hasStrictTurns && job.state != .dead:
+            try takeBackLoss(&job)
+            return try fail(&job, error, nil, true)
         case .fail(let error, _, _):
             try notes.set(error, of: job.id, job.token)
             return .done(job.state, expiresAt: nil)
@@ -61,6 +66,10 @@ extension JobMachine {
             }
             return .done(job.state, expiresAt: nil)
         }
+    }
+
+    private func hasFollowUpForDeath(_ job: JobRow) throws(DatabaseFault) -> Bool {
+        try automation?.plan(of: job)?.followUps.contains { $0.trigger == .dead } ?? false
     }
 
     /// Undoes a lease's expiry when its worker reports after all, so the lease counts as an attempt again.
@@ -124,9 +133,7 @@ extension JobMachine {
         job.attempt -= 1
         job.lostCount = 0
         if let delay, delay > 0 {
-            // A retrying job keeps its slot in an ordered queue.
-            try move(
-                &job, to: isOrdered(job.queue) ? .retrying : .scheduled, rank: time + min(delay, JobLimits.waitMax))
+            try move(&job, to: turns(of: job.queue).parkedState, rank: time + min(delay, JobLimits.waitMax))
         } else {
             try makeReady(&job, at: try keepsPlace(job) ? JobRank.front : time)
         }

@@ -23,6 +23,8 @@ final class JobMachine {
     private(set) var groups: DurableTables?
     /// Nil until the first step.
     private(set) var steps: StepTable?
+    /// The tables have version 7 (Job rule 67).
+    private(set) var hasStrictTurns: Bool
 
     private(set) var last: LastEntry
     private let saveLast: Statement
@@ -31,7 +33,7 @@ final class JobMachine {
     /// Something was written since the transaction began.
     private(set) var isChanged = false
     /// Jobs that became ready in this transaction and were not taken yet.
-    private(set) var ready = ReadyList()
+    var ready = ReadyList()
     /// Applies to queues that have no retention of their own.
     var defaultRetention = JobRetention()
 
@@ -55,6 +57,7 @@ final class JobMachine {
             automation = try AutomationTables(database)
             groups = try DurableTables(database)
             steps = try StepTable(database)
+            hasStrictTurns = try JobSchema.hasStrictTurns(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
             committing = try database.prepare("COMMIT")
@@ -117,6 +120,7 @@ extension JobMachine {
         automation = try AutomationTables(database)
         groups = try DurableTables(database)
         steps = try StepTable(database)
+        hasStrictTurns = try JobSchema.hasStrictTurns(database)
         last = try Self.readLast(database)
     }
 
@@ -149,6 +153,16 @@ extension JobMachine {
         isChanged = true
     }
 
+    /// Takes the tables through version 6 to 7. It takes no entry number either.
+    func raiseTurns() throws(DatabaseFault) {
+        guard !hasStrictTurns else { return }
+        try raiseSteps()
+        try JobSchema.raiseTurns(database)
+        automation?.keys.forgetWake()
+        hasStrictTurns = true
+        isChanged = true
+    }
+
     /// Applies one command at `time`, which must not be before that of the last one.
     ///
     /// - Parameter id: the request's id. A repeated request gets the same answer (Job rule 5).
@@ -159,6 +173,8 @@ extension JobMachine {
         let answer = try perform(command)
         try admitHeld()
         guard let id, last.number > number else { return answer }
+        // A lease can change jobs and grant none. Its worker looks again under the same id.
+        if hasStrictTurns, case .leased(let jobs) = answer, jobs.isEmpty { return answer }
         try requests.note(id, outcome(answer), at: time)
         return answer
     }
@@ -201,7 +217,7 @@ extension JobMachine {
         case (.lease(let request), _): try lease(request)
         case (.settle(let settlements), _): try settle(settlements)
         case (.cancel(let id), _): try cancel(id)
-        case (.retry(let id), _): try retry(id)
+        case (.retry(let id, let seen), _): try retry(id, if: seen)
         case (.configure(let queue, let change), _): try configure(queue, change)
         case (.purge(let queue, let states), _): try purge(queue, states)
         case (.redrive(let queue, let type, let max), _): try redrive(queue, type, max)
@@ -298,26 +314,24 @@ extension JobMachine {
         if job.extras.contains(.limit) { try automation?.keys.update(job) }
     }
 
-    /// A job with a key is held until `admitHeld` finds room for it. In an ordered queue, a job that has run before
-    /// gets its old place back.
+    /// Makes the job ready, or held until `admitHeld` finds room for it.
     func makeReady(_ job: inout JobRow, at time: UInt64) throws(DatabaseFault) {
-        let time = job.token.rawValue != 0 && isOrdered(job.queue) ? min(time, job.enqueuedAt) : time
-        guard !job.extras.contains(.limit) else { return try move(&job, to: .held, rank: time) }
-        try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: time))
+        let place = turns(of: job.queue).place(for: job, at: time)
+        try move(&job, to: place.state, rank: place.rank)
     }
 
     /// The job is about to leave its state, which may free a slot of its queue.
     private func noteVacancy(_ job: JobRow) {
-        guard job.state == .leased || job.state == .retrying, let rules = automation?.rules, rules[job.queue] != nil
-        else { return }
+        let hasSlot =
+            job.state == .leased || job.state == .retrying
+            || (job.rank == JobRank.front && turns(of: job.queue).reservesSlots)
+        guard hasSlot, let rules = automation?.rules, rules[job.queue] != nil else { return }
         rules.freed.insert(job.queue)
     }
 
     func noteReady(_ job: JobRow, _ place: Int) {
         if !queues.rows[place].isPaused { ready.add(1, queue: queues.rows[place].name, type: job.type) }
     }
-
-    func noteReady(_ count: Int, queue: String, type: String) { ready.add(count, queue: queue, type: type) }
 
     /// Releases the job's unique key. Called when the job ends, or when it starts if the key lasts only until then.
     func releaseKey(of job: inout JobRow) throws(DatabaseFault) {

@@ -88,6 +88,8 @@ enum JobSchema {
         ALTER TABLE steps ADD COLUMN events TEXT;
         ALTER TABLE steps ADD COLUMN event TEXT;
         """,
+        // A held job at the front now blocks its ordered queue, so its key has to be looked at again.
+        "UPDATE limits SET wake = 0 WHERE (queue, key) IN (SELECT queue, key FROM keyed WHERE state = 2 AND rank = 0);",
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -159,6 +161,15 @@ enum JobSchema {
     static func raiseSteps(_ database: Database) throws(DatabaseFault) {
         try upgrade(database, to: stepsVersion + 1)
     }
+
+    private static let turnsVersion = 7
+
+    static func hasStrictTurns(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables >= turnsVersion
+    }
+
+    /// Upgrades from version 6 to 7, within the caller's transaction.
+    static func raiseTurns(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: turnsVersion) }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {

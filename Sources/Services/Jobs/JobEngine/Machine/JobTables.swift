@@ -20,6 +20,7 @@ final class JobTables {
     private let selectOldestBetweenRuns: Statement
     private let selectNextType: Statement
     private let countSince: Statement
+    private let countFront: Statement
 
     /// If true, a damaged payload counts as a damaged file: giving up the job only here would make the copies differ.
     var hasOtherCopies = false
@@ -83,6 +84,12 @@ final class JobTables {
             """
             SELECT type FROM jobs INDEXED BY jobs_by_type
             WHERE (state = 1 OR state = 6) AND queue = ? AND type > ? ORDER BY type LIMIT 1
+            """)
+        countFront = try database.prepare(
+            """
+            SELECT count(*) FROM (
+                SELECT 1 FROM jobs INDEXED BY jobs_by_state
+                WHERE queue = ? AND state IN (1, 2) AND rank = \(JobRank.front) LIMIT ?)
             """)
         countSince = try database.prepare(
             """
@@ -201,6 +208,11 @@ extension JobTables {
     /// Jobs that got into a settled state after `time`, up to `max`.
     func count(_ state: JobState, in queue: QueueID, since time: UInt64, max: Int) throws(DatabaseFault) -> Int {
         try countSince.bind(queue.rawValue).bind(Int(state.rawValue)).bind(time).bind(max).first { $0.int(0) } ?? 0
+    }
+
+    /// The ready and held jobs at the front of a queue, up to `max`.
+    func countAtFront(of queue: QueueID, max: Int) throws(DatabaseFault) -> Int {
+        max == 0 ? 0 : try countFront.bind(queue.rawValue).bind(max).first { $0.int(0) } ?? 0
     }
 
     /// When the next waiting job becomes ready, and when the next lease ends.

@@ -36,6 +36,7 @@ final class KeyTable {
     private let deleteJob: Statement
     private let selectKey: Statement
     private let countJobs: Statement
+    private let countFront: Statement
     private let selectHeld: Statement
 
     init(_ database: Database) throws(DatabaseFault) {
@@ -53,6 +54,8 @@ final class KeyTable {
         selectKey = try database.prepare("SELECT key FROM keyed WHERE id = ?")
         let jobs = "FROM keyed INDEXED BY keyed_by_state \(ofKey)"
         countJobs = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND state BETWEEN ? AND ? LIMIT ?)")
+        let atFront = "state = \(JobState.held.rawValue) AND rank = \(JobRank.front)"
+        countFront = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND \(atFront) LIMIT ?)")
         selectHeld = try database.prepare(
             "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
     }
@@ -103,6 +106,9 @@ extension KeyTable {
         }
     }
 
+    /// Call it after changing `limits` with a statement from outside this class.
+    func forgetWake() { knownWake = .none }
+
     /// Forgets all recent leases, and makes every key due for a check.
     func reset(in database: Database) throws(DatabaseFault) {
         knownWake = .none
@@ -152,6 +158,10 @@ extension KeyTable {
     ) throws(DatabaseFault) -> Int {
         countJobs.bind(key).bind(Int(first.rawValue)).bind(Int((last ?? first).rawValue))
         return try countJobs.bind(max).first { $0.int(0) } ?? 0
+    }
+
+    func countHeldAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
+        try countFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
     func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {

@@ -21,6 +21,17 @@ struct ReadyList {
     private(set) var all: [ReadyJobs] = []
     private var places: [Key: Int] = [:]
 
+    /// Puts these types of a queue, which are all listed, into the given order.
+    mutating func arrange(_ types: [String], of queue: String) {
+        // Swift takes two encodings of one name as equal, where the tables have two types.
+        var seen: Set<Int> = []
+        let old = types.compactMap { places[Key(queue: queue, type: $0)] }.filter { seen.insert($0).inserted }
+        for (place, jobs) in zip(old.sorted(), old.map { all[$0] }) {
+            all[place] = jobs
+            places[Key(queue: queue, type: jobs.type)] = place
+        }
+    }
+
     mutating func add(_ count: Int, queue: String, type: String) {
         // Most jobs of a transaction are of one kind.
         if let latest = all.last, latest.type == type, latest.queue == queue {

@@ -158,7 +158,8 @@ extension JobDatabase {
             nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.groups?.rows ?? [:],
-            hasSteps: machine.steps != nil, areStepsRaised: machine.steps?.isRaised == true)
+            hasSteps: machine.steps != nil, areStepsRaised: machine.steps?.isRaised == true,
+            hasStrictTurns: machine.hasStrictTurns)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -274,6 +275,10 @@ extension JobDatabase {
         }
         if bytes == JobEntry.raiseSteps {
             try machine.raiseSteps()
+            return .changed(count: 0, hasMore: false)
+        }
+        if bytes == JobEntry.raiseTurns {
+            try machine.raiseTurns()
             return .changed(count: 0, hasMore: false)
         }
 

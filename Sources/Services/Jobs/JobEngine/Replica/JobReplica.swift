@@ -109,8 +109,9 @@ extension JobReplica {
             answer(ticket, nil)
         } else if case .step = command, mayRaiseSteps, !raise(JobEntry.raiseSteps, at: moment) {
             answer(ticket, nil)
-        } else if case .step(let step) = command, !step.events.isEmpty, !status.areStepsRaised, !settings.isGateOpen {
-            // A copy running 0.4.0 would stop at this entry.
+        } else if case .retry(_, .some) = command, mayRaiseTurns, !raise(JobEntry.raiseTurns, at: moment) {
+            answer(ticket, nil)
+        } else if isTooNew(command) {
             answer(ticket, .refused(.upgradePending))
         } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
@@ -177,9 +178,17 @@ extension JobReplica {
         for ticket in shortcut.reset(through: raft.log.lastIndex) { answer(ticket, nil) }
     }
 
-    private var mayRaiseSteps: Bool { settings.isGateOpen && !status.areStepsRaised }
+    private var mayRaiseSteps: Bool { settings.readableVersion >= 6 && !status.areStepsRaised }
+    private var mayRaiseTurns: Bool { settings.readableVersion >= 7 && !status.hasStrictTurns }
 
-    /// Puts an entry that raises the tables into the log (Job rules 46 and 63). Returns whether it is there.
+    /// Whether a copy that runs an older release would stop at the command's entry.
+    private func isTooNew(_ command: JobCommand) -> Bool {
+        if case .step(let step) = command { return !step.events.isEmpty && !status.areStepsRaised && !mayRaiseSteps }
+        if case .retry(_, .some) = command { return !status.hasStrictTurns && !mayRaiseTurns }
+        return false
+    }
+
+    /// Puts an entry that raises the tables into the log (Job rules 46, 63 and 67). Returns whether it is there.
     private mutating func raise(_ entry: [UInt8], at moment: Moment) -> Bool {
         guard !raising.contains(entry) else { return true }
         guard timekeeper != nil, !disk.isFull, case .accepted = raft.propose(entry, at: moment.monotonic) else {
@@ -338,6 +347,7 @@ extension JobReplica {
         proposeTick(at: moment)
         if !status.automation.isRaised { _ = raise(JobEntry.raise, at: moment) }
         if status.hasSteps, mayRaiseSteps { _ = raise(JobEntry.raiseSteps, at: moment) }
+        if mayRaiseTurns { _ = raise(JobEntry.raiseTurns, at: moment) }
         releaseAnswers(at: moment)
 
         let next = raft.takeWork()

@@ -65,7 +65,9 @@ package struct JobDatabaseStatus: Sendable {
     /// The rows of the durable databases that have been queried.
     var groups: [UInt8: DurableTables.Row] = [:]
     /// The tables have version 5 or later.
-    package var hasSteps = false
-    /// The tables have version 6.
+    var hasSteps = false
+    /// The tables have version 6 or later.
     var areStepsRaised = false
+    /// The tables have version 7.
+    var hasStrictTurns = false
 }

@@ -87,7 +87,7 @@ extension JobDatabase {
     fileprivate var isUsed: Bool {
         machine.last.number > 0
             || log.unapplied.contains {
-                $0.content.kind == .command && ![JobEntry.raise, JobEntry.raiseSteps].contains($0.content.bytes)
+                $0.content.kind == .command && !JobEntry.raises.contains($0.content.bytes)
             }
     }
 }

@@ -135,6 +135,7 @@ package struct JobSalvage: Sendable {
     private static func copySteps(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
         // Upgrade before copying the rows, so that they keep their checksums.
         if try JobSchema.areStepsRaised(old) { try machine.raiseSteps() }
+        if try JobSchema.hasStrictTurns(old) { try machine.raiseTurns() }
         let new = machine.database
         let steps = try machine.stepsForWriting()
         try Rows("steps", key: "job", from: old, to: new).copy()

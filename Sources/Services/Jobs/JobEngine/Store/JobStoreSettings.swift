@@ -15,8 +15,9 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.
     package var filesOpen = 1
-    /// All nodes can read version 6 of the tables. Only a leader acts on this, and never the machine (Job rule 63).
-    package var isGateOpen = false
+    /// The latest version of the tables that all nodes can read. Only a leader acts on this, and never the machine (Job
+    /// rules 63 and 67).
+    package var readableVersion = 5
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

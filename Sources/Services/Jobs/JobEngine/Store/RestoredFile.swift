@@ -12,8 +12,8 @@ package final class RestoredFile: @unchecked Sendable {
     private var draft: DraftFile?
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var groupKeys: Int?
-    /// Whether the file has version 6 of the tables, after `finish`.
-    package private(set) var needsGate = false
+    /// The version of the file's tables, after `finish`.
+    package private(set) var version = 0
     /// The damaged contents that `finish` has left out.
     package private(set) var losses = JobDamage()
 
@@ -51,7 +51,7 @@ package final class RestoredFile: @unchecked Sendable {
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
             groupKeys = try DurableTables(database)?.restore(at: now)
-            needsGate = try JobSchema.areStepsRaised(database)
+            version = try JobSchema.version(of: database).tables
             try database.execute("COMMIT;")
 
             try JobDatabase(database, partition).found(log, as: own)
@@ -62,7 +62,7 @@ package final class RestoredFile: @unchecked Sendable {
     package func discard() {
         draft = nil
         groupKeys = nil
-        needsGate = false
+        version = 0
         losses = JobDamage()
         file.remove()
     }

@@ -18,7 +18,10 @@ package struct JobEntry: Hashable, Sendable {
     static let raise: [UInt8] = [format, 11]
     /// The entry that gives a file the tables of version 6 (Job rule 63).
     static let raiseSteps: [UInt8] = [format, 21]
-    static let kindMax = Kind.waitForAny.rawValue
+    /// The entry that gives a file version 7 (Job rule 67).
+    static let raiseTurns: [UInt8] = [format, 23]
+    static let raises = [raise, raiseSteps, raiseTurns]
+    static let kindMax = Kind.retryIf.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -42,6 +45,8 @@ package struct JobEntry: Hashable, Sendable {
         case step = 20
         // 21 is `raiseSteps`.
         case waitForAny = 22
+        // 23 is `raiseTurns`.
+        case retryIf = 24
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -89,7 +94,7 @@ extension JobCommand {
         case .lease: .lease
         case .settle: .settle
         case .cancel: .cancel
-        case .retry: .retry
+        case .retry(_, let seen): seen == nil ? .retry : .retryIf
         case .configure: .configure
         case .purge: .purge
         case .redrive: .redrive
@@ -113,7 +118,11 @@ extension JobCommand {
             for job in request.jobs { writer.append(optional: job.plan) { $1.write(to: &$0) } }
         case .lease(let request): request.write(to: &writer)
         case .settle(let settlements): writer.append(list: settlements) { $1.write(to: &$0) }
-        case .cancel(let id), .retry(let id): writer.append(id.rawValue)
+        case .cancel(let id), .retry(let id, nil): writer.append(id.rawValue)
+        case .retry(let id, let seen?):
+            writer.append(id.rawValue)
+            writer.append(seen.state.rawValue)
+            writer.append(optional: seen.at) { $0.append($1) }
         case .configure(let queue, let change):
             writer.append(text: queue)
             writer.append(optional: change.isPaused) { $0.append($1) }
@@ -150,6 +159,11 @@ extension JobCommand {
                 })
         case .cancel: self = .cancel(try reader.jobID())
         case .retry: self = .retry(try reader.jobID())
+        case .retryIf:
+            let id = try reader.jobID()
+            let state = try reader.state()
+            let at = try reader.optional { reader throws(WireFault) in try reader.number(UInt64.self) }
+            self = .retry(id, if: SeenState(state, at: at))
         case .configure:
             let queue = try reader.text()
             var change = QueueChange()

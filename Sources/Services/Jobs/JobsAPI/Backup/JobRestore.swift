@@ -53,8 +53,10 @@ package final class JobRestore: RestoreSink {
         case .end:
             findObjection { [self] problem in
                 if let problem { return completion(problem) }
-                guard files.contains(where: \.needsGate) else { return commit(completion) }
-                parts.cluster.openGate { [self] problem in
+                guard let gate = ProtocolGate(tables: files.map(\.version).max() ?? 0) else {
+                    return commit(completion)
+                }
+                parts.cluster.openGate(gate) { [self] problem in
                     // The restore may have been given up meanwhile, and its files removed.
                     guard problem == nil, held.isRestoring else {
                         return completion(problem ?? Problem(.conflict, "The restore was cut short."))
@@ -136,7 +138,7 @@ package final class JobRestore: RestoreSink {
                 return completion(Problem(.conflict, detail))
             }
             guard case .failure(let fault) = result else {
-                return completion(file.needsGate ? parts.cluster.gateRefusal : nil)
+                return completion(ProtocolGate(tables: file.version).flatMap { parts.cluster.gateRefusal($0) })
             }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))

@@ -36,10 +36,10 @@ final class HeldPartitions {
     private var isAnyRestoring = false
     /// Whether the registry says that a backup has been restored into this cluster.
     var wasRestored = false
-    /// The protocol gate. The stores are told at once, because the step that opened it may arrive in the same turn.
-    var isGateOpen = false {
+    /// The latest open gate. The stores are told at once, because the step that opened it may arrive in the same turn.
+    var gate: ProtocolGate? {
         didSet {
-            guard isGateOpen != oldValue else { return }
+            guard gate != oldValue else { return }
             let settings = storeSettings
             for partition in all { partition.assumeIsolated { $0.store?.adopt(settings) } }
         }
@@ -106,7 +106,7 @@ final class HeldPartitions {
         var store = JobStoreSettings()
         store.retention = JobRetention(settings.jobs)
         store.diskReserve = settings.jobs.diskReserve
-        store.isGateOpen = isGateOpen
+        if let gate { store.readableVersion = gate.tablesVersion }
         store.payloadMax = settings.jobs.payloadMax
         store.filesOpen = max(1, statuses.count { $0.copy != nil })
         store.cacheBytes = settings.jobs.memory / store.filesOpen

@@ -28,7 +28,7 @@ extension QueuePartition {
         let isDisputed: Bool
         let timeAhead: UInt64?
         let ringTrouble: String?
-        let hasSteps: Bool
+        let isUsed: Bool
     }
 
     /// Must be read on the partition's loop.
@@ -46,7 +46,7 @@ extension QueuePartition {
                 failures: $0.status.failures, waitCounts: $0.status.waitCounts, statistics: statistics,
                 hasCaughtUp: $0.hasCaughtUp, isDiskHung: $0.isDiskHung,
                 isDisputed: $0.isDisputed, timeAhead: $0.timeAhead, ringTrouble: ringTrouble,
-                hasSteps: $0.status.hasSteps)
+                isUsed: $0.status.isUsed)
         }
     }
 }

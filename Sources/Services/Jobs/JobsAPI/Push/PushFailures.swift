@@ -35,9 +35,10 @@ struct PushFailures {
     }
 
     /// Clears the errors of queues with no jobs to push, since they cannot show that their target has recovered.
-    mutating func forgetIdle(among queues: [QueueFigures]) {
+    /// Behind a breaker that is not closed, failed jobs wait as scheduled ones.
+    mutating func forgetIdle(among queues: [QueueFigures], isBehindBreaker: (String) -> Bool = { _ in false }) {
         for queue in queues where [.ready, .leased, .retrying].allSatisfy({ queue.count(of: $0) == 0 }) {
-            errors[queue.name] = nil
+            if queue.count(of: .scheduled) == 0 || !isBehindBreaker(queue.name) { errors[queue.name] = nil }
         }
     }
 

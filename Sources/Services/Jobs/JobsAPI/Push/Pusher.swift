@@ -164,10 +164,11 @@ extension Pusher {
     private func end(_ number: UInt64, _ outcome: Settlement.Outcome?) {
         guard let job = flights.removeValue(forKey: number)?.job else { return }
         bytes -= job.payload.count
+        if let outcome { failures.note(outcome, of: job) }
         var outcome = outcome
         // The queue's breaker says that the service is down, so the failure does not count against the job.
         if case .fail(_, let retryIn, isFinal: false) = outcome, leases.passage(of: job.queue) != .all {
-            outcome = .release(after: retryIn)
+            outcome = .release(after: retryIn ?? job.push?.backoff)
         }
 
         let word =
@@ -179,12 +180,15 @@ extension Pusher {
             }
         ended[word, default: 0] += 1
         if let outcome {
-            failures.note(outcome, of: job)
             post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number)
         }
 
         while room > 0, !starved.isEmpty { wait(for: starved.removeFirst()) }
         finishDraining()
+    }
+
+    func forgetIdleFailures(among queues: [QueueFigures]) {
+        failures.forgetIdle(among: queues) { [leases] in leases.passage(of: $0) != .all }
     }
 
     private func abort(_ number: UInt64, _ outcome: Settlement.Outcome? = nil) {

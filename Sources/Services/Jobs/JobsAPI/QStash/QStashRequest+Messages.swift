@@ -111,8 +111,11 @@ extension QStashRequest {
             throw Problem.invalid("Cancelling takes no cursor: repeat it until none is left.")
         }
         var count = 0
-        for state in JobState.allCases where !state.isSettled {
-            count = try await sweep(filter, state, done: count) { try await cancel($0) }.count
+        // The sweep goes the way that jobs move. A second pass finds the calls that failed during the first.
+        for pass in 0..<2 where pass == 0 || count > 0 {
+            for state in [JobState.scheduled, .retrying, .held, .ready, .leased] {
+                count = try await sweep(filter, state, done: count) { try await cancel($0) }.count
+            }
         }
         return Self.object { $0.member("cancelled", count) }
     }

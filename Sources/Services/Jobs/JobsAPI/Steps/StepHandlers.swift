@@ -74,7 +74,7 @@ enum StepHandlers {
 
         call.admit(id) {
             call.perform {
-                if !call.isGateOpen { try await passGate(request, call) }
+                if !call.isOpen(.eight) { try await passGate(request, call) }
                 let steps = try steps(in: try await call.run(.step(request), in: call.home(of: id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
@@ -101,14 +101,14 @@ enum StepHandlers {
 }
 
 extension JobExchange {
-    fileprivate var isGateOpen: Bool { LoopParts.of(exchange.loop).registry.view.isGateOpen }
+    func isOpen(_ gate: ProtocolGate) -> Bool { LoopParts.of(exchange.loop).registry.view.isOpen(gate) }
 }
 
 extension JobService {
-    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal }
+    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal(.eight) }
 
     fileprivate func openGate() async throws {
-        let problem = await awaitCallback { done in LoopParts.of(loop).nodeCluster.openGate(completion: done) }
+        let problem = await awaitCallback { done in LoopParts.of(loop).nodeCluster.openGate(.eight, completion: done) }
         if let problem { throw problem }
     }
 }

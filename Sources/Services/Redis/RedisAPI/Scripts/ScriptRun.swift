@@ -96,7 +96,7 @@ final class ScriptRun {
         events?.takeBack()
     }
 
-    /// Undoes a script that has written and then failed for lack of memory. One that handles the error keeps its writes.
+    /// Undoes a script that has written and then failed for lack of memory, unless it has handled the error.
     func undoIfOutOfMemory(_ reply: Reply) {
         guard hasMetLimit, case .error = reply, keyspace?.batch.writeCount != writesBefore else { return }
         undo()

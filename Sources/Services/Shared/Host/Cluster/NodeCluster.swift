@@ -57,7 +57,7 @@ package final class NodeCluster: @unchecked Sendable {
         self.shell = shell
         self.links = links
         if (dataDirectory?.groupMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithGroups }
-        if registry.view.isGateOpen { reviewGate() }
+        enforceGates()
         shell.start(links)
     }
 
@@ -267,7 +267,7 @@ extension NodeCluster: ClusterObserver {
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
         // Deferred until after the shell's step, because changing the registry sends messages to peers.
-        if !registry.view.isGateOpen { loop.execute { [self] in reviewGate() } }
+        if !registry.view.isOpen(.nine) { loop.execute { [self] in reviewGates() } }
 
         for event in events {
             log(event)

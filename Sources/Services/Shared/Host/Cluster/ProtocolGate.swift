@@ -1,63 +1,74 @@
 package import Cluster
 package import Web
 
-/// The **protocol gate** keeps job files below version 6, which 0.4.0 cannot read, until no such node is left.
+/// A **protocol gate** keeps features off that an older release cannot read, until no such node is left. Its raw value
+/// is the version of the peer protocol that it waits for.
 ///
-/// A node that has had a link of `Hello.versionWithGate` to every other node writes `gateKey` to the registry. The gate
-/// is open on each node that has the key, and never shuts again: such a node refuses older peers. Backups leave the key
+/// A node that has had a link of that version to every other node writes the gate's key to the registry. The gate is
+/// open on each node that has the key, and never shuts again: such a node refuses older peers. Backups leave the key
 /// out, because it describes the nodes and not their data.
 ///
 /// Running alone says nothing about later peers, and the package starts every new server alone. So a node without peers
-/// writes the key only once it has steps, or is about to store the first.
+/// writes the keys only once a job partition is used.
+package enum ProtocolGate: UInt16, CaseIterable, Sendable {
+    /// Job files of version 6, since 0.5.0.
+    case eight = 8
+    /// Job files of version 7, since 0.6.0.
+    case nine = 9
+
+    fileprivate var key: String { "\(RegistryView.gateKeyPrefix)-\(rawValue)" }
+}
+
 extension RegistryView {
     /// The keys of all releases' gates begin with this.
     package static let gateKeyPrefix = "state/protocol"
-    static let gateKey = gateKeyPrefix + "-8"
     /// Opens the gate of a peer that runs 0.4.0, which only asks whether this key exists.
-    static let formerGateKey = gateKeyPrefix + "-7"
+    fileprivate static let formerGateKey = gateKeyPrefix + "-7"
 
-    package var isGateOpen: Bool { self[Self.gateKey] != nil }
+    package func isOpen(_ gate: ProtocolGate) -> Bool { self[gate.key] != nil }
 }
 
 extension NodeCluster {
-    /// The problem to return for a request that needs the gate, or nil if the request may proceed.
-    package var gateRefusal: Problem? { refusalOfGate(without: []) }
-
-    private func refusalOfGate(without absent: [NodeID]) -> Problem? {
-        guard !registry.view.isGateOpen else { return nil }
-        let older = (shell?.peers(below: Hello.versionWithGate) ?? otherNodes).filter { !absent.contains($0) }
+    /// The problem to return for a request that needs `gate`, or nil if the request may proceed.
+    package func gateRefusal(_ gate: ProtocolGate, without absent: [NodeID] = []) -> Problem? {
+        guard !registry.view.isOpen(gate) else { return nil }
+        let older = (shell?.peers(below: gate.rawValue) ?? otherNodes).filter { !absent.contains($0) }
         guard !older.isEmpty else { return nil }
         let names = older.map(\.text).joined(separator: ", ")
-        return Problem(
-            .upgradePending, "This needs 0.5.0 or later on all nodes. Older, or not met yet: \(names).")
+        let release = Hello.release(of: gate.rawValue)
+        return Problem(.upgradePending, "This needs \(release) or later on all nodes. Older, or not met yet: \(names).")
     }
 
-    /// Opens the gate for good, if it may open. Call this before storing anything that an older node cannot read.
+    /// Opens `gate` and the earlier ones for good, as far as they may open. Call this before storing anything that an
+    /// older node cannot read. `completion` gets a problem unless `gate` is open.
     ///
     /// - Parameter absent: nodes that an operator goes on without. They are refused if they turn out to be older.
-    package func openGate(without absent: [NodeID] = [], completion: @escaping (Problem?) -> Void) {
-        let refusal = refusalOfGate(without: absent)
-        guard !registry.view.isGateOpen, refusal == nil else { return completion(refusal) }
-        write(RegistryView.gateKey, Hello.versionWithGate) { outcome in
+    package func openGate(_ gate: ProtocolGate, without absent: [NodeID] = [], completion: @escaping (Problem?) -> Void)
+    {
+        let refusal = gateRefusal(gate, without: absent)
+        let due = ProtocolGate.allCases.filter {
+            $0.rawValue <= gate.rawValue && !registry.view.isOpen($0) && gateRefusal($0, without: absent) == nil
+        }
+        registry.change(due.map { ($0.key, Array("\($0.rawValue)".utf8)) }, by: "upgrade") { outcome in
             do throws(Problem) { _ = try outcome.pending() } catch { return completion(error) }
-            completion(nil)
+            completion(refusal)
         }
     }
 
-    /// Called when the links or the registry have changed.
-    func reviewGate() {
-        guard let shell else { return }
-        guard !registry.view.isGateOpen else { return shell.require(version: Hello.versionWithGate) }
-        guard registry.peers != nil else { return }
-        if registry.view[RegistryView.formerGateKey] == nil, !registry.isLost {
-            write(RegistryView.formerGateKey, Hello.versionOldest) { _ in }
+    /// Refuses the peers that an open gate leaves behind.
+    func enforceGates() {
+        if let gate = ProtocolGate.allCases.last(where: registry.view.isOpen) { shell?.require(version: gate.rawValue) }
+    }
+
+    /// Called when the links have changed.
+    func reviewGates() {
+        guard shell != nil, registry.peers != nil else { return }
+        if !registry.view.isOpen(.eight), registry.view[RegistryView.formerGateKey] == nil, !registry.isLost {
+            registry.change(RegistryView.formerGateKey, to: Array("\(Hello.versionOldest)".utf8), by: "upgrade") { _ in
+            }
         }
-        if !otherNodes.isEmpty { openGate { _ in } }
+        if !otherNodes.isEmpty { openGate(.nine) { _ in } }
     }
 
     private var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
-
-    private func write(_ key: String, _ version: UInt16, completion: @escaping (RegistryOutcome) -> Void) {
-        registry.change(key, to: Array("\(version)".utf8), by: "upgrade", completion: completion)
-    }
 }

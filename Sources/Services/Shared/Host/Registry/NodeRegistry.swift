@@ -142,7 +142,7 @@ package final class NodeRegistry: @unchecked Sendable {
         for loop in node.group.loops {
             loop.executeHereOrThere { LoopParts.of(loop).registry.adopt(view) }
         }
-        if view.isGateOpen { LoopParts.of(loop).nodeCluster.reviewGate() }
+        LoopParts.of(loop).nodeCluster.enforceGates()
         node.services.enterEach { $0.registryChanged(view) }
         scheduleTidying()
     }

@@ -1,0 +1,78 @@
+/// Decides who runs next in one queue (Job rules 20, 47, 48, 68 and 69). A pure value, made for one moment.
+///
+/// A job has *started* once it has had a lease. In an ordered queue it then keeps its slot until it ends: it waits as
+/// `retrying`, and returns with `JobRank.front`. Files before version 7 give it only its old place in the line.
+struct Turns {
+    private let isOrdered: Bool
+    /// The file has version 7.
+    private let isStrict: Bool
+    /// Slots that no leased job has, nor a retrying one of an ordered queue. Below zero after a limit was lowered.
+    private let slots: Int
+    /// Leases that the rate still allows.
+    private let rateRoom: Int
+
+    /// A queue without rules.
+    init(isStrict: Bool) {
+        self.isStrict = isStrict
+        isOrdered = false
+        slots = .max
+        rateRoom = .max
+    }
+
+    init(_ rules: QueueRules, _ window: RateWindow, counts: QueueRow, isStrict: Bool, at time: UInt64) {
+        self.isStrict = isStrict
+        isOrdered = rules.isOrdered
+        let limit = rules.effectiveLimit
+        let running = counts[.leased] + (isOrdered ? counts[.retrying] : 0)
+        slots = limit.concurrency.map { $0 - running } ?? .max
+        rateRoom = limit.rate.map { $0.count - window.used(at: time) } ?? .max
+    }
+
+    // MARK: Room
+
+    /// Whether ready and held jobs at the front occupy slots.
+    var reservesSlots: Bool { isOrdered && isStrict }
+
+    /// The most jobs at the front that are worth counting.
+    var frontCountMax: Int { reservesSlots ? max(0, slots) : 0 }
+
+    /// How many more leases the queue may have now, if jobs at the front take them.
+    var room: Int { max(0, min(slots, rateRoom)) }
+
+    /// Whether the concurrency lets a job of this rank run, whatever the rate.
+    func hasSlot(rank: UInt64, frontCount: Int) -> Bool { slots > (rank == JobRank.front ? 0 : frontCount) }
+
+    /// Those of the `ready` jobs, which are sorted by rank, that leave the jobs at the front their slots.
+    func eligible(_ ready: [JobPosition], frontCount: Int) -> [JobPosition] {
+        guard frontCount > 0 else { return ready }
+        return Array(ready.prefix(ready.count { $0.rank == JobRank.front } + max(0, slots - frontCount)))
+    }
+
+    // MARK: Returning jobs
+
+    /// The state of a job that is released until later.
+    var parkedState: JobState { isOrdered ? .retrying : .scheduled }
+
+    /// The state and rank of a job that may run from `time` on. A job with a key is held until that has room.
+    func place(for job: JobRow, at time: UInt64) -> (state: JobState, rank: UInt64) {
+        var time = time
+        if isOrdered, job.token.rawValue != 0 {
+            // A settled job is being restarted, and has given up its slot.
+            time = isStrict && !job.state.isSettled ? JobRank.front : min(time, job.enqueuedAt)
+        }
+        return job.extras.contains(.limit) ? (.held, time) : (.ready, JobRank.ready(job.head.priority, at: time))
+    }
+
+    // MARK: Keys and workers
+
+    /// How many held jobs a key with so much room admits. Those at the front do not wait for the key's ready jobs,
+    /// which may in turn be waiting for them.
+    func admissions(room: Int, ready: Int, heldAtFront: Int) -> Int {
+        max(room - ready, isStrict ? min(room, heldAtFront) : 0)
+    }
+
+    /// The order in which the workers of these types are woken, given the first ready job of each.
+    static func wakeOrder(_ firsts: [(type: String, job: JobPosition)]) -> [String] {
+        firsts.sorted { ($0.job.rank, $0.job.id) < ($1.job.rank, $1.job.id) }.map(\.type)
+    }
+}

@@ -1,0 +1,85 @@
+import Foundation
+import TestSupport
+import Testing
+
+@testable import JobEngine
+
+struct TurnTests {
+    private static let seeds = ProcessInfo.processInfo.environment["ALL_SEEDS"] == nil ? 400 : 2_000 as UInt64
+
+    /// The seeds that break each promise.
+    private func broken(_ seeds: ClosedRange<UInt64>, version: Int) throws -> [String: [UInt64]] {
+        var found: [String: [UInt64]] = [:]
+        for seed in seeds {
+            do {
+                let run = try TurnRun(seed: seed, version: version)
+                try run.mix(steps: 150)
+                try run.finish()
+            } catch let error as TurnRun.Broken {
+                found[error.promise, default: []].append(seed)
+            }
+        }
+        return found
+    }
+
+    @Test(.optimisedOnly) func allFeaturesOfAQueueTogetherKeepTheirPromises() throws {
+        let found = try broken(1...Self.seeds, version: 7)
+        #expect(found == [:])
+    }
+
+    @Test func theChecksFindTheFaultsOfVersion6() throws {
+        #expect(try broken(1...6, version: 6)["a started job keeps its slot"] != nil)
+        #expect(try broken(1...6, version: 7) == [:])
+    }
+
+    /// The checksums are those of the machine of 0.5.0, whose copies must stay equal to ours.
+    @Test(
+        arguments: [(1, 13_977_461_025_490_500_625), (2, 2_312_089_996_326_944_598), (4, 5_727_987_736_871_524_178)]
+            as [(UInt64, UInt64)])
+    func version6AppliesEntriesAsItAlwaysHas(seed: UInt64, checksum: UInt64) throws {
+        let run = try TurnRun(seed: seed, version: 6, isChecked: false)
+        try run.mix(steps: 500)
+        let found = try run.jobs.machine.checksum(from: .lowest).value
+        #expect(found == checksum)
+    }
+
+    @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
+        let machine = try RaisedMachine().machine
+        try machine.begin()
+        try machine.raiseTurns()
+        #expect(try JobSchema.version(of: machine.database).tables == 7 && machine.last.number == 0)
+        try machine.undo()
+        #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1)) == .refused(.upgradePending))
+    }
+
+    @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {
+        let jobs = try RaisedMachine()
+        try jobs.transact { try jobs.machine.raiseSteps() }
+        try jobs.setRules { $0.isOrdered = true }
+        try jobs.enqueue(Array(repeating: .keyed("k", JobLimit(concurrency: 2)), count: 2))
+        let first = try jobs.lease()[0]
+        try jobs.enqueue([.keyed("k", JobLimit(concurrency: 1))])
+        try jobs.apply(.step(StepRequest(id: first.id, name: "a", .save(first.token, result: nil))))
+        try jobs.settle(first, .release(after: nil))
+        #expect(try jobs.machine.findJob(first.id)?.state == .held)
+        try jobs.transact { try jobs.machine.raiseTurns() }
+        try jobs.pass(1)
+        #expect(try jobs.lease().map(\.id) == [first.id])
+    }
+
+    @Test(arguments: [false, true]) func aLateCompletionCountsUnlessTheDeathHasAFollowUp(hasFollowUp: Bool) throws {
+        let jobs = try RaisedMachine()
+        try jobs.transact { try jobs.machine.raiseTurns() }
+        var plan = JobPlan()
+        plan.followUps = [FollowUp(on: hasFollowUp ? .dead : .completed, .make())]
+        try jobs.enqueue([.make { ($0.timeout, $0.plan) = (100, plan) }])
+        var leases: [LeasedJob] = []
+        for _ in 0..<3 {
+            leases += try jobs.lease()
+            try jobs.pass(100)
+        }
+        try jobs.settle(leases[2])
+        #expect(try jobs.machine.findJob(leases[2].id)?.state == (hasFollowUp ? .dead : .completed))
+        #expect(jobs.count(.ready) == 1)
+    }
+}
