@@ -147,6 +147,73 @@ def test_only_selected_or_matching_jobs_are_changed(browser, node, client):
     assert [state(client, job) for job in dead] == ["completed", "cancelled", "ready", "dead"]
 
 
+def test_run_all_now_lists_first_and_ends_only_the_waits_that_it_saw(browser, node, client):
+    moved, unmoved = (enqueue(client, "mail", delay=delay) for delay in ("1d", "2d"))
+    page = open_page(browser, node.port, "jobs?state=scheduled")
+    wait_for_jobs(page, [moved, unmoved])
+    # The sweep's list never ends, and its second page waits for the test.
+    page.evaluate("""{
+        const send = fetch
+        let gate
+        window.fetch = async (path, options) => {
+            if (!path.includes('limit=1000')) return send(path, options)
+            if (path.includes('cursor')) await (gate ??= new Promise((resolve) => { window.resume = resolve }))
+            const { items } = await (await send('/v1/jobs?state=scheduled')).json()
+            return Response.json({ items: Array(500).fill(items).flat(), next: 'more' })
+        }
+    }""")
+    click(page, "Run all now")
+    wait_for_text(page, "Waits between steps end", "dialog")
+    page.evaluate("document.querySelector('dialog .main').click()")
+    page.wait("'resume' in window", "the first page is listed")
+    assert state(client, unmoved) == "scheduled"
+
+    post_json(client, f"/v1/jobs/{moved}/retry", {})
+    assert settle(client, lease(client, "mail")[0], "wait", name="review", delay="3d").status == 200
+    page.evaluate("resume()")
+    wait_for_text(page, "1 job will run again; 1 had changed meanwhile. More may match: the rest were left", ".news")
+    assert [state(client, job) for job in (moved, unmoved)] == ["scheduled", "ready"]
+
+
+def test_repeated_clicks_act_once_and_a_completed_job_asks_first(browser, node, client):
+    job = enqueue(client, "mail", delay="1d")
+    schedule = json.dumps({"cron": "0 3 29 2 *", "job": {"type": "report"}}).encode()
+    client.request("PUT", "/v1/queues/reports/schedules/leap", {"Content-Type": "application/json"}, schedule)
+    page = open_page(browser, node.port, f"jobs/{job}")
+    page.evaluate("""{
+        const send = fetch
+        window.posts = 0
+        window.fetch = (path, options) => {
+            if (options.method === 'POST') posts++
+            return send(path, options)
+        }
+    }""")
+
+    def posts_after(selector: str, click_counts: list[int]) -> int:
+        button = f"document.querySelector({selector!r})"
+        page.wait(button, selector)
+        return page.evaluate(f"""(async () => {{
+            for (const detail of {click_counts}) {{
+                {button}.dispatchEvent(new MouseEvent('click', {{ detail, cancelable: true }}))
+            }}
+            await new Promise(requestAnimationFrame)
+            return posts
+        }})()""")
+
+    assert posts_after("[aria-label='Run now leap']", [1, 1]) == 1
+    assert posts_after(".details .main", [1, 1]) == 2
+    wait_for_text(page, "Ready", ".details .headline")
+    assert posts_after(".details .danger", [2]) == 2
+
+    settle(client, lease(client, "mail")[0])
+    wait_for_text(page, "Completed", ".details .headline")
+    assert posts_after(".details .main", [1]) == 2
+    assert posts_after("dialog .main", [2]) == 2
+    assert posts_after("dialog .main", [1]) == 3
+    wait_for_text(page, "Ready", ".details .headline")
+    assert page.errors == []
+
+
 def test_a_shared_address_keeps_its_queue_and_a_dying_queue_is_not_ok(browser, node, client):
     enqueue(client, "default")
     bury(client, "default-2")

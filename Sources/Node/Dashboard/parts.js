@@ -87,6 +87,25 @@ export const figure = (name, value, note) => h.div({ class: 'figure' }, h.dt(nam
 
 export const button = (text, onclick, more = {}) => h.button({ type: 'button', onclick, ...more }, text)
 
+const isRepeated = (click) => click.detail > 1
+const busySubjects = new Set()
+
+/**
+ * Makes a click handler that does nothing while another action on `subject` is running. It also ignores the second half
+ * of a double click, because a quick redraw can put another button under the pointer.
+ * @param {string} subject
+ * @param {() => Promise<void>} action
+ */
+export const guarded = (subject, action) => async (click) => {
+  if (isRepeated(click) || busySubjects.has(subject)) return
+  busySubjects.add(subject)
+  try {
+    await action()
+  } finally {
+    busySubjects.delete(subject)
+  }
+}
+
 export const ranges = { '1h': 'Last hour', '1d': 'Last day', '7d': 'Last week', '14d': 'Last two weeks' }
 
 /**
@@ -174,6 +193,10 @@ export function ask({ title, text, fields = [], action, tone = '', submit }) {
         dialog.open ? draw(error) : tell(error.message, 'bad')
       }
     }
+    // The double click that opens a dialog must not also confirm it.
+    const onclick = (click) => {
+      if (isRepeated(click)) click.preventDefault()
+    }
     const draw = (error) =>
       render(
         dialog,
@@ -186,7 +209,7 @@ export function ask({ title, text, fields = [], action, tone = '', submit }) {
           h.div(
             { class: 'actions', key: 'actions' },
             button('Cancel', () => finish(null)),
-            h.button({ class: `main ${tone}` }, action)
+            h.button({ class: `main ${tone}`, onclick }, action)
           )
         )
       )

@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { getExact, post, query, request, segment } from '../api.js'
 import { ago, bytes, full, milliseconds, span } from '../format.js'
-import { ask, attempt, button, empty, problem, section, state, stateIn } from '../parts.js'
+import { ask, attempt, button, empty, guarded, problem, section, state, stateIn } from '../parts.js'
 import { valueOf } from '../value.js'
 
 export const jobStates = {
@@ -18,7 +18,14 @@ export const jobStates = {
 }
 
 export const isOver = (name) => ['completed', 'dead', 'cancelled'].includes(name)
-export const canRetry = (name) => isOver(name) || name === 'scheduled' || name === 'retrying'
+export const isDelayed = (name) => name === 'scheduled' || name === 'retrying'
+export const canRetry = (name) => isOver(name) || isDelayed(name)
+
+/** Fails with 409 if the job has changed since it was read. It could otherwise run twice, or skip its next wait. */
+export const retryJob = ({ id, state: seen, runAt, finishedAt }) =>
+  post(`/v1/jobs/${id}/retry`, { if: { state: seen, at: runAt ?? finishedAt } })
+
+export const cancelJob = ({ id }) => post(`/v1/jobs/${id}/cancel`)
 
 /** A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. */
 export async function loadJob(id, signal) {
@@ -39,20 +46,6 @@ export function jobDetails(job, back, changed) {
     actions: h.a({ class: 'quiet', href: back, 'aria-label': 'Close this job' }, 'Close')
   }
   if (!found) return section('Job', more, problem(job.problem) ?? empty('Loading…'))
-  const act = async (word, text) => {
-    await attempt(() => post(`/v1/jobs/${found.id}/${word}`), text)
-    job.refresh()
-    changed()
-  }
-  const remove = async () => {
-    const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
-    if (!(await ask({ title: 'Delete this job?', text, action: 'Delete', tone: 'danger' }))) return
-    const former = location.hash
-    const isDeleted = await attempt(() => request('DELETE', `/v1/jobs/${found.id}`), 'The job has been deleted.')
-    if (isDeleted && location.hash === former) location.hash = back
-    changed()
-  }
-  const over = isOver(found.state)
   const steps = stepItems(found)
   const attempts = [...found.attempts].reverse()
   return section(
@@ -62,13 +55,7 @@ export function jobDetails(job, back, changed) {
       { class: 'headline' },
       stateIn(jobStates, found.state),
       openWait(found) ?? when(found),
-      h.span(
-        { class: 'actions' },
-        canRetry(found.state) &&
-          button(over ? 'Retry' : 'Run now', () => act('retry', `${found.type} will run again.`), { class: 'main' }),
-        !over && button('Cancel', () => act('cancel', `${found.type} was cancelled.`), { class: 'danger' }),
-        found.state === 'dead' && button('Delete…', remove, { class: 'danger' })
-      )
+      h.span({ class: 'actions' }, actions(job, back, changed))
     ),
     h.dl(
       { class: 'facts' },
@@ -91,6 +78,37 @@ export function jobDetails(job, back, changed) {
     found.progress !== undefined && [h.h3('Progress'), valueOf(found.progress)],
     found.result !== undefined && [h.h3('Result'), valueOf(found.result)]
   )
+}
+
+function actions(job, back, changed) {
+  const found = job.data
+  const act = async (send, text) => {
+    await attempt(() => send(found), text)
+    changed()
+    await job.refresh()
+  }
+  const retry = async () => {
+    const text = `${found.type} has already completed. Its work may be done a second time.`
+    if (found.state === 'completed' && !(await ask({ title: 'Run this job again?', text, action: 'Run again' }))) return
+    await act(retryJob, `${found.type} will run again.`)
+  }
+  const cancel = () => act(cancelJob, `${found.type} was cancelled.`)
+  const remove = async () => {
+    const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
+    if (!(await ask({ title: 'Delete this job?', text, action: 'Delete', tone: 'danger' }))) return
+    const former = location.hash
+    const isDeleted = await attempt(() => request('DELETE', `/v1/jobs/${found.id}`), 'The job has been deleted.')
+    if (isDeleted && location.hash === former) location.hash = back
+    changed()
+  }
+
+  const offer = (label, action, tone) => button(label, guarded(found.id, action), { class: tone })
+  const over = isOver(found.state)
+  return [
+    canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
+    !over && offer('Cancel', cancel, 'danger'),
+    found.state === 'dead' && offer('Delete…', remove, 'danger')
+  ]
 }
 
 export const fact = (name, ...value) => h.div({ key: name }, h.dt(name), h.dd(value))

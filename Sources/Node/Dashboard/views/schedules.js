@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { post, query, segment } from '../api.js'
 import { ago, full, plural } from '../format.js'
-import { attempt, button, problem, section, state, table } from '../parts.js'
+import { attempt, button, guarded, problem, section, state, table } from '../parts.js'
 
 /** Under the name of a queue: a line for where it is pushed, and one for its limits. Its page has them in full. */
 export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
@@ -55,15 +55,14 @@ export function scheduleTable(schedules) {
 }
 
 function actions({ id, queue, paused }, schedules) {
-  const action = (label, word, text) =>
-    button(
-      label,
-      async () => {
-        await attempt(() => post(`/v1/queues/${segment(queue)}/schedules/${segment(id)}/${word}`), text)
-        schedules.refresh()
-      },
-      { 'aria-label': `${label} ${id}` }
-    )
+  const action = (label, word, text) => {
+    const path = `/v1/queues/${segment(queue)}/schedules/${segment(id)}/${word}`
+    const onclick = guarded(path, async () => {
+      await attempt(() => post(path), text)
+      await schedules.refresh()
+    })
+    return button(label, onclick, { 'aria-label': `${label} ${id}` })
+  }
   return [
     action('Run now', 'run', `The job of ${id} is enqueued.`),
     paused ? action('Resume', 'resume', `${id} has been resumed.`) : action('Pause', 'pause', `${id} is paused.`)

@@ -1,23 +1,43 @@
 // Retrying and cancelling many jobs: the selected rows, or all that match the filter.
 
 import { h } from '../dom.js'
-import { get, post, query } from '../api.js'
+import { get, query } from '../api.js'
 import { exact, plural } from '../format.js'
 import { page } from '../live.js'
 import { ask, button, state, tell } from '../parts.js'
-import { canRetry, isOver } from './job.js'
+import { cancelJob, canRetry, isDelayed, isOver, retryJob } from './job.js'
 
 /** The most jobs changed at once. */
 const sweepMax = 10_000
+/** Jobs listed by one request. */
+const pageSize = 1_000
+/** Changes that are sent together. */
+const batchSize = 100
 
 /** The ids of the selected rows. */
 export const selection = new Set()
 let isSweeping = false
 
-const changes = [
-  { word: 'retry', name: 'Retry', done: 'will run again', fits: canRetry },
-  { word: 'cancel', name: 'Cancel', done: 'cancelled', fits: (name) => !isOver(name), tone: 'danger' }
-]
+const retry = {
+  name: 'Retry',
+  send: retryJob,
+  fits: canRetry,
+  done: 'will run again',
+  // Retried jobs can match again, so a second sweep could run them twice.
+  more: 'More may match: the rest were left unchanged.'
+}
+const cancel = {
+  name: 'Cancel',
+  send: cancelJob,
+  fits: (name) => !isOver(name),
+  done: 'cancelled',
+  more: 'More may match: repeat this for the rest.',
+  tone: 'danger'
+}
+const changes = [retry, cancel]
+
+const endsWaits = (change, name) => change === retry && isDelayed(name)
+const waitsWarning = ' Waits between steps end as if their time were up.'
 
 export function selectionColumn(rows) {
   const box = (label, some) => {
@@ -34,13 +54,11 @@ export function selectionColumn(rows) {
 /** The buttons above the list. `filter` is false if there is none. `changed` is called afterwards. */
 export function sweeps(rows, filter, changed) {
   const line = (...parts) => h.p({ class: 'sweeps' }, parts)
-  const offer = (change, amount, text, work) => {
-    const action = `${change.name} ${amount}`
-    const title = `${change.name} these jobs?`
-    return button(action, async () => {
-      if (await ask({ title, text, action, tone: change.tone })) await perform(change, work).then(changed)
+  const offer = (change, question, find) =>
+    button(question.action, async () => {
+      const isConfirmed = await ask({ title: `${change.name} these jobs?`, tone: change.tone, ...question })
+      if (isConfirmed) await perform(change, find).then(changed)
     })
-  }
   if (isSweeping) return line(state('busy', 'Working…'))
   const chosen = rows.filter(({ id }) => selection.has(id))
   if (chosen.length === 0) selection.clear()
@@ -48,8 +66,9 @@ export function sweeps(rows, filter, changed) {
     const offers = changes.map((change) => {
       const some = chosen.filter((row) => change.fits(row.state))
       const jobs = plural(some.length, 'job')
-      const text = `${jobs} of the ${chosen.length} selected.`
-      return some.length > 0 && offer(change, jobs, text, (apply) => apply(some, true))
+      const warning = some.some((row) => endsWaits(change, row.state)) ? waitsWarning : ''
+      const question = { action: `${change.name} ${jobs}`, text: `${jobs} of the ${chosen.length} selected.${warning}` }
+      return some.length > 0 && offer(change, question, () => ({ rows: some, hasMore: false }))
     })
     return line(`${chosen.length} selected:`, offers)
   }
@@ -59,41 +78,52 @@ export function sweeps(rows, filter, changed) {
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
   const text = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
   const fitting = changes.filter((change) => change.fits(filter.state))
+  const questionOf = (change) =>
+    endsWaits(change, filter.state)
+      ? { action: 'Run all now', title: 'Run these jobs now?', text: text + waitsWarning }
+      : { action: `${change.name} all`, text }
   return line(
     'All that match:',
-    fitting.map((change) => offer(change, 'all', text, (apply) => everyMatch(filter, apply)))
+    fitting.map((change) => offer(change, questionOf(change), () => everyMatch(filter)))
   )
 }
 
-async function everyMatch(filter, apply) {
-  let [cursor, seen] = [null, 0]
+/** Lists the jobs before any is changed, because a retried job can come back further down the list. */
+async function everyMatch(filter) {
+  const firstRows = new Map()
+  let cursor = null
+  let seen = 0
   do {
-    const found = await get(`/v1/jobs${query({ ...filter, limit: Math.min(100, sweepMax - seen), cursor })}`)
+    const found = await get(`/v1/jobs${query({ ...filter, limit: Math.min(pageSize, sweepMax - seen), cursor })}`)
     if (found.missing) throw new Error('Some nodes do not answer.')
-    await apply(found.items)
+    for (const row of found.items) if (!firstRows.has(row.id)) firstRows.set(row.id, row)
     seen += found.items.length
     cursor = found.next
   } while (cursor && seen < sweepMax)
-  if (cursor) throw new Error('More may match: repeat this for the rest.')
+  return { rows: [...firstRows.values()], hasMore: Boolean(cursor) }
 }
 
-async function perform({ word, done }, work) {
-  let [changed, skipped, trouble] = [0, 0, null]
-  const one = async ({ id, state: shown }, isStale) => {
-    // A selected job may have completed since it was listed, and must not run twice.
-    if (isStale && word === 'retry' && (await get(`/v1/jobs/${id}`)).state !== shown) return skipped++
-    await post(`/v1/jobs/${id}/${word}`)
-    changed++
-  }
-  const failed = (error) => ([404, 409].includes(error.status) ? skipped++ : (trouble = error))
+/** `find` returns the `rows` to change, and `hasMore` if it stopped before the end of the list. */
+async function perform({ send, done, more }, find) {
+  let changed = 0
+  let skipped = 0
+  let trouble = null
+  const failed = (error) => ([404, 409].includes(error.status) ? skipped++ : (trouble = error.message))
   isSweeping = true
   page.draw()
-  await work(async (rows, isStale) => {
-    await Promise.all(rows.map((row) => one(row, isStale).catch(failed)))
-    if (trouble) throw trouble
-  }).catch((error) => (trouble = error))
+
+  try {
+    const { rows, hasMore } = await find()
+    for (let start = 0; start < rows.length && !trouble; start += batchSize) {
+      await Promise.all(rows.slice(start, start + batchSize).map((row) => send(row).then(() => changed++, failed)))
+    }
+    if (hasMore) trouble ??= more
+  } catch (error) {
+    trouble = error.message
+  }
+
   isSweeping = false
   const others = skipped > 0 ? `; ${exact(skipped)} had changed meanwhile` : ''
   const tone = trouble ? 'bad' : others ? 'warn' : 'good'
-  tell(`${plural(changed, 'job')} ${done}${others}. ${trouble?.message ?? ''}`, tone)
+  tell(`${plural(changed, 'job')} ${done}${others}. ${trouble ?? ''}`, tone)
 }
