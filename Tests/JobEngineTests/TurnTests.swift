@@ -67,6 +67,24 @@ struct TurnTests {
         #expect(try jobs.lease().map(\.id) == [first.id])
     }
 
+    @Test(arguments: [false, true]) func aLateWorkerDoesNotGetBetweenTwoSteps(isKeyed: Bool) throws {
+        let jobs = try RaisedMachine()
+        try jobs.transact { try jobs.machine.raiseTurns() }
+        let one = JobLimit(concurrency: 1)
+        if !isKeyed { try jobs.setRules { $0.limit = one } }
+        var job: NewJob = isKeyed ? .keyed("k", one) : .make()
+        job.timeout = 100
+        try jobs.enqueue([job, job])
+        let late = try jobs.lease()[0]
+        try jobs.pass(100)
+        let other = try jobs.lease()[0]
+        try #require(other.id != late.id)
+        try jobs.apply(.step(StepRequest(id: other.id, name: "a", .save(other.token, result: nil))))
+        try jobs.settle(other, .release(after: nil))
+        try jobs.settle(late, .extend(lease: nil, progress: nil))
+        #expect(try jobs.lease().map(\.id) == [other.id])
+    }
+
     @Test(arguments: [false, true]) func aLateCompletionCountsUnlessTheDeathHasAFollowUp(hasFollowUp: Bool) throws {
         let jobs = try RaisedMachine()
         try jobs.transact { try jobs.machine.raiseTurns() }

@@ -38,14 +38,19 @@ extension JobMachine {
         return turns.eligible(ready, frontCount: try tables.countAtFront(of: queue, max: turns.frontCountMax))
     }
 
-    /// Whether the concurrencies of its queue and its key let a ready or held job run.
+    /// Whether the concurrencies of its queue and its key let a ready or held job run out of turn. Jobs at the front
+    /// count as running, also in a queue that is not ordered, since they may be between two steps.
     func hasSlot(for job: JobRow) throws(DatabaseFault) -> Bool {
         let turns = turns(of: job.queue)
-        let frontCount = try tables.countAtFront(of: job.queue, max: turns.frontCountMax)
+        let frontCount = try tables.countAtFront(of: job.queue, max: turns.freeSlots ?? 0)
         guard turns.hasSlot(rank: job.rank, frontCount: frontCount) else { return false }
         guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
         let key = try keys.key(of: job)
-        return try keys.count(.leased, of: key) < keys.row(of: key)?.limit.concurrency ?? .max
+        guard var slots = try keys.row(of: key)?.limit.concurrency else { return true }
+        if job.rank != JobRank.front {
+            slots -= try keys.countAtFront(.ready, of: key, max: slots) + keys.countAtFront(.held, of: key, max: slots)
+        }
+        return try keys.count(.leased, of: key) < slots
     }
 
     /// Counts a lease against the job's key. Returns false if the key has lost its room since the job became ready.
@@ -97,7 +102,7 @@ extension JobMachine {
         row.window.prune(at: time)
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
         let ready = try keys.count(.ready, of: key, max: room)
-        let heldAtFront = ready == 0 ? 0 : try keys.countHeldAtFront(of: key, max: room)
+        let heldAtFront = ready == 0 ? 0 : try keys.countAtFront(.held, of: key, max: room)
         let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
         let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
         let admitted = held.prefix(min(wanted, budget))
@@ -127,21 +132,28 @@ extension JobMachine {
         return KeyTable.Row(limit: try tables.plan(of: try namedJob(id))?.limit?.limit ?? JobLimit())
     }
 
-    /// Announces the ready jobs of queues that have gained room, or in which several types compete for it.
+    /// Announces the ready jobs of queues that have gained room.
     func noteFreedQueues() throws(DatabaseFault) {
         guard let rules = automation?.rules else { return }
-        if ready.all.count > 1, !rules.rows.isEmpty {
-            for (name, types) in Dictionary(grouping: ready.all, by: \.queue) where types.count > 1 {
-                if rules.byName[name] != nil, let place = queues.place(of: name) {
-                    rules.freed.insert(queues.rows[place].id)
-                }
-            }
-        }
+        if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
         guard !rules.freed.isEmpty else { return }
         let places = rules.freed.map(queues.place).sorted()
         rules.freed = []
         for place in places where !queues.rows[place].isPaused && queues.rows[place][.ready] > 0 {
             try noteReadyJobs(of: place)
+        }
+    }
+
+    /// Orders the announced types of each queue in which they compete for room.
+    private func arrangeReadyTypes() throws(DatabaseFault) {
+        for (name, announced) in Dictionary(grouping: ready.all, by: \.queue) where announced.count > 1 {
+            guard automation?.rules.byName[name] != nil, let place = queues.place(of: name) else { continue }
+            var firsts: [(type: String, job: JobPosition)] = []
+            for type in announced.map(\.type) {
+                let first = try tables.first(1, .ready, in: queues.rows[place].id, type: type)
+                firsts += first.map { (type, $0) }
+            }
+            ready.arrange(Turns.wakeOrder(firsts), of: name)
         }
     }
 

@@ -54,7 +54,7 @@ final class KeyTable {
         selectKey = try database.prepare("SELECT key FROM keyed WHERE id = ?")
         let jobs = "FROM keyed INDEXED BY keyed_by_state \(ofKey)"
         countJobs = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND state BETWEEN ? AND ? LIMIT ?)")
-        let atFront = "state = \(JobState.held.rawValue) AND rank = \(JobRank.front)"
+        let atFront = "state = ? AND rank = \(JobRank.front)"
         countFront = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND \(atFront) LIMIT ?)")
         selectHeld = try database.prepare(
             "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
@@ -160,8 +160,8 @@ extension KeyTable {
         return try countJobs.bind(max).first { $0.int(0) } ?? 0
     }
 
-    func countHeldAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
-        try countFront.bind(key).bind(max).first { $0.int(0) } ?? 0
+    func countAtFront(_ state: JobState, of key: Key, max: Int) throws(DatabaseFault) -> Int {
+        try countFront.bind(key).bind(Int(state.rawValue)).bind(max).first { $0.int(0) } ?? 0
     }
 
     func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {

@@ -33,8 +33,11 @@ struct Turns {
     /// Whether ready and held jobs at the front occupy slots.
     var reservesSlots: Bool { isOrdered && isStrict }
 
-    /// The most jobs at the front that are worth counting.
-    var frontCountMax: Int { reservesSlots ? max(0, slots) : 0 }
+    /// The most jobs at the front that are worth counting for a lease.
+    var frontCountMax: Int { reservesSlots ? freeSlots ?? .max : 0 }
+
+    /// Nil without a concurrency.
+    var freeSlots: Int? { slots == .max ? nil : max(0, slots) }
 
     /// How many more leases the queue may have now, if jobs at the front take them.
     var room: Int { max(0, min(slots, rateRoom)) }
