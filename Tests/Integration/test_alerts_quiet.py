@@ -95,7 +95,7 @@ def test_figures_and_probes_tell_the_truth(cluster):
     publish(node, "news", 1)
     grant(node, "news")
     page = send(node, "GET", "/metrics?scope=cluster").body.decode().splitlines()
-    assert {'tribe_breaker_refused_total{name="new"} 7', "tribe_cache_hits_total 0"} <= set(page)
+    assert {'tribe_breaker_denied_total{name="new"} 7', "tribe_cache_hits_total 0"} <= set(page)
 
     probes = [send(node, "GET", f"/readyz?{query}", Host="balancer.example") for query in ("majority", "verbose")]
     assert [probe.status for probe in probes] == [200, 403]

@@ -1,9 +1,10 @@
 """With full memory, a transaction or script that moves or replaces data does not lose it."""
 import random
+import reprlib
 
 import pytest
 from cluster import Cluster
-from full_memory import Front, Model, script_call, small_cluster
+from full_memory import MEMORY, Front, Model, script_call, small_cluster
 from resp_client import Error
 from test_snapshot import client
 
@@ -83,7 +84,11 @@ def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
         for command in [("RPUSH", "{m}ready", f"{number:08000}") for number in range(250)]:
             assert first(*command) == model.apply(*command)
         first.fill_kept()
-        Front(cluster["n1"]).fill_cache(1_000)
+        for start in range(0, 1_000, 20):
+            Front(cluster["n1"]).fill_cache(20, start)
+            # Without eviction, other primaries would go on to fill this node's copies past the ceiling.
+            if eviction == "refuse" and max(Front(node).figure("used_memory") for node in cluster.nodes) > MEMORY:
+                break
 
         refused = 0
         for step in range(300):
@@ -98,7 +103,7 @@ def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
                 refused += 1
             else:
                 is_right = replies == [model.apply(*command) for command in commands]
-                assert is_right, f"step {step}: {[command[0] for command in commands]} gave {str(replies)[:200]}"
+                assert is_right, f"step {step}: {[command[0] for command in commands]} gave {reprlib.repr(replies)}"
             found = first.pipeline([("GET", "{m}count"), *(("LLEN", key) for key in model.lists)])
             assert [int(figure or 0) for figure in found] == [model.counter, *map(len, model.lists.values())], step
         assert 0 < refused < 150

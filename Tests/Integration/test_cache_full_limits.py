@@ -151,7 +151,10 @@ def test_all_primaries_evict_for_the_smallest_node_unless_that_cannot_help():
         small, cache = Front(cluster["n1"]), Front(cluster["n2"])
         for node in cluster.nodes[1:]:
             assert Front(node)("CONFIG", "SET", "maxmemory", 4 * MEMORY) == "OK"
-        cache.fill_cache(5_000)
+        # Primaries evict at most a whole cache a second for a follower, and a pipeline fills this one faster.
+        for start in range(0, 5_000, 20):
+            cache.fill_cache(20, start)
+            wait_until(lambda: small.figure("used_memory") < 1.015 * MEMORY, "n1 has room", 10, 0.005)
         own = cluster["n1"].own_keys("page", 5_000)
         assert cache("EXISTS", *own) > cache("DBSIZE") / 5
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from resp_client import NULL, OK, QUEUED, Error, RESPConnection, encode
+from resp_client import OK, QUEUED, Error, RESPConnection, encode
 from waiting import wait_until
 
 MIB = 1 << 20
@@ -131,7 +131,7 @@ def test_a_thing_is_not_named_as_often_as_a_client_likes(roomy):
             assert refused == Error(b"ERR more names than there are commands")
 
 
-@pytest.mark.parametrize("first, last, count", [("INCR", 2, b"2"), ("EXISTS", SKIPPED, NULL)])
+@pytest.mark.parametrize("first, last, count", [("INCR", 2, b"2"), ("EXISTS", SKIPPED, None)])
 def test_a_transaction_with_too_large_a_reply_finishes_only_if_it_has_written(roomy, first, last, count):
     with RESPConnection(roomy.resp_port) as client:
         assert client.call("SET", "k", SHORT) == OK

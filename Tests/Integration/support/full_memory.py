@@ -76,8 +76,8 @@ class Front:
         for size in (100_000, 2_000, 50):
             assert any(self("RPUSH", key, "f" * size) == "OOM" for _ in range(2_000))
 
-    def fill_cache(self, pages=2_500):
-        for start in range(0, pages, 20):
+    def fill_cache(self, pages=2_500, first=0):
+        for start in range(first, first + pages, 20):
             self.pipeline([("SET", f"page:{number}", "p" * 8_000) for number in range(start, start + 20)])
 
 
