@@ -29,6 +29,13 @@ struct FailureRunTests {
         #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.run.isFailing(at: now.wall) } == [isFailing])
     }
 
+    @Test func aFullTableKeepsAQuietSeriesThatHasFailed() {
+        var store = ApplicationMetrics(seriesMax: 1)
+        store.record(Self.events["5"]![0], at: Moment(monotonic: 1, wall: 1))
+        store.record(Self.events["s"]![0], at: Moment(monotonic: 7_200_000, wall: 7_200_000))
+        #expect(Set(store.sharedSeries.map(\.key)) == [SeriesKey(.request, "/"), .other(.operation)])
+    }
+
     @Test func anErrorCreatesNoOperationAndOtherHasNoRun() {
         var store = ApplicationMetrics(seriesMax: 0)
         for time in [1, 20_000, 40_000] as [UInt64] {
@@ -45,7 +52,7 @@ struct FailureRunTests {
         "d": [.operation(name: "pay", isError: true, duration: 1)],
         "s": [.operation(name: "pay", isError: false, duration: 1)],
         "5": [.request(route: "/", isError: true, duration: 1)],
-        "4": [.request(route: "/", isError: false, duration: 1, isAbandoned: true)],
+        "4": [.request(route: "/", isError: false, duration: 1, isNeutral: true)],
         "2": [.request(route: "/", isError: false, duration: 1)],
     ]
 }

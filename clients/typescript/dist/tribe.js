@@ -58,7 +58,7 @@ e.data===null||typeof e.data==="object"&&!Array.isArray(e.data)&&Object.values(e
 ):s||n&&(e.status>=500||e.status===429))){return undefined}const{name:r,message:a}=describe(e?.error??e);
 return Object.assign(new Error(n?`The answer was ${e.status} ${e.statusText}`.trim():a),{name:n?"Response":r,stack:"",
 headers:e?.headers,status:statusOf(e?.error)??statusOf(e),code:e?.error?.code})}
-const unauthorizedResponse=e=>looksLikeResponse(e)&&e.status===401?returnedError(e,()=>true):undefined;
+const deniedResponse=e=>looksLikeResponse(e)&&isAccessDenied(e)?returnedError(e,()=>true):undefined;
 function joinedWithin(e,t){let n=e-2*(t.length-1);let s=n;for(const[r,a]of t.map(e=>e.length).sort((e,t)=>e-t).entries()
 ){s=Math.floor(n/(t.length-r));if(a>s)break;n-=a}return t.map(e=>shortened(e,s)).join(": ")}
 const withoutParameters=e=>String(e).replace(/\nparams:[^]*?(?=\n {4}at |$)/,"");function describe(e,t=1e3){try{
@@ -426,48 +426,49 @@ const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
 onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(h,r,d,f){const{tryToAsk:a,batched:e,
-checkOptions:p,inBackground:t,warn:n,warnOfError:m}=r;const o=`/v1/breakers/${segment(h)}`;let w=ownBreaker();
-const y=ownProbes();const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let g;let b=0;r.onReset(()=>{
-w=ownBreaker();y.reset();i={state:"",heardAt:0,deniedUntil:0};g=undefined;b=0});function hear(e){if(
+r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(p,r,f,h){const{tryToAsk:a,batched:e,
+checkOptions:m,inBackground:t,warn:n,warnOfError:w}=r;const o=`/v1/breakers/${segment(p)}`;let y=ownBreaker();
+const g=ownProbes();const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let b;let k=0;r.onReset(()=>{
+y=ownBreaker();g.reset();i={state:"",heardAt:0,deniedUntil:0};b=undefined;k=0});function hear(e){if(
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:s="5s"}=t;const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,
-heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};g=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
-n==="closed")y.reset();return{...t,isProbe:n==="half_open"}}const k=e(200,async e=>{hear(await a("POST",`${o}/report`,{
+heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};b=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
+n==="closed")g.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async e=>{hear(await a("POST",`${o}/report`,{
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
 async function askPermission(){const e=clock();const t=r.standIn()?Infinity:e-i.heardAt;
-const n=t<verdictTime&&e<i.deniedUntil;if(y.letCallsPass()&&(!n||i.state==="half_open"))return{allow:true};if(n
-)return decideLocally({allow:false});const s=t<(i.heardAt<b+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
+const n=t<verdictTime&&e<i.deniedUntil;if(g.letCallsPass()&&(!n||i.state==="half_open"))return{allow:true};if(n
+)return decideLocally({allow:false});const s=t<(i.heardAt<k+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
 "observe"].includes(i.state))return{allow:true};return hear(await a("POST",`${o}/acquire`,{onGivenUp:c})
-)??decideLocally(w.acquire())}function watch({token:s,isProbe:o}){const i=performance.now();const c=o?y.begin(
-g||ownRule.openFor):undefined;let u=false;function report(e,t){if(e==="failure"||e==="running")b=clock();
-const n=spanText(Math.min(performance.now()-i,864e5));k({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...u&&{
-wasRunning:u}})}const l=g&&after(g,()=>{report("running");u=true});return(e,t)=>{clearTimeout(l);const n=isBreakerOpen(
-e?.error);c?.(n);if(n||isSignal(e?.error)){if(o||u)report("ignored");return}d.operation(h,!e&&!t,performance.now()-i);
-if(t)f.maybeReportError(h,t);if(!e){w.note(false);return report("success")}const{outcome:s,status:r}=outcomeOf(e);if(
-s==="failure"||r)w.note(!(e.isMistake??isCallerError(e.error)));const a=retryAfterOf(e.error);report(s,{class:describe(
-e.error).name,status:r,retryAfter:a&&spanText(a)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
-`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}async function call(e,t,n){p(
-"a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
-n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined)return t;
-throw new TribeError(`The circuit breaker '${h}' is open`,503,"breaker_open")}const a=watch(r);try{
+)??decideLocally(y.acquire())}function watch({token:s,isProbe:i}){const c=performance.now();const u=i?g.begin(
+b||ownRule.openFor):undefined;let l=false;function report(e,t){if(e==="failure"||e==="running")k=clock();
+const n=spanText(Math.min(performance.now()-c,864e5));O({outcome:e,duration:n,...t,...s?{token:s}:{local:true},...l&&{
+wasRunning:l}})}const d=b&&after(b,()=>{report("running");l=true});return(e,t,n=false)=>{clearTimeout(d);
+const s=isBreakerOpen(e?.error);u?.(s);if(s||isSignal(e?.error)){if(i||l)report("ignored");return}f.operation(p,!e&&!n,
+performance.now()-c);if(t)h.maybeReportError(p,t);if(!e){y.note(false);return report("success")}const{outcome:r,status:a
+}=outcomeOf(e);if(r==="failure"||a)y.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r
+,{class:describe(e.error).name,status:a,retryAfter:o&&spanText(o)})}}function classify(e,t){try{
+return t?.isCallerError?.(e)}catch(e){n(`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}
+}async function call(e,t,n){m("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");
+const s=inMilliseconds(n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined
+)return t;throw new TribeError(`The circuit breaker '${p}' is open`,503,"breaker_open")}const a=watch(r);try{
 const o=new AbortController;const i=await limited(s,o,()=>n?e(o.signal):e());const c=returnedError(i,n?.isFailure);
-const u=c??unauthorizedResponse(i);const l=statusOf(u)===401&&!classify(u,n);a(c&&{error:c,...n?.isFailure&&{
-isMistake:false}},l?u:undefined);return i}catch(c){const d=classify(c,n);const f=t===undefined||isSignal(c
-)||n?.throwIfTried||n?.throwCallerErrors&&(d??isCallerError(c));const l=!d&&(statusOf(c)===401||statusOf(c)===403&&!f);
-a({error:c,isMistake:d},l?c:undefined);if(f)throw c;m(`the breaker '${h}' gave its fallback`,c);return t}}return{
-call:call}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);
-a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,
-safeDatabaseCall:breaker("database").call}}const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;
-const figureMax=1e15;const hangTime=5e3;function finalStatus(e,t,n,s){const r=t.headersSent===false;if(
-e.complete===false&&(r||e.aborted))return 499;if(n&&!t.headersSent)return 500;if(r)return s>=hangTime?504:499;
-return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(e=>typeof e?.statusCode==="number"&&typeof e.once==="function");
-function metricsOver({tryToAsk:t,batched:e,inBackground:u,warn:c}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{
-body:`{"events":${e}}`,patience:1e3}));const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),
-864e5)/1e3||0;const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t
-)}'`;if(!(Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
+const u=c??deniedResponse(i);const l=statusOf(u)===401&&!classify(u,n);const d=c&&{error:c,...n?.isFailure&&{
+isMistake:false}};a(d,l?u:undefined,isAccessDenied(u));return i}catch(c){const f=classify(c,n);
+const h=t===undefined||isSignal(c)||n?.throwIfTried||n?.throwCallerErrors&&(f??isCallerError(c));const l=!f&&(statusOf(c
+)===401||statusOf(c)===403&&!h);a({error:c,isMistake:f},l?c:undefined);if(h)throw c;w(
+`the breaker '${p}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s,r){const a=new Map;
+function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);a.set(e,t);return t}return{breaker:breaker,
+safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
+const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;const figureMax=1e15;const hangTime=5e3;
+function finalStatus(e,t,n,s){const r=t.headersSent===false;if(e.complete===false&&(r||e.aborted))return 499;if(
+n&&!t.headersSent)return 500;if(r)return s>=hangTime?504:499;return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(
+e=>typeof e?.statusCode==="number"&&typeof e.once==="function");function metricsOver({tryToAsk:t,batched:e,
+inBackground:u,warn:c}){const l=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
+const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
+Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
 const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
 );for(const[i]of a.filter(e=>!o.includes(e))){c(
 `${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}l({kind:e,

@@ -738,9 +738,9 @@ function returnedError(result: any, isFailure?: (result: any) => boolean): Error
   })
 }
 
-/** The error for a returned `Response` with 401, which is otherwise no failure. */
-const unauthorizedResponse = (result: any): Error | undefined =>
-  looksLikeResponse(result) && result.status === 401 ? returnedError(result, () => true) : undefined
+/** The error for a returned `Response` with 401 or 403, which is otherwise no failure. */
+const deniedResponse = (result: any): Error | undefined =>
+  looksLikeResponse(result) && isAccessDenied(result) ? returnedError(result, () => true) : undefined
 
 /** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
 function joinedWithin(length: number, texts: string[]): string {
@@ -2987,7 +2987,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     })
 
     // `accessError`: the service has rejected the credentials. That opens no breaker, so it is reported as an error.
-    return (failure: Failure | undefined, accessError: unknown) => {
+    // `isDenied`: the call has returned a 401 or 403, which must not end an alert.
+    return (failure: Failure | undefined, accessError: unknown, isDenied = false) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -2995,7 +2996,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
         if (isProbe || wasRunning) report('ignored')
         return
       }
-      track.operation(name, !failure && !accessError, performance.now() - began)
+      track.operation(name, !failure && !isDenied, performance.now() - began)
       if (accessError) hidden.maybeReportError(name, accessError)
       if (!failure) {
         own.note(false)
@@ -3032,9 +3033,10 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      const rejection = error ?? unauthorizedResponse(result)
+      const rejection = error ?? deniedResponse(result)
       const lacksAccess = statusOf(rejection) === 401 && !classify(rejection, options)
-      finish(error && { error, ...options?.isFailure && { isMistake: false } }, lacksAccess ? rejection : undefined)
+      const failure = error && { error, ...options?.isFailure && { isMistake: false } }
+      finish(failure, lacksAccess ? rejection : undefined, isAccessDenied(rejection))
       return result
     } catch (error) {
       const isMistake = classify(error, options)

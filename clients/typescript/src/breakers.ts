@@ -1,7 +1,7 @@
 import { TribeError, type Breaker, type CallOptions, type Tracker } from './api.js'
 import type { Connection } from './connection.js'
-import { describe, isBreakerOpen, isCallerError, isSignal } from './failures.js'
-import { outcomeOf, retryAfterOf, returnedError, statusOf, unauthorizedResponse, type Failure } from './failures.js'
+import { describe, isAccessDenied, isBreakerOpen, isCallerError, isSignal } from './failures.js'
+import { deniedResponse, outcomeOf, retryAfterOf, returnedError, statusOf, type Failure } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
 import type { Answer } from './platform.js'
 import { after, clock, inMilliseconds, limited, spanText } from './time.js'
@@ -185,7 +185,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     })
 
     // `accessError`: the service has rejected the credentials. That opens no breaker, so it is reported as an error.
-    return (failure: Failure | undefined, accessError: unknown) => {
+    // `isDenied`: the call has returned a 401 or 403, which must not end an alert.
+    return (failure: Failure | undefined, accessError: unknown, isDenied = false) => {
       clearTimeout(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
@@ -193,7 +194,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
         if (isProbe || wasRunning) report('ignored')
         return
       }
-      track.operation(name, !failure && !accessError, performance.now() - began)
+      track.operation(name, !failure && !isDenied, performance.now() - began)
       if (accessError) hidden.maybeReportError(name, accessError)
       if (!failure) {
         own.note(false)
@@ -230,9 +231,10 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       // Without options no argument: the function may have an optional parameter of its own.
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
-      const rejection = error ?? unauthorizedResponse(result)
+      const rejection = error ?? deniedResponse(result)
       const lacksAccess = statusOf(rejection) === 401 && !classify(rejection, options)
-      finish(error && { error, ...options?.isFailure && { isMistake: false } }, lacksAccess ? rejection : undefined)
+      const failure = error && { error, ...options?.isFailure && { isMistake: false } }
+      finish(failure, lacksAccess ? rejection : undefined, isAccessDenied(rejection))
       return result
     } catch (error) {
       const isMistake = classify(error, options)

@@ -125,9 +125,9 @@ export function returnedError(result: any, isFailure?: (result: any) => boolean)
   })
 }
 
-/** The error for a returned `Response` with 401, which is otherwise no failure. */
-export const unauthorizedResponse = (result: any): Error | undefined =>
-  looksLikeResponse(result) && result.status === 401 ? returnedError(result, () => true) : undefined
+/** The error for a returned `Response` with 401 or 403, which is otherwise no failure. */
+export const deniedResponse = (result: any): Error | undefined =>
+  looksLikeResponse(result) && isAccessDenied(result) ? returnedError(result, () => true) : undefined
 
 /** Joins texts within `length` characters. Each gets an equal share, and short ones leave the rest to the others. */
 function joinedWithin(length: number, texts: string[]): string {

@@ -43,7 +43,8 @@ test('a breaker reports a 401, and a 403 that its fallback hides', async test =>
 
   const quiet = [[403], [403, null, { throwIfTried: true }], [403, null, { throwCallerErrors: true }], [402, null], [500, null]]
   for (const [status, ...rest] of quiet) assert.deepEqual(await call(throws({ status }), ...rest), ['bank: failure'])
-  for (const work of [answers(403), () => ({ status: 401 })]) assert.deepEqual(await call(work, null), ['bank: success'])
+  assert.deepEqual(await call(answers(403), null), ['bank: failure'])
+  assert.deepEqual(await call(() => ({ status: 401 }), null), ['bank: success'])
 })
 
 test('a refresh reports how it ends, and a load after a miss only its success', async test => {

@@ -26,8 +26,10 @@ enum ApplicationFailures {
             details.add(detail: text(of: error), rank: Int(error.last), to: flagName, label(of: figures.key))
         }
 
-        let route = store.worstRoute(at: now).map { "most at \(ForeignText.line($0))" }
-        let latest = errors.first.flatMap { $0.last + 60_000 > now.wall ? text(of: $0) : nil }
+        let worst = store.worstRoute(at: now)
+        let route = worst.map { "most at \(ForeignText.line($0))" }
+        let recent = errors.filter { $0.last + 60_000 > now.wall }
+        let latest = (recent.first { $0.route == worst } ?? recent.first).map(text)
         let words = [route, latest].compactMap(\.self).joined(separator: ", ")
         let count = Int(clamping: report.application.errorsPerMinute)
         if !words.isEmpty { details.add(detail: words, rank: count, to: "tribe_app_errors_per_minute") }

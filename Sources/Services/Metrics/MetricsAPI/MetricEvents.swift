@@ -50,7 +50,7 @@ enum MetricEvents {
         let status: Int? = fields.required("status", .integer(in: 100...599))
         let duration = fields.required("duration", .elapsed)
         guard let route, let status, let duration else { return nil }
-        return .request(route: route, isError: status >= 500, duration: duration, isAbandoned: status == 499)
+        return .request(route: route, isError: status >= 500, duration: duration, isNeutral: status / 100 == 4)
     }
 
     private static func readError(_ fields: inout JSONFields) -> ApplicationEvent? {

@@ -1,7 +1,7 @@
 /// Something that an application reports about itself. Durations are in microseconds.
 package enum ApplicationEvent: Hashable, Sendable {
-    /// `isAbandoned`: the client left before the answer, which says nothing about the route.
-    case request(route: String, isError: Bool, duration: UInt64, isAbandoned: Bool = false)
+    /// `isNeutral`: the request was bad, or its client left. Neither shows that the route works.
+    case request(route: String, isError: Bool, duration: UInt64, isNeutral: Bool = false)
     case query(duration: UInt64)
     /// `kind`: the error's class. `route`: where it happened, if that is known.
     case error(kind: String, message: String, route: String)

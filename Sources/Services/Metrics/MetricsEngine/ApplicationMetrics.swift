@@ -30,10 +30,10 @@ package struct ApplicationMetrics: Sendable {
 
     package mutating func record(_ event: ApplicationEvent, at now: Moment) {
         switch event {
-        case .request(let route, let isError, let duration, let isAbandoned):
+        case .request(let route, let isError, let duration, let isNeutral):
             requests.record(Double(duration), isError: isError, at: now)
             let index = record(Double(duration), isError: isError, in: SeriesKey(.request, route), at: now)
-            if !isAbandoned { noteOutcome(isFailure: isError, of: index, at: now) }
+            if !isNeutral { noteOutcome(isFailure: isError, of: index, at: now) }
         case .query(let duration):
             queries.record(Double(duration), isError: duration >= Self.slowQuery, at: now)
         case .error(let kind, let message, let route):
@@ -87,11 +87,11 @@ package struct ApplicationMetrics: Sendable {
         return series.count - 1
     }
 
-    /// Removes series that nothing was reported of for an hour.
+    /// Removes series that nothing was reported of for an hour, unless they may be failing.
     private mutating func sweep(at now: Moment) {
         guard now.monotonic >= sweepAt else { return }
         sweepAt = now.monotonic + Self.sweepInterval
-        series.removeAll { $0.usedAt + Self.idleMax < now.monotonic }
+        series.removeAll { $0.usedAt + Self.idleMax < now.monotonic && !$0.run.hasFailed(at: now.wall) }
         indexes.removeAll(keepingCapacity: true)
         for (index, series) in series.enumerated() { indexes[series.key] = index }
     }
