@@ -39,14 +39,15 @@ def wait_for(recorder: Recorder, beginning: str, count: int = 1):
 
 
 def test_an_alert_and_its_end_arrive_once_though_the_node_that_sent_it_is_killed(cluster, recorder):
-    # Every member uses some memory: a low threshold makes that an alert.
-    put_rule(cluster["n2"], "memory", threshold=0, **{"for": "0s"})
-    wait_for(recorder, "🔴 A node is running out of memory")
+    rule = {"series": "tribe_cache_memory_budget_bytes", "summary": "The cache has a budget", "for": "0s",
+            "severity": "critical"}
+    put_rule(cluster["n2"], "budget", threshold=0, **rule)
+    wait_for(recorder, "🔴 The cache has a budget")
     put_rule(cluster["n2"], "member-unreachable", **{"for": "0s"})
     assert ask(cluster["n3"], "GET", ALERTS)["evaluator"] == "n1"
     cluster["n1"].kill()
     wait_for(recorder, "🔴 A node of the cluster is unreachable (member: n1)")
-    put_rule(cluster["n3"], "memory", threshold=0.99)
+    put_rule(cluster["n3"], "budget", threshold=1e15, **rule)
     wait_for(recorder, "✅ Over")
     cluster["n1"].start()
     wait_for(recorder, "✅ Over", 2)
@@ -54,8 +55,8 @@ def test_an_alert_and_its_end_arrive_once_though_the_node_that_sent_it_is_killed
     assert len(recorder.lines()) == 4, recorder.lines()
     hooks = [(alert["labels"]["alertname"], alert["status"])
              for name, _, body in recorder.requests if name == "/hook" for alert in body["alerts"]]
-    assert sorted(set(hooks)) == [("member-unreachable", "firing"), ("member-unreachable", "resolved"),
-                                  ("memory", "firing"), ("memory", "resolved")]
+    assert sorted(set(hooks)) == [("budget", "firing"), ("budget", "resolved"),
+                                  ("member-unreachable", "firing"), ("member-unreachable", "resolved")]
     assert any(name == "/heartbeat" for name, _, _ in recorder.requests)
 
 

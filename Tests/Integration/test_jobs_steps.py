@@ -1,6 +1,6 @@
 """The steps of jobs over plain HTTP: results, waits, the protocol gate, failover, backups and salvage."""
 import sqlite3
-from contextlib import closing
+from contextlib import closing, contextmanager
 
 import pytest
 from cluster import ClusterMember
@@ -107,11 +107,28 @@ def test_a_new_cluster_that_began_without_a_node_waits_for_one_of_two_events(tmp
         assert b"state/protocol" not in (tmp_path / "backup").read_bytes()
 
 
-def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
-    with running(1, jobPartitions=1) as cluster, Connection(cluster["n1"].port) as client:
-        first, second = cluster["n1"], ClusterMember("n2")
-        set_roster(cluster, [first, second])
+@contextmanager
+def behind_shut_gates():
+    """n1 has files like those of an older release, and has not met n2."""
+    with running(1, jobPartitions=1) as cluster:
+        first = cluster["n1"]
+        with Connection(first.port) as client:
+            enqueue(client, new_queue())
+        wait_until(lambda: (data(first) / "registry").exists(), "the gates are open")
+        wait_until_copied(cluster)
+        set_roster(cluster, [first, ClusterMember("n2")])
         wait_until(lambda: "n2" in first.states(), "the roster has grown")
+        first.stop()
+        (data(first) / "registry").unlink()
+        with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
+            database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
+        first.start()
+        yield cluster
+
+
+def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
+    with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
+        first = cluster["n1"]
         job = leased(client)
         assert settle(client, job, "step", name="a").status == 200
         refusal = settle(client, job, "wait", name="b", on=["c"], delay="1h").json()
