@@ -211,7 +211,7 @@ struct LinkTableTests {
             ("x", "test", 4...7, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 4...7, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 9...10, .control, nil, .version),
+            ("a", "test", 10...11, .control, nil, .version),
             ("a", "test", 4...7, .bulk, nil, .noControl),
             ("a", "test", 4...7, .control, "c", .wrongIdentity),
             ("a", "test", 4...6, .control, nil, .version),
