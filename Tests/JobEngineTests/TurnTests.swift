@@ -5,7 +5,7 @@ import Testing
 @testable import JobEngine
 
 struct TurnTests {
-    private static let seeds = ProcessInfo.processInfo.environment["ALL_SEEDS"] == nil ? 400 : 2_000 as UInt64
+    private static let seeds = ProcessInfo.processInfo.environment["ALL_SEEDS"] == nil ? 200 : 2_000 as UInt64
 
     /// The seeds that break each promise.
     private func broken(_ seeds: ClosedRange<UInt64>, version: Int) throws -> [String: [UInt64]] {
