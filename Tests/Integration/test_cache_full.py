@@ -7,6 +7,7 @@ from cluster import Cluster
 from full_memory import MEMORY, Front, Model, script_call, small_cluster
 from resp_client import Error
 from test_snapshot import client
+from waiting import wait_until
 
 VALUE = bytes(30_000)
 
@@ -73,6 +74,19 @@ def run_somehow(generator, front, commands):
     return [first[0] if isinstance(first, list) else first, *rest]
 
 
+def fill_to_the_budget(cluster, eviction):
+    """Other primaries can fill a node's copies past the ceiling, where work is cut short. This stays below it."""
+    def fullest():
+        return max(Front(node).figure("used_memory") for node in cluster.nodes) / MEMORY
+
+    for start in range(0, 1_000, 20):
+        Front(cluster["n1"]).fill_cache(20, start)
+        if eviction == "evict":
+            wait_until(lambda: fullest() < 1.02, "eviction has caught up", 10, 0.01)
+        elif fullest() > 1:
+            return
+
+
 @pytest.mark.parametrize("database", [0, 8])
 @pytest.mark.parametrize("eviction", ["evict", "refuse"])
 @pytest.mark.parametrize("count", [1, 3])
@@ -84,11 +98,7 @@ def test_random_work_is_refused_whole_or_done_whole(count, eviction, database):
         for command in [("RPUSH", "{m}ready", f"{number:08000}") for number in range(250)]:
             assert first(*command) == model.apply(*command)
         first.fill_kept()
-        for start in range(0, 1_000, 20):
-            Front(cluster["n1"]).fill_cache(20, start)
-            # Without eviction, other primaries would go on to fill this node's copies past the ceiling.
-            if eviction == "refuse" and max(Front(node).figure("used_memory") for node in cluster.nodes) > MEMORY:
-                break
+        fill_to_the_budget(cluster, eviction)
 
         refused = 0
         for step in range(300):
