@@ -25,6 +25,7 @@ const database = { findTours: async () => ['Bruges'] }
 const mailer = { send: async mail => console.log('mail to', mail.to) }
 const bank = { fetchRates: async () => { throw new Error('the bank is down') } }
 const lastRates = { USD: 1.1 }
+const makeReport = () => console.log('report made')
 """
 VISIT = "console.log('page', await (await GET(new Request('http://localhost/tours'))).text())\n"
 
@@ -100,6 +101,8 @@ def test_the_application_caches_mails_schedules_publishes_falls_back_and_is_coun
         wait_until(lambda: "mail to ada@example.com" in app.output(), "the mail is sent", 30)
         wait_until(lambda: ask(f"{node}/v1/cache/top-tours") == (200, ["Bruges"]), "the tours are cached")
         assert ask(f"{node}/v1/queues/default/schedules/nightly")[1]["timeZone"] == "Europe/Brussels"
+        ask(f"{node}/v1/queues/default/schedules/nightly/run", {})
+        wait_until(lambda: "report made" in app.output(), "the report is made", 30)
         wait_until(lambda: "bank" in ask(f"{node}/api/admin/circuit-breakers")[1], "the breaker is shared", 30)
         wait_until(lambda: ask(f"{node}/api/admin/metrics")[1]["metrics"]["requestsPerMinute"], "it is counted", 30)
 
