@@ -267,7 +267,7 @@ def test_the_procedure_of_the_manual(tmp_path):
         follow(drill.replace(drill_url, node.url), node)
         assert count(cluster["n1"], "ready") == ready and lease(cluster["n1"], *QUEUES) == []
         assert ask(cluster["n1"], ("GET", "session")) == [b"ada"]
-    with planned(groups={"durable": True}) as cluster:
+    with planned(groups={"durable": True}, jobs={"awaitRestore": True}) as cluster:
         follow(real, cluster.start()["n2"])
         assert ask(cluster["n3"], ("GET", "session")) == [b"ada"]
         assert wait_until(lambda: lease(cluster["n1"], "q5"), "workers get jobs")
