@@ -106,7 +106,7 @@ extension PartitionReplica {
         guard case .serving = reigning?.phase, let record, owners.contains(own.node),
             owners.allSatisfy({ id in record.complete.contains { $0.node == id } })
         else { return }
-        strike(Set(record.complete.filter { !owners.contains($0.node) }))
+        strike(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? 0 <= now }))
     }
 
     /// Strikes the copy and stops its stream until it is admitted again.

@@ -25,10 +25,20 @@ extension PartitionReplica {
     /// Notes the living copies that `new` strikes. They may go on answering reads until their leases end.
     mutating func noteUnaware(struckFrom old: PartitionRecord, in new: PartitionRecord) {
         for copy in old.complete where !new.isComplete(copy) && view.isAlive(copy) {
-            // The last primary may have granted a lease too.
-            let until = max(readLeasesGranted[copy.node] ?? 0, ruledSince + settings.inheritedLeaseWait)
+            let until = readLeaseEnd(of: copy)
             if until > now { reigning?.unaware.append(Reigning.Unaware(copy: copy, until: until)) }
         }
+    }
+
+    /// The last primary may have granted a lease too.
+    private func readLeaseEnd(of copy: CopyID) -> UInt64 {
+        max(readLeasesGranted[copy.node] ?? 0, ruledSince + settings.inheritedLeaseWait)
+    }
+
+    /// A leaving copy stays complete until its last read lease ends, since striking it earlier would hold up writes.
+    /// Nil for any other copy, whose leases are renewed for ever.
+    func sparedUntil(_ copy: CopyID) -> UInt64? {
+        view.peer(copy.node)?.isLeaving == true ? readLeaseEnd(of: copy) : nil
     }
 
     /// A failover does not wait for the lease of a node that is unreachable or has restarted.

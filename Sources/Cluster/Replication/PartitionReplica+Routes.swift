@@ -29,6 +29,8 @@ extension PartitionReplica {
         recent.answer(to: id, issuedAt: issuedAt)
     }
 
+    package func isUnknown(_ id: WriteID, issuedAt: UInt64) -> Bool { recent.isUnknown(id, issuedAt: issuedAt) }
+
     /// Whether this node remembers that the request was executed.
     package func knows(_ id: WriteID) -> Bool { recent.touched(by: id) != nil }
 

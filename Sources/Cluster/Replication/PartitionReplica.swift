@@ -264,6 +264,7 @@ package struct PartitionReplica: Sendable {
         }
         note(reigning.nextYieldAt)
         for copy in reigning.unaware { note(copy.until) }
+        for copy in record?.complete ?? [] { note(sparedUntil(copy)) }
         for time in leaseTimes { note(time) }
         if record?.foundation == nil { note(reunionEnd) }
         switch reigning.phase {

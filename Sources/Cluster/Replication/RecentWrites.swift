@@ -68,8 +68,16 @@ package struct RecentWrites: Sendable {
     ///   node's clock is at most `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
     package func answer(to id: WriteID, issuedAt: UInt64) -> Answer {
         if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: place(slots[slot]))) }
-        let isAfter = issuedAt > forgottenThrough + HybridClock.aheadMax || forgottenThrough == 0
-        return isAfter ? .unknown : .forgotten
+        return mayHaveForgotten(issuedAt) ? .forgotten : .unknown
+    }
+
+    /// Whether `answer` would return `.unknown`.
+    package func isUnknown(_ id: WriteID, issuedAt: UInt64) -> Bool {
+        touched(by: id) == nil && !mayHaveForgotten(issuedAt)
+    }
+
+    private func mayHaveForgotten(_ issuedAt: UInt64) -> Bool {
+        forgottenThrough != 0 && issuedAt <= forgottenThrough + HybridClock.aheadMax
     }
 
     /// The key that a write changed. Nil if the write is not remembered.

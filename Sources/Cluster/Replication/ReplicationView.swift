@@ -69,6 +69,9 @@ package struct ReplicationView: Equatable, Sendable {
 
     package var isAlone: Bool { peers.isEmpty }
 
+    /// A leaving peer gets no read lease, so that no write has to wait when its copies are struck.
+    package func mayGrantReadLease(to copy: CopyID) -> Bool { isAlive(copy) && peer(copy.node)?.isLeaving != true }
+
     package func isAlive(_ copy: CopyID) -> Bool {
         copy == own || peer(copy.node).map { $0.isPresent && $0.boot == copy.boot } ?? false
     }

@@ -251,11 +251,17 @@ extension EventLoop {
 // MARK: - Time, calls and statistics
 
 extension EventLoop {
-    /// Milliseconds since 1970 at the start of this turn.
+    /// Milliseconds since 1970 at the last `refreshTime`, or at the start of this turn.
     package var now: UInt64 { UInt64((Int64(unsafe uv_now(uv)) * 1_000_000 + wallOffset) / 1_000_000) }
 
-    /// The monotonic time at the start of this turn, in milliseconds.
+    /// The monotonic time of the same moment, in milliseconds.
     package var monotonicNow: UInt64 { unsafe uv_now(uv) }
+
+    /// Advances `now`, so that a time to live does not count from before slow work. Never call it inside a script or a
+    /// transaction, whose keys must not expire midway. During a barrier it does nothing.
+    package func refreshTime() {
+        if deputy.load(ordering: .relaxed) == 0 { unsafe uv_update_time(uv) }
+    }
 
     /// The current monotonic time, in nanoseconds.
     package static var nanoseconds: UInt64 { uv_hrtime() }
@@ -304,10 +310,13 @@ extension EventLoop {
     /// has reached the loop.
     package var inputCount: UInt64 { inputs }
 
-    func countInput() { inputs &+= 1 }
+    func countInput() {
+        inputs &+= 1
+        refreshTime()
+    }
 
     /// The number of the current turn. It increases after each round of socket I/O.
-    var turn: UInt64 { counts.turns }
+    package var turn: UInt64 { counts.turns }
 
     /// When this turn's input arrived, on the clock of `nanoseconds`. Sampled once per turn, on first use.
     var arrivalNanoseconds: UInt64 {

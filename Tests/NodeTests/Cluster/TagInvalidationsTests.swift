@@ -11,7 +11,7 @@ struct TagInvalidationsTests {
 
     @Test func theStampIsAboveTheHighestClockOfAllMembers() {
         var core = TagInvalidations()
-        #expect(core.begin(1, tag: 7) == [.readClocks])
+        #expect(core.begin(1, tag: 7) == [.readClocks(voiding: [7])])
         let clocks: [NodeID: UInt64?] = [Self.n2: 900 << 16 | 4, Self.n3: 5]
         #expect(
             core.clocksRead(own: 800 << 16, members: clocks, now: 800) == [.tell([7], at: 900 << 16 | 5, silent: [])])
@@ -43,20 +43,20 @@ struct TagInvalidationsTests {
     /// A clock that was read before somebody came says nothing of what was written until then.
     @Test func invalidationsDuringARoundAreBatchedIntoTheNext() {
         var core = TagInvalidations()
-        #expect(core.begin(1, tag: 7) == [.readClocks])
+        #expect(core.begin(1, tag: 7) == [.readClocks(voiding: [7])])
         #expect(core.begin(2, tag: 9) == [])
         #expect(core.clocksRead(own: 1, members: [:], now: 0) == [.tell([7], at: 2, silent: [])])
         #expect(core.begin(3, tag: 8) == [])
         #expect(core.begin(4, tag: 8) == [])
-        #expect(core.told(missed: []) == [.finish([1], pending: []), .readClocks])
+        #expect(core.told(missed: []) == [.finish([1], pending: []), .readClocks(voiding: [8, 9])])
         #expect(core.clocksRead(own: 5, members: [:], now: 0) == [.tell([8, 9], at: 6, silent: [])])
         #expect(core.told(missed: []) == [.finish([2, 3, 4], pending: [])])
-        #expect(core.begin(5, tag: 1) == [.readClocks])
+        #expect(core.begin(5, tag: 1) == [.readClocks(voiding: [1])])
     }
 
     @Test func asManyWaitAsMay() {
         var core = TagInvalidations()
-        #expect(core.begin(0, tag: 0) == [.readClocks])
+        #expect(core.begin(0, tag: 0) == [.readClocks(voiding: [0])])
         for number in 1...UInt64(TagInvalidations.waitingMax) { #expect(core.begin(number, tag: number) == []) }
         #expect(core.begin(.max, tag: 1) == nil)
         _ = core.clocksRead(own: 1, members: [:], now: 0)
@@ -68,9 +68,10 @@ struct TagInvalidationsTests {
 
     @Test func questionsAndAnswersComeAsTheyWent() throws {
         let question = TagQuestion(time: .max - 1, tags: [1, .max])
-        #expect(PeerQuestion(payload: question.payload) == .invalidate)
-        #expect(try TagQuestion(decoding: question.payload.span) == question)
-        let cut = Array(question.payload.dropLast())
+        #expect(PeerQuestion(payload: question.payload(as: .invalidate)) == .invalidate)
+        let body = Array(question.payload(as: .clock).dropFirst())
+        #expect(try TagQuestion(decoding: body.span) == question)
+        let cut = Array(body.dropLast())
         #expect(throws: WireFault.self) { _ = try TagQuestion(decoding: cut.span) }
         #expect(ClockAnswer.decode(ClockAnswer.encode(77)) == 77)
         #expect(ClockAnswer.decode([]) == nil)

@@ -173,6 +173,10 @@ final class BoardReplicas: ReplicaService {
         board.state.withLock { $0.outcomes[id] }.map { .done(outcome: $0) } ?? .unknown
     }
 
+    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+        answer(to: id, issuedAt: issuedAt, partition) == .unknown
+    }
+
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         precondition(route(partition, isRead: false, hops: 0) == .execute, "a write where nobody serves")
         let end = board.state.withLock { state in

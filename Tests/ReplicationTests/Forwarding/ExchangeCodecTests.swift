@@ -29,6 +29,7 @@ struct ExchangeCodecTests {
                         number,
                         .done(WorkOutcome(bytes: content, holding: holding, wanted: wanted, isPartial: isPartial)))
                 case .reroute: .answer(number, .reroute)
+                case .early: .answer(number, .early)
                 case .refused(let refusal): .answer(number, .refused(refusal))
                 }
             }
@@ -37,11 +38,12 @@ struct ExchangeCodecTests {
 
     static func request(
         _ count: UInt64, acks: UInt8? = nil, isRead: Bool = false, kind: ForwardedWork.Kind = .commands,
-        hops: UInt8 = 2, _ bytes: [UInt8] = [1, 2, 3]
+        hops: UInt8 = 2, after: RequestHead.Predecessor? = nil, _ bytes: [UInt8] = [1, 2, 3]
     ) -> Sample {
-        let head = RequestHead(
+        var head = RequestHead(
             partition: PartitionID(rawValue: 1_023), id: WriteID(high: .max, low: count), issuedAt: 1_700_000_000_000,
             deadline: 1_700_000_005_000, isRead: isRead, acks: acks, hops: hops)
+        head.after = after
         return .request(ForwardNumber(loop: 3, count: count), head, kind, bytes)
     }
 
@@ -54,7 +56,8 @@ struct ExchangeCodecTests {
         + [request(2, acks: 0), request(3, acks: 4, isRead: true, []), request(1 << 48 - 1)]
         + ForwardRefusal.allCases.map { answer(4, .refused($0)) }
         + [
-            answer(5, .reroute), answer(6, .done(WorkOutcome(bytes: []))),
+            request(8, after: RequestHead.Predecessor(id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4)),
+            answer(9, .early), answer(5, .reroute), answer(6, .done(WorkOutcome(bytes: []))),
             answer(7, .done(WorkOutcome(bytes: [9], holding: 3, wanted: 4, isPartial: true))),
         ]
 

@@ -2,7 +2,7 @@ import Cluster
 import Replication
 
 /// A forwarder with a scripted host. Each input returns what came of it. Requests are named by their order, from 1.
-final class ForwarderBench: ForwarderHost, ReplicaService {
+class ForwarderBench: ForwarderHost, ReplicaService {
     static let (a, b, c) = (NodeID("a")!, NodeID("b")!, NodeID("c")!)
     /// Sends the requests that have hops.
     static let asker = NodeID("asker")!
@@ -43,7 +43,9 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
         }
     }
 
-    let forwarder = Forwarder(loop: 0, firstID: WriteID(high: 1, low: 0))
+    let forwarder: Forwarder
+    var peersCheckOrder = true
+    var fitsLine = false
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
     var now: UInt64 = 1_000
     /// The wall clock minus `now`.
@@ -68,7 +70,10 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     private var arriving: Named?
     private var count = 0
 
-    init() { forwarder.connect(host: self, replicas: self) }
+    init(idHigh: UInt64 = 1) {
+        forwarder = Forwarder(loop: 0, firstID: WriteID(high: idHigh, low: 0))
+        forwarder.connect(host: self, replicas: self)
+    }
 
     func setRoute(_ route: ReplicaRoute, of partition: PartitionID = partition) { routes[partition] = (route, route) }
 
@@ -79,7 +84,8 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
         acks: UInt8? = nil, hops: UInt8 = 0, bytes: Int = 10, time: UInt64 = 5_000
     ) -> [Event] {
         count += 1
-        let work = Named(count, WorkTraits(isChange: isChange, byteCount: bytes, orderedKey: key), self)
+        let work = Named(
+            count, WorkTraits(isChange: isChange, byteCount: bytes, orderedKey: key, fitsLine: fitsLine), self)
         guard hops > 0 else {
             forwarder.submit(partition, isRead: isRead, acks: acks, time: time, work)
             return events()
@@ -182,6 +188,10 @@ final class ForwarderBench: ForwarderHost, ReplicaService {
     }
 
     func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer { remembered }
+
+    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+        answer(to: id, issuedAt: issuedAt, partition) == .unknown
+    }
 
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         numbers[count] = numbers[count] ?? ForwardNumber(rawValue: token.rawValue)

@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 import TestSupport
 
 /// Clients at all nodes, and what they were told: the history that invariants are about.
@@ -38,6 +39,8 @@ final class CacheClients {
     /// The last value seen for each key, used for compare-and-set.
     private var seen: [Place: UInt64] = [:]
 
+    private var lastDrawn: Place?
+
     struct Place: Hashable {
         let partition: PartitionID
         let key: UInt64
@@ -60,7 +63,7 @@ final class CacheClients {
     }
 
     /// Read leases lapse between sparse requests, and matter only just after a strike. So wherever a fault begins or
-    /// ends, all nodes read without a pause, and requests come faster.
+    /// ends, all nodes read without a pause, requests come faster, and one node streams increments.
     func rush(around schedule: FaultSchedule, in world: CacheWorld) {
         let times = Set(schedule.faults.flatMap { [$0.start, $0.start + $0.duration] })
         let steps = Set(times.flatMap { ($0 - Self.rushLead) / Self.rushStep...($0 + Self.rushTime) / Self.rushStep })
@@ -68,12 +71,26 @@ final class CacheClients {
             world.schedule(at: SimulatedTime(milliseconds: step * Self.rushStep)) { world in
                 for machine in world.machines where machine.isInService { _ = world.ask(machine.index, []) }
                 self.ask(world)
+                self.stream(round: Int(step * Self.rushStep / Self.streamTime), world)
             }
         }
     }
 
     /// Milliseconds.
     private static let (rushLead, rushTime, rushStep): (UInt64, UInt64, UInt64) = (100, 1_200, 25)
+
+    /// A stream keeps its node and its key for this many milliseconds.
+    private static let streamTime: UInt64 = 10_000
+
+    private func stream(round: Int, _ world: CacheWorld) {
+        let machine = round % world.machines.count
+        let counter = (0..<CacheLayout.firmKeys).lazy.map(CacheLayout.key).first { CacheLayout.use(of: $0) == .counter }
+        guard world.machines[machine].isInService, let counter else { return }
+        let operation = CacheOperation(
+            number: UInt64(history.count + 1), partition: partitions[round / 2 % partitions.count], key: counter,
+            kind: .increment, expected: 0, time: 0, acks: nil, patience: ForwardDeadline.changeTimeMax)
+        send(operation, to: machine, world)
+    }
 
     private func goOn(_ world: CacheWorld) {
         ask(world)
@@ -91,7 +108,12 @@ final class CacheClients {
         let machines = world.machines.filter(\.isInService)
         let choice = Int.random(in: 0..<1_000, using: &random)
         guard !machines.isEmpty else { return }
-        let machine = machines[choice % machines.count]
+        lastDrawn = Place(partition: operation.partition, key: operation.key)
+        send(operation, to: machines[choice % machines.count].index, world)
+    }
+
+    private func send(_ operation: CacheOperation, to index: Int, _ world: CacheWorld) {
+        let machine = world.machines[index]
         history.append(
             Exchange(operation: operation, machine: machine.index, boot: machine.boot, startedAt: world.now))
         if !world.ask(machine.index, operation.bytes) { end(operation.number, .refused, at: world.now) }
@@ -107,7 +129,7 @@ final class CacheClients {
         let index = Int.random(in: 0..<firm * spare, using: &random)
         var key = CacheLayout.key(Int.random(in: 0..<100, using: &random) < 80 ? index % firm : firm + index % spare)
         if hasLists, Bool.random(using: &random) { key = CacheLayout.lists[index % 2] }
-        if isHot, let last = history.last?.place { (partition, key) = (last.partition, last.key) }
+        if isHot, let last = lastDrawn { (partition, key) = (last.partition, last.key) }
         let time = UInt64.random(in: 1_000...40_000, using: &random)
         let acks = UInt8.random(in: 0...20, using: &random)
         let patience: UInt64 = [200, 1_000, 5_000, 5_000][Int.random(in: 0..<4, using: &random)]

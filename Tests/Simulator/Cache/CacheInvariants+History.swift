@@ -50,10 +50,11 @@ extension CacheInvariants {
         }
     }
 
-    /// A read never sees a write that the same client sent after it, even if the key's node fails.
+    /// A read never sees a write that the same client sent after it, even if the key's node fails. Nor does a write.
     private func checkOrder(_ world: CacheWorld) {
         let places = Dictionary(grouping: clients.history, by: \.place)
         for exchanges in places.values.sorted(by: { $0[0].operation.number < $1[0].operation.number }) {
+            checkSumsRise(exchanges, world)
             var written: [Version: CacheClients.Exchange] = [:]
             for exchange in exchanges.reversed() {
                 guard let outcome = exchange.outcome else { continue }
@@ -64,6 +65,17 @@ extension CacheInvariants {
                 explain(later, until: later.endedAt!, world)
                 return fail(.orderedReads, world, "\(exchange) sees \(later)")
             }
+        }
+    }
+
+    private func checkSumsRise(_ exchanges: [CacheClients.Exchange], _ world: CacheWorld) {
+        var latest: [Int: CacheClients.Exchange] = [:]
+        for later in exchanges where later.operation.kind == .increment && later.operation.isPipelined {
+            guard let sum = later.outcome?.value, let earlier = latest.updateValue(later, forKey: later.machine),
+                earlier.boot == later.boot, earlier.outcome!.value! > sum, !isExcused(earlier, later)
+            else { continue }
+            explain(later, until: later.endedAt!, world)
+            return fail(.orderedWrites, world, "\(later) ran before \(earlier)")
         }
     }
 

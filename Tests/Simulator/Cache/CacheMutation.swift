@@ -17,6 +17,7 @@ struct CacheMutation {
     var leavesNoTombstones: Bool { mutant == .dropMarksEarly }
     var evictsCopies: Bool { mutant == .letCopiesEvict }
     var answersAtOnce: Bool { mutant == .answerUnheld }
+    var omitsPredecessors: Bool { mutant == .omitAfter }
     var letsChangesPass: Bool { mutant == .letChangesPass }
 
     var forgetsGrants: Bool { mutant == .strikeWithoutWait }

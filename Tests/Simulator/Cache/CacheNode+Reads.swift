@@ -23,7 +23,7 @@ extension CacheNode {
     }
 
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = isTrusted && core.view?.isAlive(sender) == true
+        let mayGrant = isTrusted && core.view?.mayGrantReadLease(to: sender) == true
         let message = mutation.incoming(message, at: moment)
         guard let grant = readLeases.received(message, from: sender.node, mayGrant: mayGrant, now: now) else { return }
         ReplicationCodec.append(grant, to: sender.node, in: &outbox)

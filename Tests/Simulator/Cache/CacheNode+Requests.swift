@@ -19,8 +19,9 @@ private final class OperationWork: Work {
 
     var traits: WorkTraits {
         WorkTraits(
-            isChange: operation.isChange, byteCount: 48, orderedKey: node.mutation.letsChangesPass ? nil : operation.key
-        )
+            isChange: operation.isChange, byteCount: 48,
+            orderedKey: node.mutation.letsChangesPass ? nil : operation.key,
+            fitsLine: operation.isPipelined)
     }
 
     func needsContents(hasBase: Bool) -> Bool { operation.kind == .increment }
@@ -37,6 +38,11 @@ private final class OperationWork: Work {
     func finish(_ ending: Forwarder.Ending) {
         if isOwn { node.news.append(.answered(operation.number, CacheAnswer(ending))) }
     }
+}
+
+extension CacheOperation {
+    /// The operation is like a Redis command: those all have the node's timeout, and demand no copies.
+    var isPipelined: Bool { patience == ForwardDeadline.changeTimeMax && acks == nil }
 }
 
 // MARK: - The forwarder's host
@@ -87,6 +93,8 @@ extension CacheNode: ForwarderHost {
 
     func awaitsReservation(of partition: PartitionID) -> Bool { false }
 
+    var peersCheckOrder: Bool { !mutation.omitsPredecessors }
+
     func isCongested(_ peer: NodeID) -> Bool { false }
 
     func flushAtEndOfTurn() {}
@@ -127,6 +135,10 @@ extension CacheNode: ReplicaService {
 
     func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
         ask(partition) { $0.recent.answer(to: id, issuedAt: issuedAt) } ?? .unknown
+    }
+
+    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+        answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
@@ -196,6 +208,7 @@ extension CacheAnswer {
             .unanswered(mayStand: false):
             self = .refused
         case .answered(.refused(.notEnoughCopies)), .answered(.refused(.forgotten)), .answered(.reroute),
+            .answered(.early),
             .unanswered(mayStand: true):
             self = .unknown
         }

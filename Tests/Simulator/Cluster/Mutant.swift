@@ -82,6 +82,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case forgetMissed = "forget-missed"
     /// Changes do not wait for reads that were asked before them.
     case letChangesPass = "let-changes-pass"
+    /// Requests do not name the change before them.
+    case omitAfter = "omit-after"
     /// A primary that strikes a copy does not wait for the read lease that it has granted.
     case strikeWithoutWait = "strike-without-wait"
     /// A new primary does not wait for the read leases of the last one.
@@ -183,7 +185,7 @@ package enum Mutant: String, CaseIterable, Sendable {
             .membership
         case .promoteIncomplete, .skipFetch, .dropMarksEarly, .forgetDeadlines, .stampUnmerged, .letCopiesEvict,
             .answerUnheld, .acknowledgeUnapplied, .ignoreGaps, .forgetEdits, .ignoreBoots, .forgetRequests,
-            .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass,
+            .trustAfterStall, .compareNothing, .keepForeign, .claimEquality, .forgetMissed, .letChangesPass, .omitAfter,
             .strikeWithoutWait, .reignWithoutWait, .leaseFromGrant:
             .cache
         case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures

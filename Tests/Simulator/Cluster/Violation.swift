@@ -50,6 +50,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case countedCopies = "who is counted holds what was written"
     case freshReads = "a read sees what was acknowledged before it"
     case freshCopies = "a copy with a read lease has every answered write"
+    case orderedWrites = "pipelined writes take effect in the order in which their node was asked"
     case orderedReads = "a read does not see what its node was asked after it"
     case answers = "a client is answered in time"
     case movesAreFew = "what is moved is bounded"

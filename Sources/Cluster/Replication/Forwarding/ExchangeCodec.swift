@@ -9,6 +9,7 @@ package struct ExchangeMessage: Hashable, Sendable {
         /// `content` is the outcome.
         case done(holding: UInt8, wanted: UInt8, isPartial: Bool)
         case reroute
+        case early
         case refused(ForwardRefusal)
     }
 
@@ -33,6 +34,9 @@ package enum ExchangeCodec {
         case done = 2
         case reroute = 3
         case refused = 4
+        // From version 9 of the peer protocol on.
+        case orderedRequest = 5
+        case early = 6
     }
 
     // MARK: Writing
@@ -41,9 +45,21 @@ package enum ExchangeCodec {
         _ number: ForwardNumber, _ head: RequestHead, _ kind: ForwardedWork.Kind, to writer: inout WireWriter,
         work: (inout WireWriter) -> Void
     ) {
+        if let after = head.after {
+            writer.appendNumbers {
+                $0.append(Kind.orderedRequest.rawValue)
+                $0.append(number.rawValue)
+                $0.append(after.id.high)
+                $0.append(after.id.low)
+                $0.append(after.issuedAt)
+                $0.append(after.deadline)
+            }
+        }
         writer.appendNumbers {
-            $0.append(Kind.request.rawValue)
-            $0.append(number.rawValue)
+            if case nil = head.after {
+                $0.append(Kind.request.rawValue)
+                $0.append(number.rawValue)
+            }
             $0.append(head.partition.rawValue)
             $0.append(head.id.high)
             $0.append(head.id.low)
@@ -66,6 +82,9 @@ package enum ExchangeCodec {
         case .done(let outcome): write(number, done: outcome, to: &writer) { $0.append(raw: outcome.bytes) }
         case .reroute:
             writer.append(Kind.reroute.rawValue)
+            writer.append(number.rawValue)
+        case .early:
+            writer.append(Kind.early.rawValue)
             writer.append(number.rawValue)
         case .refused(let refusal):
             writer.append(Kind.refused.rawValue)
@@ -115,11 +134,19 @@ package enum ExchangeCodec {
     ) throws(WireFault) -> (ExchangeMessage.Body, contentLength: Int) {
         switch kind {
         case .request: return (.request(try head(&reader), try reader.word()), try content(&reader).count)
+        case .orderedRequest:
+            let after = RequestHead.Predecessor(
+                id: WriteID(high: try reader.number(), low: try reader.number()), issuedAt: try time(&reader),
+                deadline: try time(&reader))
+            var head = try head(&reader)
+            head.after = after
+            return (.request(head, try reader.word()), try content(&reader).count)
         case .done:
             let holding = try reader.number(UInt8.self)
             let wanted = try reader.number(UInt8.self)
             return (.done(holding: holding, wanted: wanted, isPartial: try reader.flag()), try content(&reader).count)
         case .reroute: return (.reroute, 0)
+        case .early: return (.early, 0)
         case .refused: return (.refused(try reader.word()), 0)
         }
     }

@@ -23,6 +23,13 @@ package struct ForwardNumber: Hashable, Comparable, Sendable {
 
 /// The header of a request: everything except the work itself.
 package struct RequestHead: Hashable, Sendable {
+    /// An earlier change, with the fields of its own head as it was sent.
+    package struct Predecessor: Hashable, Sendable {
+        let id: WriteID
+        let issuedAt: UInt64
+        let deadline: UInt64
+    }
+
     package let partition: PartitionID
     /// Assigned by the node that took the request from its client. Retries keep the same id (Cache rule 16).
     package let id: WriteID
@@ -36,6 +43,8 @@ package struct RequestHead: Hashable, Sendable {
     package var acks: UInt8?
     /// How many nodes have forwarded the request: `hops <= PartitionReplica.hopsMax`.
     package var hops: UInt8 = 0
+    /// The change that has to run first: see `WriteLine`.
+    package var after: Predecessor?
 
     package init(
         partition: PartitionID, id: WriteID, issuedAt: UInt64, deadline: UInt64, isRead: Bool, acks: UInt8? = nil,
@@ -79,6 +88,8 @@ package enum ForwardResult: Hashable, Sendable {
     case done(WorkOutcome)
     /// The sender should try another node. Either nothing was done here, or the reign in which it ran was lost.
     case reroute
+    /// The change in `RequestHead.after` has yet to run. Nothing was done.
+    case early
     case refused(ForwardRefusal)
 }
 

@@ -5,7 +5,7 @@ extension Forwarder.Ending {
         case .answered(.done(let outcome)): outcome.holding < 2
         case .answered(.refused(let refusal)): refusal == .notEnoughCopies || refusal == .forgotten
         case .unanswered(let mayStand): mayStand
-        case .answered(.reroute), .full, .stale, .outside: false
+        case .answered(.reroute), .answered(.early), .full, .stale, .outside: false
         }
     }
 }

@@ -71,6 +71,9 @@ extension Forwarder {
         var tries = 0
         /// The result of the work, kept while the request waits for copies or for its log.
         var outcome: [UInt8] = []
+        /// Its neighbours in the `WriteLine`.
+        var earlier: Request?
+        unowned var later: Request?
 
         init(
             _ number: ForwardNumber, _ head: RequestHead, _ work: any Work, _ traits: WorkTraits,
@@ -86,6 +89,9 @@ extension Forwarder {
 
         var isOwn: Bool { head.hops == 0 }
         var orderedKey: UInt64? { isOwn ? traits.orderedKey : nil }
+        var isInLine: Bool { isOwn && traits.isInLine }
+        /// It must not run before earlier changes of the line. A read with `isRead` follows no write of its client.
+        var followsLine: Bool { traits.isChange ? isInLine : !head.isRead && orderedKey != nil }
         /// Whether a try may already have made the change.
         var mayStand: Bool { tries > 0 && !head.isRead }
         /// Whether there was a try before the current one.

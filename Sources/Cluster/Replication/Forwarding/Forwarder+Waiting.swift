@@ -3,7 +3,25 @@ import DequeModule
 
 // Requests that wait: parked behind their partition, or held back for a congested peer.
 extension Forwarder {
-    /// Changes a request's state, and keeps `parked`, `readsAway` and its deadline in step with it.
+    struct Queue {
+        /// Sorted by request number.
+        var requests: Deque<Request> = []
+        /// When to dispatch the first request again, in monotonic milliseconds. `.max` if no retry is scheduled.
+        var retryAt = UInt64.max
+
+        /// Uses a binary search, since thousands may come back in front of thousands.
+        mutating func insert(_ request: Request) {
+            var low = 0
+            var high = requests.count
+            while low < high {
+                let middle = (low + high) / 2
+                if requests[middle].number < request.number { low = middle + 1 } else { high = middle }
+            }
+            requests.insert(request, at: low)
+        }
+    }
+
+    /// Changes a request's state, and keeps `parked`, `readsAway`, `line` and its deadline in step with it.
     func move(_ request: Request, to state: State) {
         let partition = request.head.partition
         if case .parked = request.state {
@@ -21,6 +39,10 @@ extension Forwarder {
             }
             if state.isAway { readsAway[place].append(key) }
         }
+        if request.isInLine {
+            if request.state.isAway { line.noteBack(request) }
+            if state.isAway { line.noteSent(request) }
+        }
         request.state = state
         guard !request.hasBegun, state != .parked else { return }
         request.hasBegun = true
@@ -34,8 +56,7 @@ extension Forwarder {
         guard request.state != .parked else { return }
         move(request, to: .parked)
         request.parkedAt = now
-        let before = parked[request.head.partition]?.requests.lastIndex { $0.number < request.number }
-        parked[request.head.partition, default: Queue()].requests.insert(request, at: before.map { $0 + 1 } ?? 0)
+        parked[request.head.partition, default: Queue()].insert(request)
     }
 
     func parkAndRetry(_ request: Request) {

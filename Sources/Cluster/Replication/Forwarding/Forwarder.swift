@@ -12,20 +12,13 @@ import Reactor
 ///
 /// Requests for one partition start in order of arrival. While one is parked, later ones are parked behind it. A read
 /// is sent again when its partition moves, and must not then see a later change by the same client. So a pipelined
-/// change waits while reads of its key are at other nodes.
+/// change waits while reads of its key are at other nodes. `Forwarder+Order` keeps retried changes in order.
 ///
 /// All decisions are made here, and clocks, shard and links are behind `ForwarderHost`, so the simulator runs this
 /// class unchanged. It calls its host directly, because lists of directives would cost more than the decisions.
 package final class Forwarder: ReplicaObserver {
-    struct Queue {
-        /// Sorted by request number.
-        var requests: Deque<Request> = []
-        /// When to dispatch the first request again, in monotonic milliseconds. `.max` if no retry is scheduled.
-        var retryAt = UInt64.max
-    }
-
     // Set by `connect`. Unowned, because both own the forwarder.
-    @safe @exclusivity(unchecked) private unowned var host: (any ForwarderHost)!
+    @safe @exclusivity(unchecked) private(set) unowned var host: (any ForwarderHost)!
     @safe @exclusivity(unchecked) private(set) unowned var replicas: (any ReplicaService)!
     /// The high half of every `WriteID` issued here. The low half is the request's number.
     private let idHigh: UInt64
@@ -38,6 +31,7 @@ package final class Forwarder: ReplicaObserver {
     var nextRetryAt = UInt64.max
     /// For each partition, the key hashes of pipelined reads that may have to run again (`State.isAway`).
     @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
+    @safe @exclusivity(unchecked) var line = WriteLine()
     /// Reads held back for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
     /// Bytes that peers' reads have returned in this turn. See `Limits.bytesReadMax`.
@@ -51,7 +45,7 @@ package final class Forwarder: ReplicaObserver {
     /// Monotonic milliseconds, read at the start of the outermost call. Never decreases.
     @safe @exclusivity(unchecked) private(set) var now: UInt64 = 0
     /// Milliseconds since 1970, read together with `now`.
-    private var wall: UInt64 = 0
+    private(set) var wall: UInt64 = 0
     /// When a client's change last ended without a second node known to have it. Monotonic milliseconds.
     @safe @exclusivity(unchecked) package private(set) var lastUnconfirmedAt: UInt64 = 0
 
@@ -106,7 +100,9 @@ extension Forwarder {
             let head = RequestHead(
                 partition: partition, id: WriteID(high: idHigh, low: number.rawValue), issuedAt: wall,
                 deadline: wall + time, isRead: isRead, acks: acks)
-            begin(Request(number, head, work, traits, origin: nil, deadline: now + time))
+            let request = Request(number, head, work, traits, origin: nil, deadline: now + time)
+            if request.followsLine { line.append(request) }
+            begin(request)
         }
     }
 
@@ -123,6 +119,7 @@ extension Forwarder {
                         bytes: Array(span: content), holding: holding, wanted: wanted, isPartial: isPartial)
                     answered(number, .done(outcome), by: peer)
                 case .reroute: answered(number, .reroute, by: peer)
+                case .early: answered(number, .early, by: peer)
                 case .refused(let refusal): answered(number, .refused(refusal), by: peer)
                 }
             }
@@ -323,6 +320,7 @@ extension Forwarder {
         {
             return parkAndRetry(request)
         }
+        if request.hasBegun, request.isInLine, yieldsToLaterChanges(request) { return }
         switch route(request) {
         case .execute: execute(request)
         case .read where request.head.isRead: execute(request)
@@ -341,6 +339,7 @@ extension Forwarder {
         var head = request.head
         head.hops += 1
         head.deadline -= request.cut
+        if request.isOwn { head.after = predecessorToName(of: request) }
         post(to: peer) { writer in
             ExchangeCodec.write(request.number, head, kind, to: &writer) { request.work.write(to: &$0) }
         }
@@ -368,12 +367,12 @@ extension Forwarder {
             return settle(request, .refused(mayHaveRun ? .notEnoughCopies : .tooFewNodes))
         }
         guard request.traits.isChange else {
-            request.work.run(as: request.number)
+            runInOrder(request)
             return replicas.commitDrops()
         }
-        guard mayHaveRun else { return request.work.run(as: request.number) }
+        guard mayHaveRun else { return runInOrder(request) }
         switch replicas.answer(to: head.id, issuedAt: head.issuedAt, head.partition) {
-        case .unknown: request.work.run(as: request.number)
+        case .unknown: runInOrder(request)
         case .done(let remembered) where [Self.wholeOutcome, Self.structureOutcome].contains(remembered.first):
             commit(request, Array(remembered.dropFirst()), isStructure: remembered[0] == Self.structureOutcome)
         case .done, .forgotten: settle(request, .refused(.forgotten))
@@ -437,22 +436,26 @@ extension Forwarder {
         case .reroute where request.isOwn:
             if request.state == .executing { request.tries += 1 }
             parkAndRetry(request)
+        case .early where request.isOwn:
+            request.tries -= 1
+            parkAndRetry(request)
         case .refused(.late) where request.isOwn, .refused(.full) where request.isOwn && request.wasTriedBefore:
             // This try did nothing, but earlier ones may have.
             finish(request, .unanswered(mayStand: request.wasTriedBefore && !request.head.isRead))
-        case .done, .reroute, .refused: finish(request, .answered(result))
+        case .done, .reroute, .early, .refused: finish(request, .answered(result))
         }
     }
 
-    private func finish(_ request: Request, _ ending: Ending) {
+    func finish(_ request: Request, _ ending: Ending) {
         move(request, to: .finished)
+        if request.followsLine { leaveLine(request, ending) }
         slots.remove(request.number)
         bytes -= request.traits.byteCount
         if request.isOwn, request.traits.isChange, ending.isUnconfirmed { lastUnconfirmedAt = now }
         // A peer whose deadline has passed gets no answer.
         if let origin = request.origin, case .answered(let result) = ending {
-            // These two refusals promise that nothing was done, which is untrue if the request ran before an unload.
-            let isUntrue = request.wasUnloaded && (result == .refused(.late) || result == .refused(.full))
+            // These answers promise that nothing was done, which is untrue if the request ran before an unload.
+            let isUntrue = request.wasUnloaded && [.early, .refused(.late), .refused(.full)].contains(result)
             answer(origin.number, isUntrue ? .reroute : result, to: origin.peer)
         }
         endings.append((request.work, ending))

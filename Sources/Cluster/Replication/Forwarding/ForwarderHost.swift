@@ -4,6 +4,9 @@ package import Cluster
 package protocol ForwarderHost: AnyObject {
     var moment: Moment { get }
 
+    /// Whether all nodes understand `RequestHead.after`.
+    var peersCheckOrder: Bool { get }
+
     /// Decodes a peer's request. Throws if any of its keys lies outside `head.partition`.
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work
 
@@ -81,8 +84,12 @@ package struct WorkTraits {
     let byteCount: Int
     /// The hash of its only key, if its client pipelines requests.
     let orderedKey: UInt64?
+    /// It is a change that keeps its place in the `WriteLine`.
+    let isInLine: Bool
 
-    package init(isChange: Bool, byteCount: Int, orderedKey: UInt64? = nil) {
+    /// - Parameter fitsLine: the work is neither heavy, long nor a script, which the line would have to wait for.
+    package init(isChange: Bool, byteCount: Int, orderedKey: UInt64? = nil, fitsLine: Bool = false) {
+        isInLine = isChange && orderedKey != nil && fitsLine
         self.isChange = isChange
         self.byteCount = byteCount
         self.orderedKey = orderedKey
@@ -96,6 +103,9 @@ package protocol ReplicaService: AnyObject {
 
     /// Looks up a request that may have run before.
     func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer
+
+    /// Whether `answer` would return `.unknown`. This copies no outcome.
+    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool
 
     /// Replicates the changes that a request has just made to the shard, and later reports `token` to the observer.
     /// Call this only while `route` says `execute`. `outcome` is remembered for retries.

@@ -102,9 +102,13 @@ package actor CacheService: NodeService {
         } else if question == .groups {
             completion(groupSwitch?.answer(payload, from: peer.id) ?? [])
         } else if question == .invalidate {
-            invalidate(question.payload + payload, completion: completion)
+            invalidate(payload, completion: completion)
         } else {
-            loop.run { [node = cluster.node] in completion(ClockAnswer.encode(await node.readClocks())) }
+            // A node of 0.5.0 names no tags.
+            let asked = (try? TagQuestion(decoding: payload.span)) ?? TagQuestion(time: 0, tags: [])
+            loop.run { [node = cluster.node] in
+                completion(ClockAnswer.encode(await node.readClocks(voiding: asked.tags, until: asked.time)))
+            }
         }
     }
 

@@ -1,17 +1,17 @@
 import Cluster
 
-/// How tags are invalidated on all nodes (Cache rule 24), in two rounds:
+/// Invalidates tags on all nodes, in two rounds (Cache rule 24):
 ///
-/// 1. All members say how far their clocks are. What was answered before lies below the highest of them.
-/// 2. All members learn the tags with the time above that. From then on they stamp later ones.
+/// 1. Each loop of each member voids the tags at a fresh stamp of its own, and reports that stamp. If it only read its
+///    clock, a change between the rounds could lift an old value's version above the final stamp.
+/// 2. All members learn the tags with a time above the highest stamp. Their later writes get higher versions.
 ///
-/// Those who come while a round is under way wait for the next, and go together: one after the other, a thousand of
-/// them would take two thousand round trips. They may not join a round that has begun: a clock that was read before
-/// they came says nothing of what was written in between.
+/// Invalidations that arrive meanwhile share the next pair of rounds. They cannot join the current one, because its
+/// stamps may be older than writes that they must void.
 struct TagInvalidations {
     enum Directive: Equatable {
         /// To be answered with `clocksRead`.
-        case readClocks
+        case readClocks(voiding: [UInt64])
         /// To be answered with `told`. `silent`: who has not answered yet. They are told too, and not waited for.
         case tell([UInt64], at: UInt64, silent: [NodeID])
         /// `pending`: members that may still have entries with these tags, until they are heard again.
@@ -52,7 +52,7 @@ struct TagInvalidations {
                 silent.insert(id)
             }
         }
-        return [.tell(Set(underWay.map(\.tag)).sorted(), at: highest + 1, silent: silent.sorted())]
+        return [.tell(tags, at: highest + 1, silent: silent.sorted())]
     }
 
     /// `missed`: who has not confirmed.
@@ -67,6 +67,8 @@ struct TagInvalidations {
         guard !waiting.isEmpty else { return [] }
         underWay = Array(waiting.prefix(Self.tagsMax))
         waiting.removeFirst(underWay.count)
-        return [.readClocks]
+        return [.readClocks(voiding: tags)]
     }
+
+    private var tags: [UInt64] { Set(underWay.map(\.tag)).sorted() }
 }

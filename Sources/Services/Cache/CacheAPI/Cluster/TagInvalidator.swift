@@ -45,7 +45,7 @@ final class TagInvalidator: @unchecked Sendable {
         loop.assertInLoop()
         for directive in directives {
             switch directive {
-            case .readClocks: readClocks()
+            case .readClocks(let tags): readClocks(voiding: tags)
             case .tell(let tags, let time, let silent): tell(TagQuestion(time: time, tags: tags), silent)
             case .finish(let numbers, let pending):
                 for number in numbers { completions.removeValue(forKey: number)?(pending) }
@@ -53,10 +53,11 @@ final class TagInvalidator: @unchecked Sendable {
         }
     }
 
-    private func readClocks() {
-        ask(others(), PeerQuestion.clock.payload, read: ClockAnswer.decode) { [self] clocks in
+    private func readClocks(voiding tags: [UInt64]) {
+        let question = TagQuestion(time: loop.now + Self.answerTime, tags: tags)
+        ask(others(), question.payload(as: .clock), read: ClockAnswer.decode) { [self] clocks in
             loop.run { [self] in
-                let own = await node.readClocks()
+                let own = await node.readClocks(voiding: tags, until: .max)
                 perform(core.clocksRead(own: own, members: clocks, now: loop.now))
             }
         }
@@ -66,8 +67,9 @@ final class TagInvalidator: @unchecked Sendable {
     private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
         loop.run { [self] in
             await node.invalidate(question)
-            for id in silent { ask(id, question.payload, Self.answerTime) { _ in } }
-            ask(others().filter { !silent.contains($0) }, question.payload, read: TagQuestion.isDone) {
+            let payload = question.payload(as: .invalidate)
+            for id in silent { ask(id, payload, Self.answerTime) { _ in } }
+            ask(others().filter { !silent.contains($0) }, payload, read: TagQuestion.isDone) {
                 [self] answers in
                 perform(core.told(missed: answers.filter { $0.value == nil }.map(\.key)))
             }
@@ -91,9 +93,13 @@ final class TagInvalidator: @unchecked Sendable {
 // MARK: - On the node that is asked
 
 extension NodeContext {
-    /// The highest hybrid time of any loop: whatever this node has stamped so far is not above.
-    func readClocks() async -> UInt64 {
-        await group.gather { [cache] in await cache.shards[$0.index].clockReading }.max() ?? 0
+    /// Voids `tags` on every loop, and returns a hybrid time that none of this node's earlier stamps exceeds.
+    ///
+    /// - Parameter expiry: milliseconds since 1970. Later the asker has given up, so a loop only reads its clock.
+    ///   Otherwise a node that resumes would void values that were stored after the invalidation.
+    func readClocks(voiding tags: [UInt64], until expiry: UInt64) async -> UInt64 {
+        await group.gather { [cache] in await cache.shards[$0.index].readClock(voiding: tags, until: expiry) }.max()
+            ?? 0
     }
 
     /// Returns when it is in force on every loop.
@@ -103,10 +109,16 @@ extension NodeContext {
 }
 
 extension CacheShard {
-    fileprivate var clockReading: UInt64 { keyspace.clockReading }
+    fileprivate func readClock(voiding tags: [UInt64], until expiry: UInt64) -> UInt64 {
+        guard now < expiry else { return keyspace.clockReading }
+        let time = stamp().time
+        learn(TagQuestion(time: time, tags: tags).excerpt)
+        return time
+    }
 }
 
-/// The second question: 3 | time 8 | tags 8 each. Answered with one byte.
+/// The question of either round: kind 1 | time 8 | tags 8 each. In the first round the time is an expiry, and the answer
+/// is a `ClockAnswer`. In the second it is the final stamp, and the answer is one byte.
 struct TagQuestion: Equatable {
     let time: UInt64
     let tags: [UInt64]
@@ -116,9 +128,9 @@ struct TagQuestion: Equatable {
     /// Nil: it is not.
     static func isDone(_ answer: [UInt8]) -> Bool? { answer.first == done ? true : nil }
 
-    var payload: [UInt8] {
+    func payload(as kind: PeerQuestion) -> [UInt8] {
         var writer = WireWriter(capacity: 9 + tags.count * 8)
-        writer.append(PeerQuestion.invalidate.rawValue)
+        writer.append(kind.rawValue)
         writer.append(time)
         for tag in tags { writer.append(tag) }
         return writer.bytes
@@ -129,9 +141,9 @@ struct TagQuestion: Equatable {
         self.tags = tags
     }
 
+    /// Decodes the bytes after the kind.
     init(decoding bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
-        guard try reader.number(UInt8.self) == PeerQuestion.invalidate.rawValue else { throw .invalid }
         time = try reader.number()
         var tags: [UInt64] = []
         while reader.remaining > 0 { tags.append(try reader.number()) }

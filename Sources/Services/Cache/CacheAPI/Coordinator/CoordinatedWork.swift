@@ -12,6 +12,9 @@ package protocol CoordinatedWork: Sendable {
     /// The hash of its only key, if its client does not wait for each answer: see `Forwarder`.
     var orderedKey: UInt64? { get }
 
+    /// See `WorkTraits.init`.
+    var fitsLine: Bool { get }
+
     /// See `Work.isHeavy`.
     var isHeavy: Bool { get }
 
@@ -35,6 +38,7 @@ package protocol CoordinatedWork: Sendable {
 
 extension CoordinatedWork {
     package var orderedKey: UInt64? { nil }
+    package var fitsLine: Bool { false }
     package var isHeavy: Bool { false }
 
     package func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool { false }
@@ -63,7 +67,8 @@ final class PlainWork: Work {
     }
 
     var traits: WorkTraits {
-        WorkTraits(isChange: work.isChange, byteCount: work.byteCount, orderedKey: work.orderedKey)
+        WorkTraits(
+            isChange: work.isChange, byteCount: work.byteCount, orderedKey: work.orderedKey, fitsLine: work.fitsLine)
     }
 
     var isHeavy: Bool { work.isHeavy }

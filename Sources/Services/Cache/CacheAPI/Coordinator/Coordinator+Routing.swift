@@ -1,11 +1,15 @@
 import CacheEngine
 package import Cluster
+import Host
 import Replication
 
 // The way of a request depends on the number of nodes and on the kind of its database. Only this file combines the two.
 extension Coordinator {
     /// Whether other nodes hold a part of the keys.
     package var hasOthers: Bool { !replicas.isAlone }
+
+    /// Whether requests may take the forms that came with version 9 of the peer protocol.
+    package var mayUseProtocolNine: Bool { registry.isGateNineOpen || !hasOthers }
 
     /// Whether requests have to pass the forwarder. A durable database needs it on a single node too, because only the
     /// forwarder waits for the log.

@@ -19,6 +19,7 @@ package final class Coordinator: @unchecked Sendable {
     package let forwarder: Forwarder
     /// Nil if the node has no Redis front. Set before the first request.
     package var commands: (any CommandDecoder)?
+    private(set) lazy var registry = LoopParts.of(loop).registry
     private let port: ExchangePort
     private var timer: LoopTimer?
     private var willCommitDrops = false
@@ -99,6 +100,8 @@ package protocol CommandDecoder: AnyObject {
 
 extension Coordinator: ForwarderHost {
     package var moment: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
+
+    package var peersCheckOrder: Bool { mayUseProtocolNine }
 
     package func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault)
         -> any Work

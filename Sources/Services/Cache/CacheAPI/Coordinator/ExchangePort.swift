@@ -101,7 +101,7 @@ extension ExchangeMessage {
     fileprivate func loop(of count: Int) -> Int {
         switch body {
         case .request(let head, _): Int(head.partition.home.rawValue) % count
-        case .done, .reroute, .refused: number.loop
+        case .done, .reroute, .early, .refused: number.loop
         }
     }
 }

@@ -131,14 +131,17 @@ extension CacheHandlers {
         _ shard: isolated CacheShard, _ node: NodeContext, _ exchange: HTTPExchange, _ key: Span<UInt8>,
         _ body: Span<UInt8>
     ) {
-        let read = exchange.readJSON(body) { fields in
-            let ttl = fields.required("ttl", .ttl)
-            let stale = fields.optional("stale", .ttl)
-            return ttl.map { (ttl: $0, stale: stale) }
+        let query = CacheQuery(ttlIn: exchange.head)
+        let isInURL = query.ttl != nil || !query.faults.isEmpty
+        let read = exchange.readJSON(body, isOptional: isInURL) { fields in
+            let ttl = isInURL ? fields.optional("ttl", .ttl) : fields.required("ttl", .ttl)
+            return (ttl: ttl, stale: fields.optional("stale", .ttl))
         }
-        guard let (ttl, stale) = read, checkCondition(shard, exchange, key) else { return }
+        guard let (ttl, stale) = read else { return }
+        guard ttl != nil || query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        guard checkCondition(shard, exchange, key) else { return }
         do throws(CacheFault) {
-            let deadlines = Deadlines(now: shard.now, ttl: ttl, stale: stale)
+            let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: stale)
             guard try shard.touch(key, deadlines) else { return answerMiss(exchange, token: nil) }
             let response = exchange.respond(.noContent)
             writeCopies(response, node)
@@ -156,9 +159,13 @@ extension CacheHandlers {
         let read = exchange.readJSON(body, isOptional: true) { fields in
             (by: fields.optional("by", .integer(in: Int64.min...Int64.max)) ?? 1, ttl: fields.optional("ttl", .ttl))
         }
-        guard let (by, ttl) = read, checkCondition(shard, exchange, key) else { return }
+        guard let (by, ttl) = read else { return }
+        let query = CacheQuery(ttlIn: exchange.head)
+        guard ttl != nil || query.faults.isEmpty else { return exchange.respond(invalid: query.faults) }
+        guard checkCondition(shard, exchange, key) else { return }
         do throws(CacheFault) {
-            let value = try shard.increment(key, by: by, deadlines: Deadlines(now: shard.now, ttl: ttl, stale: nil))
+            let deadlines = Deadlines(now: shard.now, ttl: ttl ?? query.ttl, stale: nil)
+            let value = try shard.increment(key, by: by, deadlines: deadlines)
             let response = exchange.respond(.ok)
             response.jsonHeaders()
             writeCopies(response, node)

@@ -46,6 +46,12 @@ struct CacheQuery {
         }
     }
 
+    /// Reads `ttl` and ignores all else, for routes that have never refused unknown parameters.
+    init(ttlIn head: HTTPRequestHead) {
+        self.init(head.query, allowed: [.ttl])
+        faults.removeAll { $0.place != .parameter(Name.ttl.rawValue) }
+    }
+
     /// False if `query` certainly lacks the parameter. Much cheaper than reading it.
     static func mayHave(_ name: StaticString, in query: Span<UInt8>) -> Bool {
         var pairs = QueryPairs(query)

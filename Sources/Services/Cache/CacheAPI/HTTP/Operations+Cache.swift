@@ -85,18 +85,21 @@ extension Operation {
         answers: [Answer(204, "The key does not exist, whether it did before or not.", headers: [copies])],
         problems: [.invalidKey, .preconditionFailed])
 
+    private static let ttlInURL = Parameter.query(
+        "ttl", .component(.duration), "Time to live, unless the body has one.")
+
     static let touchCacheEntry = Operation(
         "touchCacheEntry", "Set a new time to live",
         tag: .cache, role: .write,
         parameters: [
-            key, .header("If-Match", .string, "Touch only if this ETag is the stored version."),
+            key, ttlInURL, .header("If-Match", .string, "Touch only if this ETag is the stored version."),
             .header("If-None-Match", .string, "Touch only if the stored version is none of these ETags."),
         ],
         body: .json(
             .object([
-                .required("ttl", .component(.duration), "Counted from now."),
+                .optional("ttl", .component(.duration), "Counted from now. Required, here or in the URL."),
                 .optional("stale", .component(.duration), "How long to keep the expired value for refreshes."),
-            ]), "The new time to live."),
+            ]), "The new time to live.", isRequired: false),
         answers: [Answer(204, "Set.", headers: [copies])],
         problems: [.invalidKey, .notFound, .preconditionFailed, .wrongType])
 
@@ -105,7 +108,7 @@ extension Operation {
         detail: "A key that does not exist counts from 0. The value is stored as decimal text.",
         tag: .cache, role: .write,
         parameters: [
-            key, .header("If-Match", .string, "Add only if this ETag is the stored version."),
+            key, ttlInURL, .header("If-Match", .string, "Add only if this ETag is the stored version."),
             .header("If-None-Match", .string, "Add only if the stored version is none of these ETags."),
         ],
         body: .json(

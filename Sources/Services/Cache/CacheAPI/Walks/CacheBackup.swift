@@ -16,7 +16,9 @@ package final class CacheBackup: BackupSource {
     private var trees: [(partition: PartitionID, key: [UInt8])] = []
     private var treePosition = 0
     private var restartsLeft = 16
-    private let ticket = UInt64.random(in: 0 ... .max)
+    /// Names the frozen tree at its primary. Each first part gets a new one, or a returning primary could continue an
+    /// older tree.
+    private var ticket: UInt64 = 0
 
     package init(_ node: NodeContext) { self.node = node }
 
@@ -38,6 +40,7 @@ package final class CacheBackup: BackupSource {
     private func readPart(
         of key: [UInt8], in partition: PartitionID, completion: @escaping (Result<BackupBlock?, Problem>) -> Void
     ) {
+        if treePosition == 0 { ticket = .random(in: 0 ... .max) }
         let work = WalkWork(partition: partition, task: .exportPart(key: key, ticket: ticket, from: treePosition))
         node.ask([work]) { [self] result in
             guard case .success(let answers) = result else { return completion(result.map { _ in nil }) }
@@ -57,6 +60,8 @@ package final class CacheRestore: RestoreSink {
     /// invalidated, so they are left out.
     private var keepsTagged = true
     private var seen = 0
+    /// The key of the last entry seen. The parts of a structure are adjacent, even if the backup had to start it over.
+    private var lastKey: [UInt8]?
     private var stored = 0
     /// Never-evicted entries that were seen and not stored.
     private var keptSkipped = 0
@@ -80,7 +85,8 @@ package final class CacheRestore: RestoreSink {
         let shard = node.cache.shards[0]
         for entry in entries {
             let place = shard.place(ofEntry: entry, at: shard.loop.now + Self.travelTime)
-            if place?.isLaterPart != true {
+            if place == nil || place?.key != lastKey {
+                lastKey = place?.key
                 seen += 1
                 if place?.isKept == true { keptSkipped += 1 }
             }

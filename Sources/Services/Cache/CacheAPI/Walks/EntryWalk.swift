@@ -67,7 +67,7 @@ package struct WalkFault: Error, Equatable {
 extension WalkFault: ProblemCause {
     package var problem: Problem {
         switch ending {
-        case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
+        case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:
             Problem(
                 .deadline,
                 "Some keys could not be reached in time. If the request deletes keys, others may already be gone.")

@@ -38,23 +38,24 @@ extension NodeContext {
         // A walk stays with the primary, so that all its steps see the same table.
         let isHere = !work.isChange && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {
-            return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }))
+            return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))
         }
         coordinator.submit(work.partition, isRead: !work.isChange, time: time, work) { ending in
-            completion(answer(of: ending))
+            completion(answer(of: ending, to: work))
         }
     }
 
-    private static func answer(of ending: Forwarder.Ending) -> Result<WalkAnswer, WalkFault> {
+    private static func answer(of ending: Forwarder.Ending, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
         guard case .answered(.done(let outcome)) = ending else { return .failure(WalkFault(ending: ending)) }
         guard let answer = try? WalkAnswer.read(outcome.bytes) else {
             return .failure(WalkFault(ending: .answered(.refused(.unreadable))))
         }
-        return result(of: answer)
+        return result(of: answer, to: work)
     }
 
-    private static func result(of answer: WalkAnswer) -> Result<WalkAnswer, WalkFault> {
-        answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
+    private static func result(of answer: WalkAnswer, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
+        // A backup starts a structure over if its primary has lost the frozen tree.
+        if case .exportPart = work.task { return .success(answer) }
+        return answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
     }
-
 }

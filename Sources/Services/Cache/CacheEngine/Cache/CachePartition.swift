@@ -8,8 +8,8 @@ struct CachePartition: ~Copyable {
     var deadlines = 0
     /// A lower bound on their expiry times.
     var earliestExpiry = UInt64.max
-    /// The highest version time of any removed entry.
-    var latestGone: UInt64 = 0
+    /// Watches of absent keys that began before this version time are broken.
+    var watchesBrokenAt: UInt64 = 0
     /// The number of tombstones, which the digest also covers. Only a replicated table has any.
     var tombstones = 0
     /// Entries that are never evicted.
@@ -17,7 +17,7 @@ struct CachePartition: ~Copyable {
     /// Entries by database, except that the first number is the sum of the others. Empty while only database 0 is used.
     private var tallies: [Int32] = []
 
-    init(latestGone: UInt64 = 0) { self.latestGone = latestGone }
+    init(watchesBrokenAt: UInt64 = 0) { self.watchesBrokenAt = watchesBrokenAt }
 
     func entries(of database: DatabaseID) -> Int {
         let tally = tallies.isEmpty ? 0 : Int(tallies[database.index])

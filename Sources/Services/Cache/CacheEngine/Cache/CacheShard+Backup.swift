@@ -48,7 +48,7 @@ extension CacheShard {
     package struct EntryPlace: Sendable {
         package let partition: PartitionID
         package let hasTags: Bool
-        package let isLaterPart: Bool
+        package let key: [UInt8]
         /// The entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
@@ -60,7 +60,7 @@ extension CacheShard {
         let expiresAt = parts.deadlines.expiresAt
         return EntryPlace(
             partition: partition(of: parts.key), hasTags: !parts.tags.isEmpty,
-            isLaterPart: (parts.part?.start ?? 0) > 0,
+            key: Array(span: parts.key),
             isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
     }
 

@@ -74,7 +74,7 @@ package actor CacheShard: LoopActor {
     package var entryCount: Int { box.contents.table.entries }
 
     /// The version of a change that happens now.
-    func stamp() -> Version { box.contents.clock.stamp(now: loop.now) }
+    package func stamp() -> Version { box.contents.clock.stamp(now: loop.now) }
 }
 
 // MARK: - Reading

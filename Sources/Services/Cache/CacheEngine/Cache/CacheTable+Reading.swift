@@ -46,10 +46,11 @@ extension CacheTable {
         return CacheEntry(record, isStale: record.isExpired(now))
     }
 
-    /// Whether an entry under `key`, which was absent at version time `moment`, has come and gone since. Removals are
-    /// tracked per partition, so another key's removal can cause a false positive.
+    /// Whether an entry under `key`, which was absent at version time `moment`, has come and gone since. Rarely,
+    /// another key's removal causes a false positive.
     func mayHaveGone(_ key: borrowing CacheKey, since moment: UInt64) -> Bool {
-        if partitions[partitions.place(of: key.partition)].latestGone > moment { return true }
+        if partitions[partitions.place(of: key.partition)].watchesBrokenAt > moment { return true }
+        if removals.latest(hash: key.indexHash) > moment { return true }
         // The entry may have expired without being removed yet.
         let ref = locate(key)
         return ref != 0 && arena.record(ref).version.time > moment

@@ -79,6 +79,7 @@ package struct CacheTable: ~Copyable {
     /// The memory that this table has charged to the account.
     var use = MemoryUse()
     var counts = CacheStatistics()
+    var removals = RemovalTimes()
     var hotKeys = HotKeys()
     /// Room for the current writes is already reserved; see `CacheTable+Reserving`.
     var hasReservedRoom = false
@@ -261,8 +262,8 @@ package struct CacheTable: ~Copyable {
             partition.digest.toggle(keyHash, record.version)
             partition.deadlines -= record.expiresAt == 0 ? 0 : 1
             partition.index.remove(hash, ref)
-            partition.latestGone = max(partition.latestGone, record.version.time)
         }
+        removals.note(record.version.time, hash: hash)
         delist(ref, keyHash, at: place)
         queues.remove(ref, bytes: footprint(ref), arena)
         discard(ref)
@@ -296,7 +297,7 @@ package struct CacheTable: ~Copyable {
         partitions.change(place, change)
         counts.indexMoves += partitions[place].index.moved - moved
         if partitions[place].isVacant {
-            partitions[place] = CachePartition(latestGone: partitions[place].latestGone)
+            partitions[place] = CachePartition(watchesBrokenAt: partitions[place].watchesBrokenAt)
         }
         let indexGrowth = partitions[place].index.bytes - indexBytes
         let digestGrowth = partitions[place].digest.bytes - digestBytes

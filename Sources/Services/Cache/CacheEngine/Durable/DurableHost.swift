@@ -63,6 +63,8 @@ final class DurableHost {
         core.recent.answer(to: id, issuedAt: issuedAt)
     }
 
+    func isUnknown(_ id: WriteID, issuedAt: UInt64) -> Bool { core.recent.isUnknown(id, issuedAt: issuedAt) }
+
     /// A request that changed nothing is logged too, or a late copy of it could run at the next primary.
     func commit(_ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], token: WriteToken) {
         let receipt = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome)
@@ -170,7 +172,7 @@ final class DurableHost {
     private func breakWatches() {
         let now = keyspace.shard.assumeIsolated { $0.stamp() }.time
         let place = keyspace.box.contents.table.place(of: core.database)
-        keyspace.box.contents.table.partitions.change(place) { $0.latestGone = now }
+        keyspace.box.contents.table.partitions.change(place) { $0.watchesBrokenAt = now }
     }
 }
 

@@ -44,7 +44,7 @@ struct FollowerRelief {
     /// Returns the follower to evict for, and the evictable bytes that the loop must keep.
     ///
     /// - Parameters:
-    ///   - now: the start of this turn, in monotonic milliseconds.
+    ///   - now: the loop's time, in monotonic milliseconds.
     ///   - versions: the peers' protocol versions. Older followers also report pressure that no eviction relieves.
     mutating func takeRound(now: UInt64, versions: [NodeID: UInt16]) -> (node: NodeID, floor: Int)? {
         guard now >= nextDeadline, let index = firstDue else { return nil }

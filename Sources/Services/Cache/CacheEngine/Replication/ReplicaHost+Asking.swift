@@ -33,6 +33,11 @@ extension ReplicaHost {
         return ask(place(of: partition)) { $0.answer(to: id, issuedAt: issuedAt) }
     }
 
+    package func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+        guard !partition.isDurable else { return group(partition).isUnknown(id, issuedAt: issuedAt) }
+        return replicas.isEmpty || ask(place(of: partition)) { $0.isUnknown(id, issuedAt: issuedAt) }
+    }
+
     /// Whether this node has all of the partition: its primary, or a complete copy.
     package func holds(_ partition: PartitionID) -> Bool {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.isWhole }

@@ -27,7 +27,7 @@ extension ReplicaHost {
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {
-        let mayGrant = isTrusted && view?.isAlive(sender) == true
+        let mayGrant = isTrusted && view?.mayGrantReadLease(to: sender) == true
         guard let grant = readLeases.received(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
             return
         }

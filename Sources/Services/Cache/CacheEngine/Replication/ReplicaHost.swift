@@ -181,7 +181,7 @@ extension ReplicaHost {
         case .messages(let payload, let ranges, let sender):
             for range in ranges { received(payload.span.extracting(range), from: sender) }
         case .stalled: mistrust(idle: 0)
-        case .trusted(let stall): if stall == stallCount { trust() }
+        case .trusted(let stall): if stall == stallCount, !isTrusted { trust() }
         }
     }
 
@@ -315,7 +315,7 @@ extension ReplicaHost {
         let due = min(min(deadlines.next, pulse), comparisons.nextDeadline, relief.nextDeadline)
         guard due < timerAt else { return }
         timerAt = due
-        // libuv counts from the beginning of the turn.
+        // libuv counts from the loop's cached time.
         let start = loop.monotonicNow
         timer?.start(after: max(delayMin, due > start ? due - start : 0))
     }

@@ -39,7 +39,7 @@ extension Reply {
                 self = .error(.peerUnreadable)
             }
         case .answered(.refused(let refusal)): self = .error(CommandError(refusal))
-        case .answered(.reroute), .unanswered(mayStand: false): self = .error(.noPrimary)
+        case .answered(.reroute), .answered(.early), .unanswered(mayStand: false): self = .error(.noPrimary)
         case .unanswered(mayStand: true): self = .error(.outcomeUnknown)
         case .full: self = .error(.tooBusy)
         case .stale: self = .error(.stoodStill)
@@ -65,7 +65,7 @@ extension CommandError {
     init(_ fault: WalkFault) {
         switch fault.ending {
         // Do not say "Nothing was done": other partitions may already have been emptied.
-        case .unanswered, .answered(.reroute), .answered(.refused(.late)), .full, .stale:
+        case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:
             self.init("CLUSTERDOWN No node could answer for some of the keys in time")
         case .answered, .outside:
             guard case .error(let error) = Reply(fault.ending) else {

@@ -55,6 +55,14 @@ struct CommandWork: CoordinatedWork {
 
     static func orderedKey(_ arguments: Arguments, at place: Int = 1) -> UInt64 { XXH3.hash(arguments[place], seed: 0) }
 
+    var fitsLine: Bool {
+        shape == .single
+            && commands.allSatisfy {
+                let list = $0.list
+                return !$0.command.isHeavy && !$0.command.isScript && CommandExecutor.isShort(list.arguments)
+            }
+    }
+
     var byteCount: Int { commands.reduce(0) { $0 + $1.list.arguments.byteCount } }
 
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool {
@@ -73,6 +81,7 @@ struct CommandWork: CoordinatedWork {
     }
 
     func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        defer { coordinator.loop.refreshTime() }
         let keyspace = coordinator.keyspace
         guard isChange, areWatchedKeysUnchanged(in: keyspace) else {
             return coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })

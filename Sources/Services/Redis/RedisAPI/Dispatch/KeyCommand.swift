@@ -40,8 +40,10 @@ final class KeyCommand: Work {
     fileprivate func prepare(_ place: Int, _ partition: PartitionID, byteCount: Int, orderedKey: UInt64?) {
         self.place = place
         self.partition = partition
+        let isChange = !pool.table.plans[place].has(.readonly)
         traits = WorkTraits(
-            isChange: !pool.table.plans[place].has(.readonly), byteCount: byteCount, orderedKey: orderedKey)
+            isChange: isChange, byteCount: byteCount, orderedKey: orderedKey,
+            fitsLine: isChange && orderedKey != nil && !isHeavy)
     }
 
     var isHeavy: Bool { pool.table.rows[place].isHeavy }
@@ -75,6 +77,8 @@ final class KeyCommand: Work {
         let list = words
         let arguments = list.arguments
         let isChange = traits.isChange
+        let isMeasured = pool.table.plans[place].isMeasured
+        defer { if isMeasured { pool.shard.loop.refreshTime() } }
         // SET makes no structure, so it needs the gate only if it may replace one.
         let skipsGate = pool.table.plans[place].kind == .set && !pool.account.hasHeldStructures
         guard !isChange || skipsGate else { return runChange(as: number, arguments) }
@@ -123,7 +127,7 @@ final class CommandPool: CommandDecoder {
     fileprivate let keyspace: ShardKeyspace
     fileprivate let gate: StructureGate
     fileprivate let account: MemoryAccount
-    private let shard: CacheShard
+    fileprivate let shard: CacheShard
     private let node: NodeContext
     @safe @exclusivity(unchecked) private var spare: [KeyCommand] = []
 

@@ -264,8 +264,8 @@ extension Transaction {
                 keyspace.apply(changes, evicts: evicts)
                 self.noteChanges(on: shard.loop)
                 if isLast { shard.release(stop.ticket) }
+                home.executeHereOrThere { countdown.arrive() }
             }
-            home.executeHereOrThere { countdown.arrive() }
         }
     }
 }

@@ -115,6 +115,8 @@ struct OpenTransaction: Sendable {
 /// The keys that a client watches, each once.
 struct WatchedKeys: Sendable {
     private(set) var keys: [WatchedKey] = []
+    /// The rate limit has refused a WATCH, so the next EXEC would run unguarded and must abort.
+    var isIncomplete = false
     private var names: Set<[UInt8]> = []
     private(set) var byteCount = 0
     /// The charge for the watched keys' memory.

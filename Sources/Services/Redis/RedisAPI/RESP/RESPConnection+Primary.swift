@@ -189,6 +189,7 @@ final class PrimaryBatch: CommandAsker, @unchecked Sendable {
             let reply = CommandExecutor.reply { () throws(CommandError) in
                 try executor.table.keyedHandlers[item.place](executor.keyspace, arguments[index])
             }
+            if executor.table.plans[item.place].isMeasured { loop.refreshTime() }
             answer(index, reply)
         }
     }

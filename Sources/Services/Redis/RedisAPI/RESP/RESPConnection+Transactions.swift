@@ -102,6 +102,7 @@ extension RESPConnection {
     private func execute(_ arguments: Arguments) throws(CommandError) {
         guard let transaction = session.transaction else { throw CommandError("ERR EXEC without MULTI") }
         let watched = session.watched.keys
+        let isBroken = transaction.isBroken || session.watched.isIncomplete
         session.transaction = nil
         session.watched = WatchedKeys()
         let exec = server.executor.redis.pubsub.hasMonitors ? ArgumentList(arguments) : nil
@@ -109,7 +110,7 @@ extension RESPConnection {
         let isForbidden = transaction.commands.contains {
             session.caller.refusal(of: $0.command, $0.list.arguments, in: $0.database) != nil
         }
-        guard !transaction.isBroken, !isForbidden else {
+        guard !isBroken, !isForbidden else {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
         }

@@ -430,6 +430,7 @@ extension RESPConnection {
         connection.loop.assertInLoop()
         precondition(isWaiting && !hasOrder, "a reply that nobody waits for")
         isWaiting = false
+        connection.loop.refreshTime()
         guard connection.isOpen else { return }
         if !session.isMuted { write(RESPWriter(connection.output, session.version)) }
         endSkipping()

@@ -29,6 +29,7 @@ extension UpstashFront {
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)
             }
+            if command.isMeasured { executor.loop.refreshTime() }
             noteDone(command, reply, in: database)
             return .reply(reply, mayWrite: command.mayWrite)
         } catch {

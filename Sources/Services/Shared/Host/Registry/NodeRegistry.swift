@@ -189,5 +189,11 @@ package enum RegistryOutcome: Equatable, Sendable {
 package final class LoopRegistry {
     package private(set) var view = RegistryView()
 
-    func adopt(_ view: RegistryView) { self.view = view }
+    /// Caches `view.isOpen(.nine)`, which pipelined writes ask.
+    package private(set) var isGateNineOpen = false
+
+    func adopt(_ view: RegistryView) {
+        self.view = view
+        isGateNineOpen = view.isOpen(.nine)
+    }
 }

@@ -17,13 +17,13 @@ package struct Problem: Error, Hashable, Sendable {
     /// One thing that is wrong with a request.
     package struct Fault: Hashable, Sendable {
         /// Where: an RFC 6901 pointer into the body, or the name of a query parameter or header field.
-        enum Place: Hashable, Sendable {
+        package enum Place: Hashable, Sendable {
             case pointer(String)
             case parameter(String)
             case header(String)
         }
 
-        let place: Place
+        package let place: Place
         package let detail: String
 
         package init(pointer: String, detail: String) {

@@ -1,0 +1,136 @@
+import Cluster
+
+@testable import Replication
+
+/// One node of an `OrderRun`.
+final class OrderNode: ForwarderBench {
+    private final class CallWork: Work {
+        let name: Int
+        let isOwn: Bool
+        unowned let node: OrderNode
+
+        init(_ name: Int, isOwn: Bool, on node: OrderNode) {
+            self.name = name
+            self.isOwn = isOwn
+            self.node = node
+        }
+
+        var call: OrderRun.Call { node.world.calls[name] }
+
+        /// Reads have a key of their own, so that no change waits for them.
+        var traits: WorkTraits {
+            WorkTraits(isChange: call.isChange, byteCount: 4, orderedKey: call.isChange ? 1 : 2, fitsLine: true)
+        }
+
+        func prepareToSend() -> ForwardedWork.Kind? { .commands }
+
+        func write(to writer: inout WireWriter) { writer.append(UInt32(name)) }
+
+        func run(as number: ForwardNumber) {
+            var writer = WireWriter()
+            writer.append(UInt32(node.world.stores[call.partition]!.latest[call.node]))
+            if call.isChange { node.uncommitted = name }
+            node.forwarder.ran(number, writer.bytes)
+        }
+
+        func finish(_ ending: Forwarder.Ending) {
+            guard isOwn, case .answered(.done(let outcome)) = ending else { return }
+            let bytes = outcome.bytes
+            node.world.calls[name].seen = OrderNode.number(in: bytes.span)
+        }
+    }
+
+    let index: Int
+    var believed = Dictionary(uniqueKeysWithValues: OrderRun.partitions.map { ($0, 0) })
+    /// Incoming frames, by sender.
+    var links: [[(at: UInt64, messages: [ExchangeMessage], payload: [UInt8])]] = [[], [], []]
+    var news: [(at: UInt64, take: (OrderNode) -> Void)] = []
+    var pausedUntil: UInt64 = 0
+    var hindrance: (route: ReplicaRoute, until: UInt64) = (.wait, 0)
+    var usesRelay = false
+    private unowned let world: OrderRun
+    private var uncommitted: Int?
+    private var isWaking = false
+
+    init(_ index: Int, in world: OrderRun) {
+        self.index = index
+        self.world = world
+        super.init(idHigh: UInt64(index))
+    }
+
+    private static func number(in bytes: Span<UInt8>) -> Int {
+        var reader = WireReader(bytes)
+        return Int(try! reader.number(UInt32.self))
+    }
+
+    func submit(to partition: PartitionID, isChange: Bool) {
+        world.calls.append(OrderRun.Call(node: index, partition: partition, isChange: isChange, sentAt: now))
+        forwarder.submit(partition, isRead: false, time: 5_000, CallWork(world.calls.count - 1, isOwn: true, on: self))
+    }
+
+    func learnPrimary(of partition: PartitionID) {
+        believed[partition] = world.stores[partition]!.primary
+        forwarder.routesChanged([partition])
+    }
+
+    func takeTurn() {
+        now = world.now
+        let due = news.filter { $0.at <= now }
+        news.removeAll { $0.at <= now }
+        // A node hears that its reign is lost before it serves again.
+        isWaking = true
+        for item in due { item.take(self) }
+        isWaking = false
+
+        for sender in links.indices {
+            while let (at, messages, payload) = links[sender].first, at <= now {
+                links[sender].removeFirst()
+                forwarder.received(messages, in: payload.span, from: OrderRun.ids[sender])
+            }
+        }
+        for store in OrderRun.partitions.map({ world.stores[$0]! }) where store.primary == index {
+            let held = Array(store.pending.prefix { $0.at <= now })
+            store.pending.removeFirst(held.count)
+            store.confirmedCount = held.last?.count ?? store.confirmedCount
+            for (token, _, _) in held { forwarder.ended(token, .held(copies: 2)) }
+        }
+        if now % Forwarder.tickInterval == 0 { _ = forwarder.tick() }
+    }
+
+    override func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) -> any Work {
+        CallWork(Self.number(in: bytes), isOwn: false, on: self)
+    }
+
+    override func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute {
+        guard now >= hindrance.until else { return hindrance.route }
+        // The forwarder also asks about the home of the durable partition.
+        let known = partition == Self.partition ? partition : OrderRun.partitions[1]
+        guard let primary = believed[known] else { return .wait }
+        guard primary != index else { return isWaking ? .wait : .execute }
+        guard hops < PartitionReplica.hopsMax else { return .wait }
+        return .forward([OrderRun.ids[usesRelay && hops == 0 ? 3 - index - primary : primary]])
+    }
+
+    override func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+        let store = world.stores[partition]!
+        return store.receipts[id].map { .done(outcome: $0) }
+            ?? (issuedAt <= store.forgottenThrough ? .forgotten : .unknown)
+    }
+
+    override func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
+    {
+        let store = world.stores[partition]!
+        if let name = uncommitted.take() {
+            let sender = world.calls[name].node
+            store.log.append((name, id))
+            store.receipts[id] = outcome
+            store.latest[sender] = max(store.latest[sender], name)
+        }
+        confirm(partition, bytes: 0, token: token)
+    }
+
+    override func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {
+        let store = world.stores[partition]!
+        store.pending.append((token, store.log.count, now + world.draw(0...30)))
+    }
+}
