@@ -24,6 +24,7 @@ package actor RedisService: NodeService {
     private(set) lazy var relay = makeRelay()
 
     var recentRefusals = RecentRefusals()
+    var endedScripts = RecentRefusals()
 
     /// The value last sent to the loops. Nil while they still have their initial one.
     private var hasMajority: Bool?
@@ -103,7 +104,10 @@ package actor RedisService: NodeService {
         announceTimer.take()?.close()
     }
 
-    package var warnings: [String] { recentRefusals.warning(now: loop.monotonicNow).map { [$0] } ?? [] }
+    package var warnings: [String] {
+        let now = loop.monotonicNow
+        return [recentRefusals.warning(now: now), endedScripts.scriptWarning(now: now)].compactMap(\.self)
+    }
 
     package func gatherMetrics() -> [MetricFamily] {
         var conditions = MetricFamily.conditions

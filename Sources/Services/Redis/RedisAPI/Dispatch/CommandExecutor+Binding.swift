@@ -16,11 +16,14 @@ extension CommandExecutor {
         for place in command.keys.places(in: arguments) where DatabaseID.isReserved(arguments[place]) {
             return .reservedKey
         }
-        if !command.flags.isDisjoint(with: [.script, .copiesData]), command.mayWrite, cache.account.owesTooMuch {
-            return .outOfMemory
-        }
+        if owesTooMuch(for: command) { return .outOfMemory }
         guard database != .zero, !command.keys.isNone || command.flags.contains(.keyspace) else { return nil }
         return node.live.isOutdated(database) ? .groupsSwitched : nil
+    }
+
+    /// Whether unread replies forbid a write whose own reply may be long, and must not be dropped.
+    func owesTooMuch(for command: Command) -> Bool {
+        !command.flags.isDisjoint(with: [.script, .copiesData]) && command.mayWrite && cache.account.owesTooMuch
     }
 
     func bind(_ queued: QueuedCommand, _ caller: Caller) -> QueuedCommand {

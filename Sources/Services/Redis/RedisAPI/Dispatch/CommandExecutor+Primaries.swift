@@ -52,19 +52,6 @@ extension CommandExecutor {
         return cache.loopIndex(of: partition) == loop.index ? (place, partition) : nil
     }
 
-    /// Runs bound scripts of a durable database in order, with a single wait for its log.
-    func runScripts(
-        _ scripts: [QueuedCommand], in partition: PartitionID, completion: @escaping @Sendable ([Reply]) -> Void
-    ) {
-        guard scripts.count > 1 else { return runKeyed(scripts[0].command, scripts[0].list) { completion([$0]) } }
-        let work = CommandWork(pipeline: scripts)
-        submit(partition, isRead: !work.isChange, work) { ending in
-            let reply = Reply(ending)
-            if case .array(let replies) = reply, replies.count == scripts.count { return completion(replies) }
-            completion(scripts.map { _ in reply })
-        }
-    }
-
     /// Runs `work` at the primary of `partition`. Calls `completion` once, later, on this loop.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.

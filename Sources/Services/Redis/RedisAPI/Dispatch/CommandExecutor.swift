@@ -35,6 +35,7 @@ final class CommandExecutor: @unchecked Sendable {
     let slowLog = SlowLog()
     let latencyLog = LatencyLog()
     private(set) lazy var scripts = ScriptRunner(executor: self)
+    var batchTime = BatchTime()
     /// One loop owns all keys.
     let hasOneLoop: Bool
     /// Only tests replace these two, before the first command.

@@ -6,8 +6,8 @@ import Reactor
 import RedisCommands
 import Replication
 
-/// Commands on one partition that run atomically: a single command, or those between MULTI and EXEC. Their changes form
-/// one record (Cache rule 16).
+/// Commands on one partition that run together: a single command, those between MULTI and EXEC, or a part of a
+/// `DurableBatch`. Their changes form one record (Cache rule 16).
 ///
 /// The outcome is a `Reply`: the single command's reply, an array of replies, or a null array if a watched key changed.
 struct CommandWork: CoordinatedWork {
@@ -22,8 +22,10 @@ struct CommandWork: CoordinatedWork {
     private enum Shape: UInt8 {
         case single = 0
         case transaction = 1
-        /// See `ScriptBatch`. Each command meets the memory limit by itself. From version 5 of the peer protocol on.
+        /// Scripts of a `DurableBatch`, for a primary that may run 0.5.0. Each meets the memory limit by itself.
         case pipeline = 2
+        /// Like `pipeline`, but it may stop early: see `BatchRun`. From version 9 of the peer protocol on.
+        case batch = 3
     }
 
     /// The limit on the number of commands, and on the words of each.
@@ -38,6 +40,8 @@ struct CommandWork: CoordinatedWork {
     }
 
     init(pipeline commands: [QueuedCommand]) { self.init(commands, watched: [], .pipeline) }
+
+    init(batch commands: [QueuedCommand]) { self.init(commands, watched: [], .batch) }
 
     private init(_ commands: [QueuedCommand], watched: [WatchedKey], _ shape: Shape) {
         self.commands = commands
@@ -107,11 +111,17 @@ struct CommandWork: CoordinatedWork {
     /// The replies are encoded at once and charged at the client's node, which knows the whole of the work.
     private func reply(of keys: any Keyspace) -> Reply {
         guard shape != .single else { return reply(to: commands[0], keys) }
+        let scripts = ScriptRunner.current
+        defer { scripts.carried = CarriedTexts() }
+        guard shape != .batch else { return runBatch(on: keys, scripts) }
+
         // Reserve room for one error per command. A reply that is longer than the error must fit into the rest.
         let replacement = Reply.error(.noRoomForReply)
         let least = ReplyCodec.byteCount(of: replacement)
         var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
         func answer(_ queued: QueuedCommand, refusal: CommandError?) -> Reply {
+            if queued.command.isScript { scripts.carried.note(queued) }
+            if shape == .pipeline { scripts.executor.loop.refreshTime() }
             let reply = refusal.map(Reply.error) ?? reply(to: queued, keys)
             let more = ReplyCodec.byteCount(of: reply) - least
             guard more > 0 else { return reply }
@@ -123,6 +133,24 @@ struct CommandWork: CoordinatedWork {
         guard shape == .transaction else { return .array(commands.map { answer($0, refusal: nil) }) }
         var progress = TransactionProgress()
         return .array(progress.run(commands, on: keys, answer: answer))
+    }
+
+    private func runBatch(on keys: any Keyspace, _ scripts: ScriptRunner) -> Reply {
+        let executor = scripts.executor
+        var run = BatchRun(isChange: isChange)
+        var startedAt = EventLoop.nanoseconds
+        for queued in commands {
+            if queued.command.isScript { scripts.carried.note(queued) }
+            let reply = reply(to: queued, keys)
+            let nanoseconds = EventLoop.nanoseconds - startedAt
+            startedAt += nanoseconds
+
+            let hasTime = executor.batchTime.spend(nanoseconds, in: executor.loop.turn)
+            let hasRoom = run.add(reply, isRead: queued.command.flags.contains(.readonly), nanoseconds: nanoseconds)
+            guard hasTime, hasRoom else { break }
+            executor.loop.refreshTime()
+        }
+        return run.outcome
     }
 
     private func reply(to queued: QueuedCommand, _ keys: any Keyspace) -> Reply {
@@ -146,10 +174,11 @@ extension CommandWork {
             writer.append(watched.stamp)
         }
         writer.append(UInt32(commands.count))
+        var sent: Set<ScriptName> = []
         for queued in commands {
             let list =
                 queued.command.isScript
-                ? ScriptRunner.current.wordsForPeer(queued.list, addsText: sendsScriptText) : queued.list
+                ? ScriptRunner.current.wordsForPeer(queued.list, addsText: sendsScriptText, sent: &sent) : queued.list
             let arguments = list.arguments
             writer.append(UInt32(arguments.count))
             for index in 0..<arguments.count {

@@ -54,8 +54,8 @@ extension RESPConnection {
     }
 
     private func start(_ call: CommandCall, _ arguments: Arguments) -> Bool {
-        if call.command.isScript, batchScript(call, arguments) { return true }
-        guard scriptBatch == nil else { return false }
+        if joinBatch(call, arguments) { return true }
+        guard durableBatch == nil else { return false }
         switch call.command.handler {
         case .local(let handler):
             let context = executor.context(Requester(session))

@@ -63,7 +63,7 @@ extension RESPConnection {
             let loop = executor.node.group.loops[owner]
             loop.executeHereOrThere { batch.run(by: LoopRedis.of(loop).executor) }
         }
-        if database.isDurable { sendScriptBatch() }
+        continueBatch()
     }
 
     /// Sends the replies that are ready and next in order.
@@ -73,6 +73,7 @@ extension RESPConnection {
         if !hasOrder {
             held = nil
             hasWritesUnderWay = false
+            measuredWrites = 0
             if isEnded { return connection.finish() }
         }
         connection.resumeAtEndOfTurn()

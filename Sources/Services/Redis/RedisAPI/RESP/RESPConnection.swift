@@ -10,7 +10,7 @@ import Web
 /// A command takes one of three paths. With one key on this loop, it runs inside the read callback, straight from the
 /// input to the output. With a key on another loop, it joins a batch for that loop, and later commands continue while
 /// its reply waits for its turn (`ReplyOrder`). Any other command that cannot be answered at once runs alone: it waits
-/// for earlier commands, and later ones wait for it.
+/// for earlier commands, and later ones wait for it. In a durable database it begins a `DurableBatch` instead.
 final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -41,7 +41,10 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     private(set) var isSolo = true
     /// The unsent batch for each loop's coordinator.
     @safe @exclusivity(unchecked) var primaryBatches: [PrimaryBatch?]
-    var scriptBatch: ScriptBatch?
+    @safe @exclusivity(unchecked) var durableBatch: DurableBatch?
+    @safe @exclusivity(unchecked) var batchedCalls: [BatchedCall] = []
+    /// The measured writes that have followed other commands since nothing was last in flight.
+    var measuredWrites = 0
     /// A write may be among the commands that await their replies.
     var hasWritesUnderWay = false
     private(set) var isDecoding = false
@@ -192,6 +195,7 @@ extension RESPConnection {
     func drained() {
         replyCharge.lower(to: copiesUnread)
         pushes?.settle()
+        if !isDecoding { continueBatch() }
         resume()
     }
 
@@ -248,6 +252,7 @@ extension RESPConnection {
         pushes?.end()
         pushes = nil
         endBlocking()
+        continueBatch()
         server.didClose(self)
     }
 }
@@ -313,7 +318,12 @@ extension RESPConnection {
             return true
         }
         latestRow = place
-        guard runInPipeline(plan, place, arguments) else { return false }
+        if !database.isDurable || admitsToPipeline(plan) {
+            guard runInPipeline(plan, place, arguments) else { return false }
+        } else {
+            let call = begin(command, place)
+            guard joinBatch(call, arguments) || runAlone(call, arguments) else { return false }
+        }
         count(place)
         return true
     }
@@ -324,7 +334,7 @@ extension RESPConnection {
             guard database.isDurable, let partition = database.partition else {
                 return runOnKey(plan, row, bound[Int(plan.keyFirst)], bound)
             }
-            return scriptBatch == nil && runAtPrimary(plan, row, partition, bound)
+            return runAtPrimary(plan, row, partition, bound)
         }
     }
 

@@ -15,6 +15,7 @@ final class Script: Sendable {
     let flags: Flags
     /// Runs that are left to start with all loops. Only a hint, so updates may race.
     private let wideRunsLeft = Atomic<Int>(0)
+    private let usedAt = Atomic<UInt64>(0)
 
     struct Flags: OptionSet {
         let rawValue: UInt8
@@ -49,6 +50,13 @@ final class Script: Sendable {
 
     /// A script that has made up a key lately will do so again, and trying it on one loop first would be wasted.
     var startsOnAllLoops: Bool { wideRunsLeft.load(ordering: .relaxed) > 0 }
+
+    /// When any loop last ran or forwarded it, in monotonic milliseconds.
+    var lastUse: UInt64 { usedAt.load(ordering: .relaxed) }
+
+    func noteUse(at now: UInt64) {
+        if lastUse < now { usedAt.store(now, ordering: .relaxed) }
+    }
 
     func noteRun(madeUpKeys: Bool) {
         let left = wideRunsLeft.load(ordering: .relaxed)

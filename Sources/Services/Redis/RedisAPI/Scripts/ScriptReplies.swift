@@ -80,7 +80,8 @@ extension CommandError {
     static let searchInScript = CommandError(
         "ERR Script attempted to look at all keys, which are spread over the cluster: \(groupAdvice)")
     static let scriptHoldsTooMuch = CommandError(
-        "ERR a script can overwrite and publish at most \(ScriptRun.heldBytesMax >> 20) MiB")
+        "ERR a script can overwrite and publish at most \(ScriptRun.heldBytesMax >> 20) MiB, so this one was ended. "
+            + "What it had written was undone")
     static let scriptKilled = CommandError(
         "ERR Script killed by user with SCRIPT KILL... What it had written was undone")
     static let scriptTooLarge = CommandError(

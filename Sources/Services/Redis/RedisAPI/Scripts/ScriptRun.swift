@@ -27,7 +27,8 @@ final class ScriptRun {
     private var hasAllLoops = false
     /// The script has asked for keys that only a node without peers can give it.
     private(set) var hasMadeUpKeys = false
-    private(set) var needsAllLoops = false
+    /// The reason to end and undo the script, which `pcall` cannot swallow.
+    private(set) var stopReason: CommandError?
     /// A command of the script got an error that a group would have avoided.
     private var wasRefused = false
     /// A command of the script was refused for lack of memory.
@@ -107,7 +108,7 @@ final class ScriptRun {
         keyspace?.endBatch()
         let isVoid = keyspace?.isVoid ?? false
         if isVoid { messages = [] }
-        if needsAllLoops || isVoid {
+        if stopReason == .needsAllLoops || isVoid {
             trace.forget()
         } else if wasRefused {
             // Nodes send each other either form, whichever the client has sent.
@@ -117,7 +118,7 @@ final class ScriptRun {
         }
 
         hasMadeUpKeys = false
-        needsAllLoops = false
+        stopReason = nil
         wasRefused = false
         hasMetLimit = false
         trace.report(to: LoopRedis.of(executor.loop), in: scope.database)
@@ -153,7 +154,7 @@ final class ScriptRun {
     }
 
     func reply(to words: Arguments) throws(CommandError) -> Reply {
-        guard !needsAllLoops else { throw .needsAllLoops }
+        if let stopReason { throw stopReason }
         let (command, row) = try Self.command(words)
         guard !command.flags.contains(.noScript) else { throw .notInScripts }
         guard scope.roles.satisfy(command.roles) else { throw .missingRole(for: command) }
@@ -244,8 +245,7 @@ final class ScriptRun {
     private func reach(isOnThisLoop: @autoclosure () -> Bool) throws(CommandError) {
         if hasAllLoops || (isInPlace && isOnThisLoop()) { return }
         guard !executor.hasOthers else { throw .keyNotDeclared }
-        needsAllLoops = true
-        throw .needsAllLoops
+        throw stop(.needsAllLoops)
     }
 
     private static func command(_ words: Arguments) throws(CommandError) -> (command: Command, row: Int) {
@@ -304,6 +304,8 @@ final class ScriptRun {
         guard !command.flags.isAddition || !keyspace.batch.refusesAdditions else { throw .outOfMemory }
         for place in command.keys.places(in: words) where command.flags.contains(.write) {
             let key = words[place]
+            // Deleting a missing key leaves nothing to undo.
+            if command.name == "del" || command.name == "unlink", keyspace.facts(of: key) == nil { continue }
             guard !hasWritten(key) else { continue }
             let entry = keyspace.copy(of: key, isCounted: false)
             // Blobs are not copied, and stay charged to the cache.
@@ -320,7 +322,12 @@ final class ScriptRun {
     }
 
     private func hold(_ bytes: Int) throws(CommandError) {
-        guard heldBytes + bytes <= Self.heldBytesMax else { throw .scriptHoldsTooMuch }
+        guard heldBytes + bytes <= Self.heldBytesMax else { throw stop(.scriptHoldsTooMuch) }
         heldBytes += bytes + Self.heldOverhead
+    }
+
+    private func stop(_ reason: CommandError) -> CommandError {
+        stopReason = reason
+        return reason
     }
 }

@@ -15,7 +15,8 @@ import RedisCommands
 /// taken for dead. When it is ended from outside, the entries that it has changed get back what they held before its
 /// first write.
 final class ScriptRunner {
-    private unowned let executor: CommandExecutor
+    unowned let executor: CommandExecutor
+    var carried = CarriedTexts()
     private let node: NodeContext
     private let loop: EventLoop
     private var texts = ScriptTexts() { didSet { latest = nil } }
@@ -78,6 +79,7 @@ extension ScriptRunner {
             return reply
         } catch {
             run.undo()
+            if error != .needsAllLoops, error != .scriptKilled { executor.countEndedScript(in: scope.database) }
             throw error
         }
     }
@@ -91,9 +93,9 @@ extension ScriptRunner {
             isOverdue = false
         }
 
-        if run.needsAllLoops {
+        if let error = run.stopReason {
             if ending == .outOfMemory || lua?.isStained == true { lua = nil }
-            throw .needsAllLoops
+            throw error
         }
         // A script that ran out of time inside a command may have finished before Lua looked again.
         let ending = isOverdue ? .interrupted : ending
@@ -115,14 +117,14 @@ extension ScriptRunner {
         guard !executor.hasOneLoop,
             !command.keys.places(in: arguments).contains(where: { DatabaseID(of: arguments[$0]).isGroup })
         else { return false }
-        let isByName = Self.commandsWithText[command.name] != nil
+        let isByName = Self.isByName(command)
         let script = isByName ? try? known(arguments[1]) : texts[ScriptName(SHA1Digest(of: arguments[1]))]
         return script?.startsOnAllLoops ?? false
     }
 
     /// Whether the script of this call has the flag `no-writes`. False for one that is unknown or malformed.
     func declaresNoWrites(_ command: Command, _ arguments: Arguments) -> Bool {
-        let isByName = Self.commandsWithText[command.name] != nil
+        let isByName = Self.isByName(command)
         let word = arguments[1]
         let script = isByName ? try? known(word) : try? Script(word, digest: SHA1Digest(of: word))
         return script?.flags.contains(.noWrites) ?? false
@@ -147,7 +149,7 @@ extension ScriptRunner {
 
 extension ScriptRunner: LuaHost {
     var mustEnd: Bool {
-        if run.needsAllLoops { return true }
+        if run.stopReason != nil { return true }
         guard let watch = self.watch else {
             self.watch = (EventLoop.nanoseconds, node.redis.scripts.begin())
             return false
@@ -176,18 +178,27 @@ extension ScriptRunner {
     func known(_ digits: Span<UInt8>) throws(CommandError) -> Script {
         if let latest {
             let known = latest.digits
-            if known.span.isEqual(to: digits) { return latest }
+            if known.span.isEqual(to: digits) { return used(latest) }
         }
-        guard let name = ScriptName(digits), let script = texts[name] else { throw .noScript }
+        guard let name = ScriptName(digits) else { throw .noScript }
+        guard let script = texts[name] else {
+            guard let call = carried.call(of: name), let script = try? see(call.arguments[1]) else { throw .noScript }
+            return script
+        }
         latest = script
+        return used(script)
+    }
+
+    private func used(_ script: Script) -> Script {
+        script.noteUse(at: loop.monotonicNow)
         return script
     }
 
     /// Returns the script with this text. A new one is compiled and cached for EVALSHA.
     private func see(_ text: Span<UInt8>) throws(CommandError) -> Script {
         let digest = SHA1Digest(of: text)
-        if let script = texts[ScriptName(digest)] { return script }
-        let script = try read(text, digest)
+        if let script = texts[ScriptName(digest)] { return used(script) }
+        let script = used(try read(text, digest))
         tell(script)
         return script
     }
@@ -205,9 +216,9 @@ extension ScriptRunner {
 
     /// Caches the script on all loops of this node.
     private func tell(_ script: Script) {
-        guard texts.see(script) else { return }
+        texts.see(script)
         for other in node.group.loops where other !== loop {
-            other.execute { _ = ScriptRunner.of(other).texts.see(script) }
+            other.execute { ScriptRunner.of(other).texts.see(script) }
         }
     }
 
@@ -228,15 +239,18 @@ extension ScriptRunner {
         "scoped-evalsha_ro": "scoped-eval_ro",
     ]
 
+    static func isByName(_ command: Command) -> Bool { commandsWithText[command.name] != nil }
+
     /// Prepares a script call for a node that may not know the script. With `addsText`, the text replaces the digest if
-    /// this node has it.
-    func wordsForPeer(_ list: ArgumentList, addsText: Bool) -> ArgumentList {
+    /// this node has it, unless it is among those that the message has `sent`: see `CarriedTexts`.
+    func wordsForPeer(_ list: ArgumentList, addsText: Bool, sent: inout Set<ScriptName>) -> ArgumentList {
         let arguments = list.arguments
         guard let command = Self.commandsWithText[arguments.text(0).lowercased()] else {
-            _ = try? see(arguments[1])
+            if let script = try? see(arguments[1]) { sent.insert(script.name) }
             return list
         }
         guard addsText, let script = try? known(arguments[1]) else { return list }
+        guard sent.insert(script.name).inserted || !executor.coordinator.mayUseProtocolNine else { return list }
         var words = ArgumentList([Array(command.utf8), script.text])
         for index in 2..<arguments.count { words.append(word: index, of: arguments) }
         return words

@@ -9,6 +9,15 @@ final class CommandStatistics: @unchecked Sendable {
 
     /// The counts since the node started. Their `calls` stay zero.
     private(set) var counts: CommandCounts
+    private var foreignCodeCount = 0
+
+    /// Scripts make up their own codes, often from a key. Beyond these limits such an error counts as `ERR`.
+    private static let foreignCodesMax = 128
+    private static let codeBytesMax = 32
+    private static let ownCodes: Set<String> = [
+        "BUSYGROUP", "CLUSTERDOWN", "CROSSSLOT", "ERR", "EXECABORT", "INVALIDOBJ", "NOAUTH", "NOGROUP", "NOPERM",
+        "NOPROTO", "NOREPLICAS", "NOSCRIPT", "NOTBUSY", "OOM", "TRYAGAIN", "UNBLOCKED", "WRONGPASS", "WRONGTYPE",
+    ]
 
     init(rows: Int) {
         counts = CommandCounts(rows: rows)
@@ -28,7 +37,14 @@ final class CommandStatistics: @unchecked Sendable {
         count(error)
     }
 
-    private func count(_ error: CommandError) { counts.errors[error.code, default: 0] &+= 1 }
+    private func count(_ error: CommandError) {
+        var code = error.code
+        if counts.errors[code] == nil, !Self.ownCodes.contains(code) {
+            let fits = foreignCodeCount < Self.foreignCodesMax && code.utf8.count <= Self.codeBytesMax
+            if fits { foreignCodeCount += 1 } else { code = "ERR" }
+        }
+        counts.errors[code, default: 0] &+= 1
+    }
 }
 
 /// Counts of commands by their row in the table, and of errors by their code.

@@ -2,8 +2,8 @@ import Cluster
 import Reactor
 import RedisCommands
 
-/// The calls that this node of a cluster has refused in the last hour, and that one of the databases 8 to 15 would have
-/// run. Libraries often drop the error, so only `tribe status` can tell. A pure core; times are milliseconds.
+/// Calls that this node has refused or ended in the last hour. Libraries often drop the error, so only `tribe status`
+/// can tell. A pure core; times are milliseconds.
 struct RecentRefusals {
     private struct Call: Hashable {
         /// From the command table, so there are few.
@@ -23,17 +23,30 @@ struct RecentRefusals {
         counts[now / Self.minute, default: [:]][Call(name: name, database: database.shown.number), default: 0] += 1
     }
 
-    /// Returns nil if nothing was refused in the last hour.
+    /// The warning about calls that one of the databases 8 to 15 would have run, if there were any.
     func warning(now: UInt64) -> String? {
+        summary(now: now).map {
+            "has refused calls in the last hour whose keys may be on several nodes: \($0). Give their keys the same "
+                + "{hash tag}, or \(CommandError.groupAdvice)"
+        }
+    }
+
+    /// The warning about scripts that met their own limits, if there were any.
+    func scriptWarning(now: UInt64) -> String? {
+        summary(now: now).map {
+            "has ended and undone scripts in the last hour that met their time or memory limit: \($0). Give each call "
+                + "less work; a queue library may be deleting too many old jobs at once"
+        }
+    }
+
+    private func summary(now: UInt64) -> String? {
         let totals = recent(now: now).values.reduce(into: [Call: Int]()) { $0.merge($1, uniquingKeysWith: +) }
         guard !totals.isEmpty else { return nil }
         let calls = totals.sorted {
             ($1.value, $0.key.name, $0.key.database) < ($0.value, $1.key.name, $1.key.database)
         }
         let shown = calls.prefix(Self.callsShownMax).map { "\($0.name) in database \($0.database) (\($1))" }
-        return "has refused calls in the last hour whose keys may be on several nodes: "
-            + shown.joined(separator: ", ") + (calls.count > shown.count ? ", and others" : "")
-            + ". Give their keys the same {hash tag}, or \(CommandError.groupAdvice)"
+        return shown.joined(separator: ", ") + (calls.count > shown.count ? ", and others" : "")
     }
 
     private func recent(now: UInt64) -> [UInt64: [Call: Int]] {
@@ -57,5 +70,9 @@ extension CommandExecutor {
     func countRefusal(of name: String, in database: DatabaseID) {
         guard hasOthers else { return }
         redis.tell { $0.recentRefusals.count(name, in: database, now: $0.loop.monotonicNow) }
+    }
+
+    func countEndedScript(in database: DatabaseID) {
+        redis.tell { $0.endedScripts.count("EVAL or EVALSHA", in: database, now: $0.loop.monotonicNow) }
     }
 }

@@ -6,6 +6,7 @@ struct ScriptWindow {
     private(set) var size: Int = 1
     private var round: (start: UInt64, weight: Int, count: Int)?
 
+    private static let sizeMax: Int = 64
     /// Nanoseconds.
     private static let quickRoundMax: UInt64 = 50_000_000
     private static let shortRepliesMax: Int = 64 << 10
@@ -20,6 +21,6 @@ struct ScriptWindow {
     mutating func ended(at now: UInt64, weight: Int) {
         guard let round = round.take() else { return }
         let isLight = now - round.start <= Self.quickRoundMax && weight - round.weight <= Self.shortRepliesMax
-        size = isLight ? min(max(size, round.count * 2), ScriptBatch.countMax) : 1
+        size = isLight ? min(max(size, round.count * 2), Self.sizeMax) : 1
     }
 }

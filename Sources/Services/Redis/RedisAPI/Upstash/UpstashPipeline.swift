@@ -6,8 +6,8 @@ import RedisCommands
 /// Runs the commands of one pipeline request.
 ///
 /// Single-key commands run concurrently, as on a Redis connection, but stay in order for each key. Consecutive scripts
-/// run concurrently if they cannot share a key, and go to a durable database as one batch. Any other command that
-/// cannot be answered at once runs alone.
+/// run concurrently if they cannot share a key. Commands for a durable database go as a `DurableBatch`. Any other
+/// command that cannot be answered at once runs alone.
 ///
 /// A pipeline is not atomic: other clients run whenever a command needs another loop, and after every
 /// `commandsPerTurnMax` commands. It continues if its client leaves, as over the Redis protocol. Used on its loop.
@@ -32,8 +32,9 @@ final class UpstashPipeline: @unchecked Sendable {
     private var isBarred = false
     /// The hash tags of the scripts that have started since the pipeline was last idle.
     private var scriptTags: Set<[UInt8]> = []
-    /// Scripts for a durable database. They count as in flight, and are sent at the end of `goOn`.
-    private var gathered: [(script: QueuedCommand, number: Int)] = []
+    /// Its commands count as in flight, and are sent once `goOn` has to wait.
+    private var durableBatch: DurableBatch?
+    private var batched: [(command: Command, number: Int)] = []
     private var window = ScriptWindow()
     /// The next step is taken when a reply comes.
     private var isWaiting = false
@@ -52,7 +53,7 @@ final class UpstashPipeline: @unchecked Sendable {
 
     /// Begins commands until one has to wait, and answers after the last.
     func goOn() {
-        defer { sendGathered() }
+        defer { if isWaiting { continueBatch() } }
         let batch = batch
         let end = EventLoop.nanoseconds + UpstashLimits.turnMax
         for _ in 0..<UpstashLimits.commandsPerTurnMax {
@@ -64,7 +65,7 @@ final class UpstashPipeline: @unchecked Sendable {
             }
             let arguments = batch[replies.count]
             let way = way(of: arguments)
-            guard underWay == 0 || (underWay < UpstashLimits.commandsUnderWayMax && mayJoin(way)) else {
+            guard underWay == 0 || mayJoin(way) else {
                 isWaiting = true
                 return
             }
@@ -75,7 +76,7 @@ final class UpstashPipeline: @unchecked Sendable {
 
     /// Decides which other commands may be in flight together with a command.
     private enum Way {
-        case alone, oneKey, durableScript
+        case alone, oneKey, batch
         /// It can only reach the keys of this hash tag.
         case script(tag: [UInt8])
     }
@@ -85,9 +86,13 @@ final class UpstashPipeline: @unchecked Sendable {
         let table = front.executor.table
         guard arguments.count > 1, CommandExecutor.isShort(arguments), let place = table.place(of: arguments[0])
         else { return .alone }
+        if database.isDurable, table.plans[place].takes(arguments.count),
+            executor.mayBatch(table.commands[place], arguments)
+        {
+            return .batch
+        }
         if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey }
         guard table.commands[place].isScript, arguments.count > 2 else { return .alone }
-        if database.isDurable, ScriptBatch.takes(arguments) { return .durableScript }
         // On a single node and in a group a script can reach any key, and commands behind an EVAL may need its text.
         guard !executor.coordinator.reachesAllKeys(database), table.commands[place].name == "evalsha",
             let places = try? ScriptRunner.keyPlaces(arguments)
@@ -100,8 +105,10 @@ final class UpstashPipeline: @unchecked Sendable {
     private func mayJoin(_ way: Way) -> Bool {
         switch way {
         case .alone: false
-        case .oneKey: !isBarred
-        case .durableScript: underWay == gathered.count && underWay < window.size
+        case .oneKey: !isBarred && underWay < UpstashLimits.commandsUnderWayMax
+        // A primary of 0.5.0 runs all scripts of a batch, however slow they are.
+        case .batch:
+            durableBatch?.hasRoom == true && (front.executor.coordinator.mayUseProtocolNine || underWay < window.size)
         case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag) && scriptTags.count < window.size
         }
     }
@@ -139,10 +146,12 @@ final class UpstashPipeline: @unchecked Sendable {
                 window.began(at: EventLoop.nanoseconds, weight: weight)
             }
             front.executor.run(command, list, requester, completion: completion)
-        case .durableScript:
+        case .batch:
             isBarred = true
             window.began(at: EventLoop.nanoseconds, weight: weight)
-            gathered.append((front.executor.bind(queued, requester.caller), number))
+            durableBatch = durableBatch ?? DurableBatch(in: database, executor: front.executor)
+            durableBatch?.append(front.executor.bind(queued, requester.caller))
+            batched.append((command, number))
         case .oneKey:
             let isRead = command.flags.contains(.readonly)
             // A copy might show a key as it stood before a write that is under way.
@@ -153,16 +162,24 @@ final class UpstashPipeline: @unchecked Sendable {
         }
     }
 
-    private func sendGathered() {
-        guard !gathered.isEmpty, let partition = database.partition else { return }
-        let sent = gathered
-        gathered = []
-        front.executor.runScripts(sent.map(\.script), in: partition) { [self] replies in
-            for ((script, number), reply) in zip(sent, replies) {
-                front.noteDone(script.command, reply, in: database)
-                received(reply, number)
-            }
+    private func continueBatch() {
+        guard let batch = durableBatch, batch.isReady else { return }
+        let completion: DurableBatch.Completion = { [self] in answerBatch(from: $0, $1) }
+        guard weight <= front.answerMax else { return batch.refuseRest(.answerTooLarge, completion: completion) }
+        batch.sendPart(completion: completion)
+    }
+
+    private func answerBatch(from start: Int, _ replies: [TimedReply]) {
+        isWaiting = false
+        for ((command, number), timed) in zip(batched[start...], replies) {
+            front.noteDone(command, timed.reply, in: database)
+            received(timed.reply, number)
         }
+        if durableBatch?.isDone == true {
+            durableBatch = nil
+            batched = []
+        }
+        goOn()
     }
 
     private func received(_ reply: Reply, _ number: Int) {

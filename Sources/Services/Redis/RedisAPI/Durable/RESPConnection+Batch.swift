@@ -1,0 +1,77 @@
+import CacheAPI
+import Cluster
+import Reactor
+import RedisCommands
+
+// A connection's side of a `DurableBatch`.
+extension RESPConnection {
+    /// A command of the batch, with its words as the client sent them and the number of its reply.
+    struct BatchedCall {
+        let call: CommandCall
+        let sent: ArgumentList
+        let number: Int
+    }
+
+    /// So many measured writes may follow commands in flight, so that LPUSH and LTRIM share a sync. More could hold up
+    /// the primary.
+    private static let measuredWritesMax = 4
+
+    /// Whether a single-key command of a durable database may be submitted by itself, behind those in flight.
+    func admitsToPipeline(_ plan: CommandPlan) -> Bool {
+        guard durableBatch == nil else { return false }
+        guard plan.isMeasured, coordinator.mayUseProtocolNine else { return true }
+        guard hasOrder, !plan.has(.readonly), measuredWrites < Self.measuredWritesMax else { return false }
+        measuredWrites += 1
+        return true
+    }
+
+    /// Adds the command to the open batch, or begins one. Returns false if it has to wait, or to run by itself.
+    func joinBatch(_ call: CommandCall, _ arguments: Arguments) -> Bool {
+        guard database.isDurable, isPlain, !server.isSpecial, durableBatch?.hasRoom ?? !hasOrder,
+            executor.mayBatch(call.command, arguments),
+            let batch = durableBatch ?? DurableBatch(in: database, executor: executor)
+        else { return false }
+        let sent = ArgumentList(arguments)
+        batch.append(
+            executor.bind(QueuedCommand(command: call.command, list: sent, database: database), session.caller))
+        batchedCalls.append(BatchedCall(call: call, sent: sent, number: order.appendWaiting()))
+        durableBatch = batch
+        hasOrder = true
+        hasBatches = true
+        return true
+    }
+
+    /// Sends the next part, unless the client has too much to read. Writes also run after their client has left.
+    func continueBatch() {
+        guard let batch = durableBatch, batch.isReady, connection.isOpen ? !connection.isCongested : batch.hasWritesLeft
+        else { return }
+        batch.sendPart { [self] in answerBatch(from: $0, $1) }
+    }
+
+    private func answerBatch(from start: Int, _ replies: [TimedReply]) {
+        for (batched, timed) in zip(batchedCalls[start...], replies) where connection.isOpen {
+            let call = batched.call
+            let sent = batched.sent
+            let reply = charged(timed.reply, of: call.command)
+            if let microseconds = timed.microseconds {
+                if case .error(let error) = reply { noteFailure(error, of: call.row) }
+                if call.startedAt != 0 { noteTime(call.row, nanoseconds: UInt64(microseconds) * 1_000, sent.arguments) }
+            } else {
+                note(call, reply, sent.arguments)
+            }
+            guard connection.isOpen else { break }
+            if order.takesNext(batched.number) {
+                RESPWriter(connection.output, version).write(reply)
+            } else {
+                hold(batched.number) { RESPWriter($0, version).write(reply) }
+            }
+        }
+
+        if durableBatch?.isDone == true {
+            durableBatch = nil
+            batchedCalls = []
+        }
+        if connection.isOpen { releaseReplies() }
+        continueBatch()
+    }
+}
