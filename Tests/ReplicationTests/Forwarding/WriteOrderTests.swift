@@ -20,7 +20,7 @@ struct WriteOrderTests {
         #expect(run.nodes.allSatisfy { $0.forwarder.isEmpty })
     }
 
-    @Test(arguments: 1...40 as ClosedRange<UInt64>)
+    @Test(.optimisedOnly, arguments: 1...100 as ClosedRange<UInt64>)
     func randomFaultsReorderNothing(seed: UInt64) {
         let run = OrderRun(seed: seed)
         run.pass(3_000, hasFaults: true)

@@ -14,7 +14,9 @@ extension Forwarder {
     func runInOrder(_ request: Request) {
         if request.isOwn {
             // A solo replica keeps no receipts, but the predecessor's state tells as much.
-            if let change = line.predecessor(of: request), change.state != .executing { return parkAndRetry(request) }
+            if let change = line.predecessor(of: request), change.state != .executing {
+                return change.state.isAway ? awaitPeers(request) : parkAndRetry(request)
+            }
         } else if isEarly(request.head) {
             return finish(request, .answered(.early))
         }
@@ -41,8 +43,15 @@ extension Forwarder {
         }
         // Let the later ones come back first, or a steady stream on a slow link would keep bouncing.
         guard line.hasLaterAtPeer(than: change), host.peersCheckOrder else { return false }
-        parkAndRetry(change)
+        awaitPeers(change)
         return true
+    }
+
+    /// Parks a request until other changes of its line are back. A primary takes them back itself, since a peer would
+    /// relay them to it, and they would be parked behind the request that waits for them.
+    private func awaitPeers(_ request: Request) {
+        parkAndRetry(request)
+        if route(request) == .execute { routesChanged([request.head.partition]) }
     }
 
     func leaveLine(_ request: Request, _ ending: Ending) {
