@@ -122,8 +122,10 @@ extension CacheCommand {
 
         func run() throws {
             try reportingFailures {
-                let parameters = [("ttl", ttl), ("stale", stale), ("tags", tags)]
+                var parameters = [("ttl", ttl), ("stale", stale)]
                     .compactMap { name, value in value.map { "\(name)=\(NodeClient.percentEncoded($0))" } }
+                // An encoded comma would be part of a tag.
+                if let tags { parameters.append("tags=" + NodeClient.percentEncoded(tags).replacing("%2C", with: ",")) }
                 let query = parameters.isEmpty ? "" : "?" + parameters.joined(separator: "&")
                 var headers: [(name: String, value: String)] = []
                 // Without it libcurl says that every body is a form.

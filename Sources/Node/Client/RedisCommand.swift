@@ -28,13 +28,19 @@ package struct RedisCommand: ParsableCommand {
     package func validate() throws {
         // Everything behind the first word belongs to the Redis command, and ArgumentParser counts these too.
         if words.first == "--help" || words.first == "-h" { throw CleanExit.helpRequest(Self.self) }
-        if words.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
+        if command.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
+        // Taken as a key, it would send the command to the wrong cluster.
+        if words.first != "--", words.contains(where: { $0 == "--url" || $0.hasPrefix("--url=") }) {
+            throw ValidationError("put --url before the command. To send it as a word, put -- before the command")
+        }
     }
+
+    private var command: ArraySlice<String> { words.dropFirst(words.first == "--" ? 1 : 0) }
 
     package func run() throws {
         try reportingFailures {
             var body = JSONWriter()
-            body.array { body in for word in words { body.string(word) } }
+            body.array { body in for word in command { body.string(word) } }
             let client = try options.client()
             let headers = [("Content-Type", "application/json")]
             guard !options.json else {

@@ -11,7 +11,7 @@ package struct StatusCommand: ParsableCommand {
         discussion: """
             Any node answers for the whole cluster, and names nodes that do not reply within a second. Exits with 0 if \
             all is well or there are only warnings, with 1 if a node is down, not ready or silent, and with 3 if the \
-            node you asked does not answer.
+            node you asked does not answer, or --wait runs out of time.
 
             EXAMPLES
               tribe status

@@ -55,7 +55,7 @@ extension NodeClient {
             "POST", "/", headers: [("Content-Type", "application/json"), ("Upstash-Response-Format", "resp2")],
             body: #"["INFO","server"]"#.word)
         let base = try addresses.choose { _ throws(CommandFailure) in true }
-        let parts = base.split(separator: "/")
+        let parts = (base.contains("://") ? base : "http://" + base).split(separator: "/")
         guard let port = RedisReply(response.body)?.informationFields["tcp_port"].flatMap({ UInt16($0) }), port > 0,
             parts.count > 1
         else { throw CommandFailure(kind: .usage, message: "the node names no Redis port: pass one with \(option)") }

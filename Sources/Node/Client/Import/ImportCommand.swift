@@ -15,7 +15,7 @@ package struct ImportCommand: ParsableCommand {
             EXAMPLES
               tribe import redis://old:6379
               tribe import redis://old:6379/1 --database 8 --url http://10.0.0.1:8080
-              tribe import rediss://default:password@example.upstash.io:6379
+              tribe import rediss://default:password@example.upstash.io:6379 --database 8
             """)
 
     /// An array, because ArgumentParser's error for a second argument would print it, password included.

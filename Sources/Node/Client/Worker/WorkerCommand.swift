@@ -137,6 +137,9 @@ struct WorkerPlan: Sendable {
             let headers = [(name: "Content-Type", value: "application/json")]
             let answer = try client.ask(
                 "POST", "/v1/lease", headers: headers, body: json.bytes, waitingFor: wait * 1_000)
+            guard answer.status != 422 else {
+                throw CommandFailure(kind: .usage, message: NodeClient.failure(answer).message)
+            }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             let jobs = try WorkerJob.read(answer.body)
             if jobs.isEmpty, endsWhenEmpty {

@@ -72,8 +72,17 @@ final class ChannelListener: Hashable {
         stream?.pass(text.span)
     }
 
-    /// Writes a `position` or a `gap`.
-    func write(_ name: String, at position: String) { write("event: \(name)\nid: \(position)\ndata: {}\n\n") }
+    /// Writes a `position` or a `gap`. A stream's first event names its channels, so that a page notices other ones.
+    func write(_ name: String, at position: String) {
+        write("event: \(name)\nid: \(position)\ndata: \(stream == nil ? channelsAsJSON : "{}")\n\n")
+    }
+
+    private var channelsAsJSON: String {
+        let names = Set(grant.channels.map(\.bytes)).sorted { $0.lexicographicallyPrecedes($1) }
+        var json = JSONWriter()
+        json.object { json in json.array("channels") { json in for name in names { json.string(utf8: name.span) } } }
+        return String(decoding: json.bytes, as: UTF8.self)
+    }
 
     /// Sends an `end` event, even if the stream has not started: EventSource does not retry after any status but 200.
     func finish(_ reason: End) {

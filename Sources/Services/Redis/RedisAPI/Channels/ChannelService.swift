@@ -6,8 +6,8 @@ package import Settings
 import Synchronization
 package import Web
 
-/// Live events for browsers (docs/channels.md). While the node has listeners, this actor reads the log of all channels,
-/// one page at a time, and shares it with every loop's `LoopChannels`.
+/// Live events for browsers (docs/channels.md). From a node's first listener on, this actor reads the log of all
+/// channels, one page at a time, and shares it with every loop's `LoopChannels`.
 package actor ChannelService: NodeService {
     /// The settings and secrets in force.
     struct Policy: Sendable {
@@ -17,12 +17,11 @@ package actor ChannelService: NodeService {
         var secrets: [[UInt8]] = []
     }
 
-    /// Present from the first listener until `lingerTime` after the last.
+    /// Present from the first listener on. Stopping would make the next page wait for the whole history.
     private struct Following {
         var follower = ChannelFollower()
         let timer: LoopTimer
         let waker: Waker
-        var listenedAt: UInt64
         var oldest = ""
         var isFailing = false
     }
@@ -54,11 +53,9 @@ package actor ChannelService: NodeService {
     /// When a listener was last turned away, in monotonic milliseconds.
     private var fullAt: UInt64?
 
-    /// In milliseconds: the poll interval, the delay after a failed read, how long following outlasts the last
-    /// listener, and how long the warning about `full` lasts.
+    /// In milliseconds: the poll interval, the delay after a failed read, and how long the warning about `full` lasts.
     private static let pollTime: UInt64 = 1_000
     private static let retryTime: UInt64 = 100
-    private static let lingerTime: UInt64 = 60_000
     private static let fullWarningTime: UInt64 = 3_600_000
 
     package static let routes = ChannelHandlers.routes
@@ -117,9 +114,8 @@ extension ChannelService {
         if following == nil {
             let waker = Waker(id: SubscriberID(rawValue: node.redis.makeClientID())) { [unowned self] in read() }
             let timer = LoopTimer(loop: loop) { [unowned self] in read() }
-            following = Following(timer: timer, waker: waker, listenedAt: 0)
+            following = Following(timer: timer, waker: waker)
         }
-        following?.listenedAt = loop.monotonicNow
         read()
     }
 
@@ -147,12 +143,7 @@ extension ChannelService {
     private func take(_ page: ChannelPage?, read number: UInt64) {
         isReading = false
         following?.isFailing = page == nil
-        if listeners.value > 0 { following?.listenedAt = loop.monotonicNow }
         guard let now = following else { return }
-        guard loop.monotonicNow < now.listenedAt + Self.lingerTime else {
-            stopFollowing()
-            return share(ChannelLog.Change(restartsAt: ""), read: number)
-        }
         guard let page, let change = following?.follower.take(page) else {
             return now.timer.start(after: Self.retryTime)
         }
@@ -212,7 +203,7 @@ extension ChannelService {
                 loops.reduce(0) { $0 + $1.gaps }),
             ends,
             MetricFamily(
-                "tribe_channel_history_seconds", .gauge, "The age of the oldest kept event; 0 without listeners.",
+                "tribe_channel_history_seconds", .gauge, "The age of the oldest kept event; 0 before any listener.",
                 Double(loop.now - min(loop.now, oldestAt)) / 1e3, merging: .highest),
         ]
     }

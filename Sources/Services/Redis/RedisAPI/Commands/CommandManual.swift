@@ -12,14 +12,22 @@ struct CommandManual {
             guard !commands.isEmpty else { continue }
             let sorted = commands.sorted { $0.name < $1.name }
             lines += ["", "## \(group.title)", ""]
-            lines += Self.described.contains(group) ? oneByOne(sorted) : byCost(sorted)
+            lines += byCost(sorted.filter { !Self.differs($0) })
+            let described = sorted.filter(Self.differs)
+            if !described.isEmpty { lines += [""] + oneByOne(described) }
         }
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// The groups whose commands get a row each, since many behave differently in Tribe. The others are listed only by
-    /// cost and role.
-    private static let described: Set<CommandGroup> = [.generic, .connection, .server]
+    /// These commands behave differently in Tribe, and get a row each. The others are listed only by cost and role.
+    private static let described: Set<Substring> = [
+        "copy", "keys", "object", "unlink", "auth", "client|getredir", "client|no-evict", "client|no-touch",
+        "client|tracking", "wait", "acl|whoami", "config|rewrite", "debug", "role",
+    ]
+
+    private static func differs(_ command: Command) -> Bool {
+        described.contains(command.name[...]) || described.contains(command.name.prefix { $0 != "|" })
+    }
 
     private static let head = """
         # Commands

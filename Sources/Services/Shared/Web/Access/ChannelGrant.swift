@@ -39,14 +39,18 @@ package struct ChannelGrant: Equatable, Sendable {
         let content = Array(signed.dropLast(SHA256Digest.count))
         guard let grant = try? ChannelGrant(content: content) else { return nil }
 
-        let token = tokens?.tokens.first { $0.name == grant.tokenName }
         let shown = Array(signed.suffix(SHA256Digest.count))
-        let isSigned = (secrets.isEmpty ? [[]] : secrets).contains { secret in
-            let expected = signature(of: content, token, secret: secret)
-            return expected.span.isEqualInConstantTime(to: shown.span)
+        func isSigned(by token: Token?) -> Bool {
+            (secrets.isEmpty ? [[]] : secrets).contains { secret in
+                let expected = signature(of: content, token, secret: secret)
+                return expected.span.isEqualInConstantTime(to: shown.span)
+            }
         }
-        let maker = token.map(Caller.token) ?? (tokens == nil ? .anybody : .stranger)
-        return isSigned && grant.isAllowed(for: maker) ? (grant, maker) : nil
+
+        guard let tokens else { return isSigned(by: nil) ? (grant, .anybody) : nil }
+        // An added token may share its name with one in the file.
+        let maker = tokens.tokens.first { $0.name == grant.tokenName && isSigned(by: $0) }.map(Caller.token)
+        return maker.flatMap { grant.isAllowed(for: $0) ? (grant, $0) : nil }
     }
 
     package func isAllowed(for maker: Caller) -> Bool {
