@@ -134,7 +134,7 @@ final class JobDiskWorkerTests {
 
         work(.close(isDiverged: false))
         #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
-        let salvage = try JobSalvage(file, TestJobStore.partition)
+        let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 1 && !salvage.lacksLatest)
     }
 
@@ -145,6 +145,6 @@ final class JobDiskWorkerTests {
             if isClosing { work(.close(isDiverged: false)) } else { enqueue() }
         }
         #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
-        #expect(try JobSalvage(file, TestJobStore.partition).lacksLatest)
+        #expect(try JobSalvage(file, TestJobStore.partition, of: 16).lacksLatest)
     }
 }

@@ -116,7 +116,7 @@ import Testing
             #expect(throws: JobStoreFault.setAside(path + ".damaged", cause: "its -wal file fails a checksum")) {
                 try TestJobStore(path, JobStoreSettings(), .resume)
             }
-            let salvage = try JobSalvage(JobFile(path: path), TestJobStore.partition)
+            let salvage = try JobSalvage(JobFile(path: path), TestJobStore.partition, of: 16)
             #expect(salvage.lacksLatest && (1..<10).contains(salvage.jobs))
             #expect(try Data(contentsOf: URL(filePath: path + ".damaged-wal")) == log)
         }

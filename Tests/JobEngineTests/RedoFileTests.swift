@@ -73,7 +73,7 @@ final class RedoFileTests {
         let fault = #expect(throws: JobStoreFault.self) { try jobsAfterCrash() }
         #expect(fault?.isDamage == true)
         let damaged = URL(filePath: file.setAside(as: .damaged))
-        let (before, salvage) = (try Data(contentsOf: damaged), try JobSalvage(file, TestJobStore.partition))
+        let (before, salvage) = (try Data(contentsOf: damaged), try JobSalvage(file, TestJobStore.partition, of: 16))
         #expect(salvage.jobs == jobs && salvage.lacksLatest)
         #expect(try jobsAfterCrash(.found) == jobs && version == 2 && Data(contentsOf: damaged) == before)
     }
@@ -81,7 +81,7 @@ final class RedoFileTests {
     @Test func aSalvageFindsTheLogAndTheRingOfADatabaseThatWasRenamedAlone() throws {
         copy = nil
         HostFile.rename(file.path, to: file.path + ".damaged")
-        let salvage = try JobSalvage(file, TestJobStore.partition)
+        let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 6 && !salvage.lacksLatest)
     }
 
@@ -95,7 +95,7 @@ final class RedoFileTests {
         try write(JobEntry(.step(StepRequest(id: ids[1], name: "charge", .save(token, result: nil)))).bytes)
         copy = nil
         try Database(file.setAside(as: .damaged)).execute("DELETE FROM jobs WHERE id = \(ids[0].rawValue)")
-        #expect(try JobSalvage(file, TestJobStore.partition).lacksLatest)
+        #expect(try JobSalvage(file, TestJobStore.partition, of: 16).lacksLatest)
         #expect(try jobsAfterCrash(.found) == 4 && copy?.machine.tables.payload(of: ids[1]) == nil)
     }
 
@@ -113,7 +113,7 @@ final class RedoFileTests {
         HostFile.remove(file.ring)
         try HostFile.makeFolder(file.ring)
         _ = file.setAside(as: .damaged)
-        let salvage = try JobSalvage(file, TestJobStore.partition)
+        let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 3 && salvage.lacksLatest)
     }
 
@@ -122,7 +122,7 @@ final class RedoFileTests {
         let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
         #expect(file.setAsideIfDamaged(fault).description.contains("jobs-redo is missing"))
         HostFile.rename(folder + "/away", to: file.ring)
-        let salvage = try JobSalvage(file, TestJobStore.partition)
+        let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 6 && !salvage.lacksLatest)
     }
 
@@ -134,7 +134,7 @@ final class RedoFileTests {
 
         let fault = try #require(throws: JobStoreFault.self) { try jobsAfterCrash() }
         _ = file.setAsideIfDamaged(fault)
-        #expect(throws: fault) { try JobSalvage(file, TestJobStore.partition) }
+        #expect(throws: fault) { try JobSalvage(file, TestJobStore.partition, of: 16) }
         #expect(try logs(JobFile(path: file.path + ".damaged")) == before)
     }
 

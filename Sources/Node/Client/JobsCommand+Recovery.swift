@@ -84,12 +84,21 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let answer = try options.client().request("POST", "/v1/cluster/jobs/salvage")
-                guard !options.json, let document = try? JSONDocument(answer.body),
-                    let salvaged = document.root.member("salvaged")?.integer(as: Int.self),
-                    let lost = document.root.member("lost")?.integer(as: Int.self)
-                else { return Terminal.print(json: answer.body) }
-                HostProcess.writeToStandardOutput("\(salvaged) jobs salvaged, \(lost) lost\n")
-                JobsCommand.printLosses(in: document)
+                guard let document = try? JSONDocument(answer.body) else { return Terminal.print(json: answer.body) }
+                if options.json { Terminal.print(json: answer.body) } else { printSummary(of: document) }
+                let failures = document.strings("failures")
+                guard failures.isEmpty else {
+                    throw CommandFailure(kind: .negative, message: failures.joined(separator: "\n"))
+                }
+            }
+        }
+
+        private func printSummary(of document: JSONDocument) {
+            let count = { document.root.member($0)?.integer(as: Int.self) ?? 0 }
+            HostProcess.writeToStandardOutput("\(count("salvaged")) jobs salvaged, \(count("lost")) lost\n")
+            JobsCommand.printLosses(in: document)
+            for note in document.strings("notes") {
+                HostProcess.writeToStandardOutput(Terminal.plain(note) + "\n")
             }
         }
     }

@@ -24,6 +24,35 @@ package final class DraftFile: @unchecked Sendable {
         guard descriptor >= 0 else { throw HostFile.fault(draft) }
     }
 
+    /// Locks the draft, for a target that other processes may write too. Throws if one of them is doing so.
+    package init(claiming path: String) throws(HostFile.Fault) {
+        let draft = Self.draft(of: path)
+        let busy = HostFile.Fault(path: draft, reason: "another process is writing it")
+        let leftover = unsafe open(draft, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+        let isAbsent = leftover < 0 && errno == ENOENT
+        defer { if leftover >= 0 { Glibc.close(leftover) } }
+        guard leftover < 0 || Self.lock(leftover, named: draft) else { throw busy }
+        if !isAbsent { Self.removeLeftover(of: path) }
+
+        let created = unsafe open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard created >= 0 else { throw errno == EEXIST && isAbsent ? busy : HostFile.fault(draft) }
+        guard Self.lock(created, named: draft) else {
+            Glibc.close(created)
+            throw busy
+        }
+        self.path = path
+        self.draft = draft
+        descriptor = created
+    }
+
+    /// Only the holder of the lock renames or removes a claimed draft. A file system without locks grants them all.
+    private static func lock(_ descriptor: Int32, named draft: String) -> Bool {
+        var status = stat()
+        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK, unsafe fstat(descriptor, &status) == 0
+        else { return false }
+        return HostFile.status(of: draft)?.identity == HostFile.Identity(status)
+    }
+
     deinit { discard() }
 
     package func append(_ bytes: Span<UInt8>) throws(HostFile.Fault) {
@@ -49,15 +78,15 @@ package final class DraftFile: @unchecked Sendable {
     /// Replaces the target, or `other` in the same folder, with the draft. The change is durable when this returns.
     package func commit(as other: String? = nil) throws(HostFile.Fault) {
         try sync()
-        close()
+        defer { close() }
         try HostFile.move(draft, to: other ?? path)
     }
 
     /// Removes the draft. Does nothing after `commit`.
     package func discard() {
         guard descriptor >= 0 else { return }
-        close()
         _ = unsafe unlink(draft)
+        close()
     }
 
     /// Leaves the draft on the disk.

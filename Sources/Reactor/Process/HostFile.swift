@@ -3,6 +3,16 @@ import Glibc
 
 /// Small files: settings, secrets, a node's identity. Blocking, so not for loops.
 package enum HostFile {
+    package struct Identity: Equatable, Sendable {
+        private let device: UInt64
+        private let inode: UInt64
+
+        init(_ status: stat) {
+            device = UInt64(status.st_dev)
+            inode = UInt64(status.st_ino)
+        }
+    }
+
     /// A file's metadata. Symbolic links are followed.
     package struct Status: Sendable {
         package let isFile: Bool
@@ -10,6 +20,8 @@ package enum HostFile {
         /// The lower 12 bits.
         package let mode: UInt32
         package let isOwn: Bool
+        /// Tells the file from another that has taken its name.
+        package let identity: Identity
         fileprivate let group: gid_t
 
         /// For chmod. With 600, a node could no longer read a file that it reaches through its group.
@@ -66,7 +78,8 @@ package enum HostFile {
         guard unsafe stat(path, &status) == 0 else { return nil }
         return Status(
             isFile: status.st_mode & S_IFMT == S_IFREG, isFolder: status.st_mode & S_IFMT == S_IFDIR,
-            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), group: status.st_gid)
+            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), identity: Identity(status),
+            group: status.st_gid)
     }
 
     /// Whether there is certainly no such file. False after any other error.
@@ -217,15 +230,23 @@ package enum HostFile {
 
     /// Removes a folder and all that is in it. Symbolic links are removed, not followed. Ignores errors.
     package static func removeFolder(_ path: String) {
-        var request = unsafe uv_fs_t()
-        defer { unsafe uv_fs_req_cleanup(&request) }
-        guard unsafe uv_fs_scandir(nil, &request, path, 0, nil) >= 0 else { return }
-        var entry = unsafe uv_dirent_t()
-        while unsafe uv_fs_scandir_next(&request, &entry) == 0 {
-            let inner = unsafe path + "/" + String(cString: entry.name)
-            if unsafe entry.type == UV_DIRENT_DIR { removeFolder(inner) } else { _ = unsafe unlink(inner) }
+        for (name, isFolder) in entries(of: path) {
+            if isFolder { removeFolder(path + "/" + name) } else { remove(path + "/" + name) }
         }
         _ = unsafe rmdir(path)
+    }
+
+    /// Empty if the folder cannot be read.
+    package static func entries(of folder: String) -> [(name: String, isFolder: Bool)] {
+        var request = unsafe uv_fs_t()
+        defer { unsafe uv_fs_req_cleanup(&request) }
+        guard unsafe uv_fs_scandir(nil, &request, folder, 0, nil) >= 0 else { return [] }
+        var entries: [(name: String, isFolder: Bool)] = []
+        var entry = unsafe uv_dirent_t()
+        while unsafe uv_fs_scandir_next(&request, &entry) == 0 {
+            entries.append(unsafe (String(cString: entry.name), entry.type == UV_DIRENT_DIR))
+        }
+        return entries
     }
 
     /// Replaces a file atomically. Readers see the old contents or the new, even after a power cut. Only its owner may

@@ -134,9 +134,9 @@ package final class Database: @unchecked Sendable {
         return bytes
     }
 
-    /// Reads every page, and throws if one is damaged.
+    /// Reads every page, and throws if one is damaged or an index disagrees with its table.
     package func verify() throws(DatabaseFault) {
-        let verdict = try prepare("PRAGMA quick_check(1)").first { $0.text(0) } ?? ""
+        let verdict = try prepare("PRAGMA integrity_check(1)").first { $0.text(0) } ?? ""
         guard verdict == "ok" else { throw DatabaseFault(.corrupt, verdict) }
     }
 

@@ -14,7 +14,8 @@ package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
         case busy
         /// The file holds data that only a later release can read.
         case tooNew
-        /// A mistake in a statement, or no memory.
+        case noMemory
+        /// A mistake in a statement, or a broken constraint.
         case other
     }
 
@@ -34,6 +35,7 @@ package struct DatabaseFault: Error, Hashable, CustomStringConvertible {
             case SQLITE_CORRUPT, SQLITE_NOTADB: .corrupt
             case SQLITE_IOERR, SQLITE_CANTOPEN, SQLITE_READONLY, SQLITE_PERM: .disk
             case SQLITE_BUSY, SQLITE_LOCKED: .busy
+            case SQLITE_NOMEM: .noMemory
             default: .other
             }
         let reason = unsafe String(cString: connection != nil ? sqlite3_errmsg(connection) : sqlite3_errstr(code))

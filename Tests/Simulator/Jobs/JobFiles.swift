@@ -38,6 +38,8 @@ final class JobFiles: @unchecked Sendable {
         let database = copies[file]!.database
         try database.execute((database.isInTransaction ? "ROLLBACK;" : "") + tampering)
         copies[file] = try JobDatabase(database, Self.partition)
+        // A sound file must never look damaged.
+        if tampering.isEmpty { try copies[file]!.checkDurableLogs() }
         return copies[file]!
     }
 

@@ -23,7 +23,7 @@ extension WireWriter {
         for value in values { write(&self, value) }
     }
 
-    package mutating func append(count: Int) { append(UInt64(count)) }
+    package mutating func append(count: Int) { append(UInt64(clamping: count)) }
 }
 
 extension WireReader {

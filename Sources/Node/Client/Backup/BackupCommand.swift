@@ -9,12 +9,13 @@ package struct BackupCommand: ParsableCommand {
         abstract: "Save all jobs, durable databases and run-time settings in one file.",
         discussion: """
             The file is replaced only by a complete backup, and only its owner may read it. It holds every job that \
-            was acknowledged before the command began. The token needs the role admin. See docs/backup.md.
+            was acknowledged before the command began. A pipe verifies no payloads: run --check afterwards. The \
+            token needs the role admin. See docs/backup.md.
 
             EXAMPLES
               tribe backup shop.backup --url http://10.0.0.1:8080
               tribe backup shop.backup --cache
-              tribe backup - | gzip > shop.backup.gz
+              set -o pipefail; tribe backup - | gzip > shop.backup.gz
               tribe backup --check shop.backup
             """)
 
@@ -47,7 +48,7 @@ package struct BackupCommand: ParsableCommand {
         try reportingFailures {
             let contents = check ? try BackupFile(file).inspect() : try download()
             if let damage = contents.damage() { throw CommandFailure(kind: .negative, message: damage) }
-            if let warning = contents.warning { HostProcess.writeToStandardError("tribe: \(warning)\n") }
+            for warning in contents.warnings { HostProcess.writeToStandardError("tribe: \(warning)\n") }
             let summary = contents.text(asJSON: options.json)
             if isPiped { HostProcess.writeToStandardError(summary) } else { HostProcess.writeToStandardOutput(summary) }
         }
@@ -55,9 +56,7 @@ package struct BackupCommand: ParsableCommand {
 
     /// Renaming a draft over a link would replace the link, and leave its target as it was.
     private func makeDraft() throws -> DraftFile {
-        let path = try HostFile.resolvingLinks(file)
-        DraftFile.removeLeftover(of: path)
-        return try DraftFile(of: path)
+        try DraftFile(claiming: try HostFile.resolvingLinks(file))
     }
 
     private func pipe(_ bytes: Span<UInt8>) throws {

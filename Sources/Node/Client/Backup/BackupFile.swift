@@ -118,7 +118,10 @@ struct BackupSummary {
         return ([verdict] + findings).map(Terminal.plain).joined(separator: "\n")
     }
 
-    var warning: String? { inspection?.obstacle.map { "could not verify the jobs and databases in \(path): \($0)" } }
+    var warnings: [String] {
+        let obstacle = inspection?.obstacle.map { ["could not verify the jobs and databases in \(path): \($0)"] }
+        return (obstacle ?? []) + (inspection?.warnings ?? [])
+    }
 
     func text(asJSON: Bool) -> String {
         guard let header = reader.header else { return "" }
@@ -137,7 +140,7 @@ struct BackupSummary {
                 json.object("counts") { json in for (state, count) in states { json.member(state, count) } }
                 json.member("settings", contents.settings)
                 if header.hasCache { json.member("cacheEntries", contents.cacheEntries) }
-                json.member("verified", inspection != nil && warning == nil)
+                json.member("verified", inspection != nil && inspection?.obstacle == nil)
                 if let obstacle = inspection?.obstacle { json.member("databaseKeysError", "\(obstacle)") }
                 guard !keyCounts.isEmpty else { return }
                 json.object("databaseKeys") { json in for (id, keys) in keyCounts { json.member("\(id)", keys) } }

@@ -65,6 +65,9 @@ package struct RestoreCommand: ParsableCommand {
                 throw CommandFailure(kind: .negative, message: "the node has not confirmed the restore: run it again")
             }
             if options.json { Terminal.print(json: last) } else { HostProcess.writeToStandardOutput(text(document)) }
+            for warning in document.strings("warnings") {
+                HostProcess.writeToStandardError("tribe: \(Terminal.plain(warning))\n")
+            }
             let losses = losses(in: document)
             guard losses.isEmpty else { throw CommandFailure(kind: .negative, message: losses.joined(separator: "\n")) }
         }
@@ -119,5 +122,15 @@ package struct RestoreCommand: ParsableCommand {
         if paused { text += "all queues are paused: `tribe queues resume NAME` starts one\n" }
         text += "pushes and schedules, if there are any, stay paused until `tribe jobs resume`\n"
         return text + "`tribe status --wait all` returns once the jobs have all their copies\n"
+    }
+}
+
+extension JSONDocument {
+    /// The strings of an array at the top level. Empty if there is no such member.
+    func strings(_ name: String) -> [String] {
+        var strings: [String] = []
+        guard var elements = root.member(name)?.elements else { return [] }
+        while let element = elements.next() { strings.append(element.string ?? "") }
+        return strings
     }
 }

@@ -61,6 +61,7 @@ extension Operation {
                                 "Those of them that had not expired and are never evicted."),
                             .required("groupKeys", .integer, "Keys of durable databases in the job files so far."),
                             .optional("losses", lossesSchema, "Damaged contents that were left out, if any."),
+                            .optional("warnings", .array(.string), "Once done: anything else that needs attention."),
                         ]))
                 ])
         ],

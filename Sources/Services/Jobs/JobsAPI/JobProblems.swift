@@ -49,7 +49,9 @@ extension Problem {
         case .conflict: self.init(.conflict, "The job's current state does not allow this.")
         case .storageFull: self.init(.storageFull, "The disk has no room for more jobs (jobs.diskReserve).")
         case .storageFailed:
-            self.init(.storageFailed, "These jobs cannot be read or written; the log of their node says why.")
+            // A stalled disk may still finish the write.
+            let detail = "These jobs cannot be read or written; the log of their node says why."
+            self.init(.storageFailed, detail + " A change may still take effect.")
         case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
         case .upgradePending:

@@ -12,6 +12,8 @@ struct JobRecovery: Sendable {
     /// The number of those partitions for which no node had a copy.
     let empty: Int
     var salvaged: [JobSalvage] = []
+    /// A line for each file that could not be salvaged.
+    var failures: [String] = []
     /// Durable databases that restart empty, and those that resume from a copy that may be out of date.
     var lostDatabases: [UInt8] = []
     var rewoundDatabases: [UInt8] = []
@@ -94,23 +96,28 @@ extension JobService.Parts {
 
         let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
         for partition in damaged { partition.assumeIsolated { $0.state = .busy } }
-        held.loop.offload {
-            Result { try files.map { try JobSalvage($0, $1) } }
-        } completion: { result in
+        held.loop.offload { [count = held.all.count] in
+            files.map { file, id in Result { () throws(JobStoreFault) in try JobSalvage(file, id, of: count) } }
+        } completion: { results in
             for partition in damaged { partition.assumeIsolated { $0.state = .absent } }
-            do {
-                var recovery = JobRecovery(partitions: files.count, empty: 0, salvaged: try result.get())
-                let behind = zip(files, recovery.salvaged).filter(\.1.lacksLatest).map(\.0.1)
-                let lost = recovery.salvaged.flatMap(\.lostGroups)
-                recovery.rewoundDatabases = databases(in: held.groups.filter { behind.contains($0.id) }).filter {
-                    !lost.contains($0)
-                }
-                let founders = Dictionary(uniqueKeysWithValues: damaged.map { ($0.id, held.own.id) })
-                found(founders, without: [], recovery, time, completion)
-            } catch {
-                let detail = "The salvage failed: \(error). Restore a backup, or use tribe jobs recover."
-                completion(.failure(Problem(.storageFailed, detail)))
+            let salvaged = results.compactMap { try? $0.get() }
+            var recovery = JobRecovery(partitions: salvaged.count, empty: 0, salvaged: salvaged)
+            for case ((_, let id), .failure(let fault)) in zip(files, results) {
+                recovery.failures.append(
+                    "The salvage failed for job partition \(id.rawValue): \(fault). Restore a backup, or use tribe "
+                        + "jobs recover.")
             }
+            guard !salvaged.isEmpty else {
+                return completion(.failure(Problem(.storageFailed, recovery.failures.joined(separator: " "))))
+            }
+
+            let behind = salvaged.filter(\.lacksLatest).map(\.partition)
+            let lost = salvaged.flatMap(\.lostGroups)
+            recovery.rewoundDatabases = databases(in: held.groups.filter { behind.contains($0.id) }).filter {
+                !lost.contains($0)
+            }
+            let founders = Dictionary(uniqueKeysWithValues: salvaged.map { ($0.partition, held.own.id) })
+            found(founders, without: [], recovery, time, completion)
         }
     }
 

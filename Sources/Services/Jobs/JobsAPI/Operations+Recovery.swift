@@ -44,6 +44,8 @@ extension Operation {
         .optional("salvaged", .integer, "Jobs that were read from damaged files."),
         .optional("lost", .integer, "Jobs in them that are known to be lost."),
         .optional("lacksLatest", .boolean, "true: the last changes before the damage may be lost too."),
+        .optional("notes", .array(.string), "Tables that were read in part, and queues that were paused or renamed."),
+        .optional("failures", .array(.string), "Files that could not be salvaged. Their partitions stay closed."),
         .optional("lostDatabases", .array(.integer), "Durable databases without a sound copy. They are empty now."),
         .optional("rewoundDatabases", .array(.integer), "Durable databases that may lack their latest writes."),
     ])

@@ -86,6 +86,10 @@ enum RecoveryHandlers {
                 json.member("salvaged", recovery.salvaged.reduce(0) { $0 + $1.jobs })
                 json.member("lost", recovery.salvaged.reduce(0) { $0 + $1.lost })
                 json.member("lacksLatest", recovery.salvaged.contains(where: \.lacksLatest))
+                for (name, lines) in [("notes", recovery.salvaged.flatMap(\.notes)), ("failures", recovery.failures)]
+                where !lines.isEmpty {
+                    json.array(name) { json in for line in lines { json.string(line) } }
+                }
             }
         case .failure(let problem): call.exchange.respond(problem)
         }

@@ -47,7 +47,10 @@ struct RateWindow: Hashable, Sendable {
     init(_ bytes: [UInt8]) {
         var reader = WireReader(bytes.span)
         while let end = try? reader.number(UInt64.self), let count = try? reader.number(UInt32.self) {
-            grants.append(Grant(end: end, count: Int(count)))
+            // A damaged grant is forgotten.
+            if end < StoredNumber.times.upperBound, count <= JobLimits.rateMax {
+                grants.append(Grant(end: end, count: Int(count)))
+            }
         }
     }
 }

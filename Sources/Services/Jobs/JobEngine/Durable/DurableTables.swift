@@ -8,6 +8,7 @@ final class DurableTables {
     private let saveGroup: Statement
     private let insertChunk: Statement
     private let selectChunks: Statement
+    private let selectChunkBefore: Statement
     private let selectLengths: Statement
     private let deleteChunks: Statement
 
@@ -21,6 +22,32 @@ final class DurableTables {
         var state = DurableLogState()
         /// The number of stored chunks, so that a salvage can tell whether any is missing.
         var chunks = 0
+
+        fileprivate var isPossible: Bool {
+            state.start <= state.sealed && state.sealed <= state.last && state.last < numberMax
+                && state.epoch < StoredNumber.counts.upperBound && StoredNumber.counts.contains(chunks)
+                && StoredNumber.times.contains(state.size.keys) && StoredNumber.times.contains(state.size.bytes)
+        }
+    }
+
+    /// A row of `chunks`, without its bytes.
+    private struct ChunkCheck {
+        let id: UInt64
+        /// The checksum covers the id.
+        let hasChecksum: Bool
+
+        init(_ row: borrowing DatabaseRow, bytes: [UInt8]) {
+            id = row.uint(0)
+            hasChecksum = row.uint(2) == checksum(id, row.uint(1), bytes)
+        }
+
+        var group: UInt8 { UInt8(clamping: id >> 53) }
+
+        func fits(_ row: Row?) -> Bool {
+            guard let state = row?.state, id & numberMax <= state.last else { return false }
+            // Chunks before the start only wait to be trimmed.
+            return id & numberMax < state.start ? state.hasGarbage : hasChecksum
+        }
     }
 
     /// A page ends with the chunk that reaches this size.
@@ -38,7 +65,9 @@ final class DurableTables {
         saveGroup = try database.prepare("INSERT OR REPLACE INTO groups VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)")
         insertChunk = try database.prepare("INSERT INTO chunks VALUES (?, ?, ?, ?)")
         let range = "FROM chunks WHERE id BETWEEN ? AND ?"
-        selectChunks = try database.prepare("SELECT id, epoch, checksum, bytes \(range) ORDER BY id LIMIT ?")
+        let select = "SELECT id, epoch, checksum, bytes FROM chunks"
+        selectChunks = try database.prepare("\(select) WHERE id >= ? ORDER BY id")
+        selectChunkBefore = try database.prepare("\(select) WHERE id < ? ORDER BY id DESC LIMIT 1")
         selectLengths = try database.prepare("SELECT id, length(bytes) \(range) ORDER BY id LIMIT ?")
         deleteChunks = try database.prepare("DELETE \(range)")
     }
@@ -46,6 +75,7 @@ final class DurableTables {
     /// Returns nil if the call is refused.
     func perform(_ call: DurableLogCall, at time: UInt64) throws(DatabaseFault) -> DurableLogAnswer? {
         var row = try row(of: call.group) ?? Row()
+        guard row.isPossible else { throw Self.damaged(call.group) }
         switch call.request {
         case .claim:
             // Epochs follow the clock, so that a restored log never reuses one.
@@ -108,21 +138,37 @@ final class DurableTables {
         return ids.count
     }
 
+    /// A damaged id can end a range early or send a search astray, and gaps in a log are legal. So a page also checks
+    /// the row before it and the row after it.
     private func page(
         of group: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
     ) throws(DatabaseFault) -> [DurableChunk] {
+        let firstID = Self.id(group, lane, first)
+        let lastID = Self.id(group, lane, last)
+        var checks = try selectChunkBefore.bind(firstID).all { ChunkCheck($0, bytes: $0.blob(3)) }
+        var isInOrder = checks.allSatisfy { $0.id < firstID }
+        var nextID = firstID
         var bytes = 0
-        var isSound = true
-        let select = selectChunks.bind(Self.id(group, lane, first)).bind(Self.id(group, lane, last))
-        let chunks = try select.bind(DurableLogAnswer.chunksMax).prefix { row -> DurableChunk? in
-            guard bytes < Self.pageBytes else { return nil }
-            let chunk = DurableChunk(number: row.uint(0) & Self.numberMax, epoch: row.uint(1), bytes: row.blob(3))
+        var count = 0
+        let chunks = try selectChunks.bind(firstID).prefix { row -> DurableChunk? in
+            let id = row.uint(0)
+            let chunk = DurableChunk(number: id & Self.numberMax, epoch: row.uint(1), bytes: row.blob(3))
+            checks.append(ChunkCheck(row, bytes: chunk.bytes))
+            isInOrder = isInOrder && id >= nextID
+            guard id <= lastID, bytes < Self.pageBytes, count < DurableLogAnswer.chunksMax else { return nil }
+            nextID = id + 1
             bytes += chunk.bytes.count
-            isSound = isSound && row.uint(2) == Self.checksum(row.uint(0), chunk.epoch, chunk.bytes)
+            count += 1
             return chunk
         }
-        guard isSound else { throw DatabaseFault(.corrupt, "the log of database \(group) fails its checksum") }
+
+        guard isInOrder else { throw Self.damaged(group) }
+        for check in checks where !check.fits(try row(of: check.group)) { throw Self.damaged(group) }
         return chunks
+    }
+
+    static func damaged(_ group: UInt8) -> DatabaseFault {
+        DatabaseFault(.corrupt, "the log of database \(group) fails its checksum")
     }
 
     private func row(of group: UInt8) throws(DatabaseFault) -> Row? {
@@ -177,21 +223,26 @@ extension DurableTables {
     /// Returns the durable databases that lack their row, or have a missing or damaged chunk. Replaying the rest of
     /// such a log would produce contents that never existed.
     func damagedGroups() throws(DatabaseFault) -> [UInt8] {
-        var damaged: [UInt8] = []
-        for group in DatabaseID.allDurable.map(\.shown.number) {
-            let stored = try row(of: group) ?? Row()
-            let select = selectChunks.bind(Self.id(group, .base, 0)).bind(Self.id(group, .tail, .max))
-            let areSound = try select.bind(Int.max).all { chunk in
-                // Chunks before the start only wait to be trimmed.
-                if chunk.uint(0) & Self.numberMax < stored.state.start { return true }
-                return chunk.uint(2) == Self.checksum(chunk.uint(0), chunk.uint(1), chunk.blob(3))
-            }
-            if areSound.contains(false) || areSound.count != stored.chunks { damaged.append(group) }
+        let groups = DatabaseID.allDurable.map(\.shown.number)
+        for group in groups { _ = try row(of: group) }
+        var damaged: Set<UInt8> = []
+        var counts: [UInt8: Int] = [:]
+        let _: [Void] = try selectChunks.bind(Int.min).all { row in
+            let check = ChunkCheck(row, bytes: row.blob(3))
+            counts[check.group, default: 0] += 1
+            if !check.fits(rows[check.group]) { damaged.insert(check.group) }
         }
-        return damaged
+        return groups.filter { group in
+            let row = rows[group] ?? Row()
+            return damaged.contains(group) || !row.isPossible || counts[group, default: 0] != row.chunks
+        }
     }
 
+    /// Also deletes rows whose damaged ids belong to no database, since a page beside them would fail.
     func empty(_ groups: [UInt8]) throws(DatabaseFault) {
+        let known = DatabaseID.allDurable.map { "\($0.shown.number)" }.joined(separator: ", ")
+        try database.execute(
+            "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")
         for group in groups {
             try deleteChunks.bind(Self.id(group, .base, 0)).bind(Self.id(group, .tail, .max)).run()
             try save(Row(), of: group)

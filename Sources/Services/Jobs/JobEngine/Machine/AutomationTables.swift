@@ -43,9 +43,26 @@ final class AutomationTables {
     func plan(of job: JobRow) throws(DatabaseFault) -> JobPlan? {
         guard job.extras.contains(.plan) else { return nil }
         let bytes = try selectPlan.bind(job.id.rawValue).first { $0.blob(0) } ?? []
-        var reader = WireReader(bytes.span)
-        guard let plan = try? JobPlan(reading: &reader) else { throw JobTables.damaged(job.id) }
+        guard let plan = Self.plan(in: bytes) else { throw JobTables.damaged(job.id) }
         return plan
+    }
+
+    private static func plan(in bytes: [UInt8]) -> JobPlan? {
+        var reader = WireReader(bytes.span)
+        return try? JobPlan(reading: &reader)
+    }
+
+    /// The jobs whose plans are missing, cannot be decoded, or disagree with the job about a limit.
+    static func unreadablePlans(in database: Database) throws(DatabaseFault) -> [JobID] {
+        let flags: JobRow.Extras = [.plan, .limit]
+        let select = """
+            SELECT id, plan, extras & \(flags.rawValue) AS flags FROM jobs LEFT JOIN plans USING (id) WHERE flags
+            """
+        let ids = try database.ids(of: select) { row in
+            guard let plan = plan(in: row.blob(1)) else { return false }
+            return row.int(2) == Int((plan.limit == nil ? .plan : flags).rawValue)
+        }
+        return ids.map(JobID.init(rawValue:))
     }
 
     func deletePlan(of id: JobID) throws(DatabaseFault) { try deletePlan.bind(id.rawValue).run() }
@@ -92,14 +109,23 @@ final class RuleTable {
             (QueueID(rawValue: $0.int(0)), $0.text(1), $0.blob(2), $0.blob(3))
         }
         for (queue, name, recent, bytes) in all {
-            var reader = WireReader(bytes.span)
-            guard let setup = try? QueueSetup(reading: &reader) else {
+            guard let setup = Self.setup(in: bytes) else {
                 throw DatabaseFault(.corrupt, "the rules of a queue can't be read")
             }
             byName[name] = setup.rules
             remember(Row(name: name, setup: setup, window: RateWindow(recent)), queue)
         }
         freed = []
+    }
+
+    private static func setup(in bytes: [UInt8]) -> QueueSetup? {
+        var reader = WireReader(bytes.span)
+        return try? QueueSetup(reading: &reader)
+    }
+
+    static func unreadable(in database: Database) throws(DatabaseFault) -> [QueueID] {
+        let ids = try database.ids(of: "SELECT id, setup FROM rules") { setup(in: $0.blob(1)) != nil }
+        return ids.map { QueueID(rawValue: Int(truncatingIfNeeded: $0)) }
     }
 
     subscript(queue: QueueID) -> QueueRules? { rows.isEmpty ? nil : rows[queue]?.setup.rules }

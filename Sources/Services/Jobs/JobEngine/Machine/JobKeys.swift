@@ -76,6 +76,19 @@ final class JobKeys {
         try insert.bind(answer).run()
     }
 
+    /// Returns whether there were any.
+    func deleteUnreadableAnswers(in database: Database) throws(DatabaseFault) -> Bool {
+        let kind = Kind.idempotency.rawValue
+        var unreadable: [(queue: Int, key: String)] = []
+        let _: [Void] = try database.prepare("SELECT queue, key, answer FROM keys WHERE kind = ?").bind(kind).all {
+            row in
+            let answer = row.blob(2)
+            if (try? JobAnswer(reading: answer.span)) == nil { unreadable.append((row.int(0), row.text(1))) }
+        }
+        for (queue, key) in unreadable { try delete.bind(queue).bind(kind).bind(key).run() }
+        return !unreadable.isEmpty
+    }
+
     // MARK: Both
 
     /// Deletes expired rows: up to `max` or twice the number added since the last call, whichever is more.

@@ -15,6 +15,7 @@ extension JobMachine {
             if !ids.isEmpty { beginChange() }
             for id in ids {
                 var job = try namedJob(id)
+                guard job.state == state else { throw JobTables.damaged(id) }
                 if state == .leased {
                     try lose(&job)
                 } else {
@@ -83,9 +84,11 @@ extension JobMachine {
     private func nextToDrop(_ place: Int, at time: UInt64) throws(DatabaseFault) -> JobID? {
         let row = queues.rows[place]
         let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
-        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank + age < time { return oldest.id }
+        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank < time - min(time, age) {
+            return oldest.id
+        }
         guard row[.dead] > 0, let oldest = try tables.first(1, .dead, in: row.id).first else { return nil }
-        return oldest.rank + JobLimits.deadKeptFor < time ? oldest.id : nil
+        return oldest.rank < time - min(time, JobLimits.deadKeptFor) ? oldest.id : nil
     }
 
     /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.

@@ -14,7 +14,14 @@ extension JobMachine {
             while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
                 let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))
                 guard !found.isEmpty else { break }
+                let readyBefore = queues.rows[place][.ready]
+                let lastJobBefore = last.job
                 for candidate in found where grant.hasRoom { try lease(candidate.id, &grant) }
+                // A pass that changes no job would repeat for ever: the index disagrees with the rows. The follow-up of
+                // a damaged job can leave the count as it was.
+                guard queues.rows[place][.ready] != readyBefore || last.job != lastJobBefore else {
+                    throw JobTables.damaged(found[0].id)
+                }
             }
             try automation?.rules.noteLeases(grant.jobs.count - before, in: queue, at: time)
         }

@@ -107,7 +107,9 @@ extension JobMachine {
                 count += 1
             }
         }
-        return .changed(count: count, hasMore: states.contains { queues.rows[place][$0] > 0 })
+        let hasMore = states.contains { queues.rows[place][$0] > 0 }
+        guard count > 0 || !hasMore else { throw DatabaseFault(.corrupt, "a queue counts jobs that it does not have") }
+        return .changed(count: count, hasMore: hasMore)
     }
 
     func redrive(_ name: String, _ type: String?, _ max: Int) throws(DatabaseFault) -> JobAnswer {
@@ -118,6 +120,7 @@ extension JobMachine {
         if !dead.isEmpty { beginChange() }
         for position in dead {
             var job = try namedJob(position.id)
+            guard job.state == .dead else { throw JobTables.damaged(job.id) }
             try restart(&job)
         }
         return .changed(count: dead.count, hasMore: try !firstDead(1, type, in: queue).isEmpty)

@@ -76,7 +76,7 @@ extension JobMachine {
     private func takeBackLoss(_ job: inout JobRow) throws(DatabaseFault) {
         try notes.deleteAttempt(of: job.id, job.token)
         job.attempt += 1
-        job.lostCount -= 1
+        job.lostCount -= min(job.lostCount, 1)
         job.ending = .running
     }
 

@@ -70,15 +70,24 @@ final class JobMachine {
     }
 
     private static func readLast(_ database: Database) throws(DatabaseFault) -> LastEntry {
-        let row = try database.prepare("SELECT entry, time, last_job FROM meta").first {
-            LastEntry(number: $0.uint(0), time: $0.uint(1), job: JobID(rawValue: $0.uint(2)))
-        }
-        guard let row else { throw DatabaseFault(.corrupt, "the table meta is empty") }
-        return row
+        guard let last = try LastEntry(in: database) else { throw StoredNumber.impossible(in: "the table meta") }
+        return last
     }
 
     /// The time of the last entry.
     var time: UInt64 { last.time }
+}
+
+extension JobMachine.LastEntry {
+    /// Nil if the row is missing or impossible.
+    init?(in database: Database) throws(DatabaseFault) {
+        let row = try database.prepare("SELECT entry, time, last_job FROM meta").first { row -> Self? in
+            guard row.hasCount(0), row.hasTime(1) else { return nil }
+            return Self(number: row.uint(0), time: row.uint(1), job: JobID(rawValue: row.uint(2)))
+        }
+        guard case let last?? = row else { return nil }
+        self = last
+    }
 }
 
 // MARK: - Transactions

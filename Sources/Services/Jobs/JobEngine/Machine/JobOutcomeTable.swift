@@ -46,7 +46,7 @@ final class JobOutcomeTable {
     func outcome(of id: WriteID, at time: UInt64) throws(DatabaseFault) -> Outcome? {
         guard Int(truncatingIfNeeded: id.low) <= (try highest(of: id.high)) else { return nil }
         let found = try select.bind(id.high).bind(id.low).first { ($0.uint(0), $0.blob(1)) }
-        guard let (noted, bytes) = found, noted + JobLimits.requestMemory > ownTime(time) else { return nil }
+        guard let (noted, bytes) = found, noted &+ JobLimits.requestMemory > ownTime(time) else { return nil }
         guard let outcome = try? Self.read(bytes.span) else {
             throw DatabaseFault(.corrupt, "the outcome of a request can't be read")
         }
@@ -67,7 +67,7 @@ final class JobOutcomeTable {
         guard max > 0, let next = try nextSender() else { return }
         sender = next
         let old = try selectOldest.bind(next).bind(max).prefix { row in
-            row.uint(0) + JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
+            row.uint(0) &+ JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
         }
         if let last = old.last { try delete.bind(next).bind(last).run() }
     }

@@ -178,10 +178,12 @@ enum JobSchema {
             let foundID = try database.number(of: "application_id")
             guard version <= migrations.count else { throw JobStoreFault.laterVersion(version) }
             guard foundID == (version == 0 ? 0 : applicationID) else { throw JobStoreFault.foreign }
+            try checkDefinitions(in: database, version: version)
             for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
             // After a WAL checkpoint the file can be identified even if its write-ahead log is lost.
             if version < openingVersion { try database.checkpoint() }
             let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
+            guard let owner else { throw DatabaseFault(.corrupt, "the table meta is empty") }
             guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }
         }
     }
@@ -196,5 +198,37 @@ enum JobSchema {
             try database.execute("INSERT INTO meta VALUES (1, \(partition.rawValue), 0, 0, 0);")
         }
         try database.execute("COMMIT;")
+    }
+}
+
+// MARK: - Damage
+
+extension JobSchema {
+    /// The definitions of each version's tables and indexes. Empty if there was no memory to work them out.
+    private static let expectedDefinitions: [[String: [UInt8]]] = {
+        guard let database = try? Database(nil) else { return [] }
+        let all = try? migrations.map { step in
+            try database.execute(step)
+            return try definitions(in: database)
+        }
+        return all ?? []
+    }()
+
+    /// A statement that fails on a damaged name would look like a bug, and the file would never be replaced.
+    private static func checkDefinitions(in database: Database, version: Int) throws(DatabaseFault) {
+        guard version >= 0 else { throw StoredNumber.impossible(in: "the header") }
+        guard expectedDefinitions.indices.contains(version - 1) else { return }
+        let found = try definitions(in: database)
+        if let name = expectedDefinitions[version - 1].filter({ found[$0] != $1 }).keys.min() {
+            throw DatabaseFault(.corrupt, "the definition of \(name) is damaged")
+        }
+    }
+
+    /// The bytes of each definition are sorted and lack white space, since SQLite rewrites the text of an altered table.
+    private static func definitions(in database: Database) throws(DatabaseFault) -> [String: [UInt8]] {
+        let rows = try database.prepare("SELECT name, sql FROM sqlite_schema").all { row in
+            (row.text(0), row.blob(1).filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\n") }.sorted())
+        }
+        return Dictionary(rows) { $1 }
     }
 }

@@ -149,15 +149,17 @@ extension JobTables {
         try insertBody.bind(id.rawValue).bind(Self.lostChecksum).run(blob: [])
     }
 
-    /// The unfinished jobs whose payloads are damaged.
+    /// The jobs whose payloads are damaged or missing, and not marked as lost.
     func damagedPayloads(in database: Database) throws(DatabaseFault) -> [JobID] {
-        var damaged: [JobID] = []
-        let select = try database.prepare(
-            "SELECT id, checksum, payload FROM jobs JOIN bodies USING (id) WHERE state < ? AND length(payload) > 0")
-        let _: [Void] = try select.bind(Int(JobState.completed.rawValue)).all { row in
-            if row.uint(1) != Self.checksum(of: row.blob(2)) { damaged.append(JobID(rawValue: row.uint(0))) }
-        }
-        return damaged
+        let select = "SELECT id, checksum, payload, \(Self.isLost) FROM jobs LEFT JOIN bodies USING (id)"
+        return try database.ids(of: select) { $0.int(3) == 1 || $0.uint(1) == Self.checksum(of: $0.blob(2)) }.map(
+            JobID.init(rawValue:))
+    }
+
+    /// The jobs that cannot be decoded, or whose queue is missing.
+    static func unreadable(in database: Database) throws(DatabaseFault) -> [JobID] {
+        let select = "SELECT \(columns), queue IN (SELECT id FROM queues) FROM jobs"
+        return try database.ids(of: select) { JobRow($0) != nil && $0.int(15) == 1 }.map(JobID.init(rawValue:))
     }
 
     private static func checksum(of payload: [UInt8]) -> UInt64 { XXH3.hash(payload.span, seed: 0) }
@@ -194,6 +196,9 @@ extension JobTables {
         var oldest = try selectOldestBetweenRuns.bind(queue.rawValue).first { $0.uint(0) }
         var from = JobRank.front + 1
         while let rank = try selectOldestReady.bind(queue.rawValue).bind(from).first({ $0.uint(0) }) {
+            guard rank >= from, rank < StoredNumber.counts.upperBound else {
+                throw StoredNumber.impossible(in: "an index")
+            }
             oldest = min(JobRank.time(of: rank), oldest ?? .max)
             from = JobRank.next(after: rank)
         }
@@ -228,7 +233,7 @@ extension JobTables {
 
     /// When the next job of a state is due.
     func nextDue(_ state: JobState) throws(DatabaseFault) -> UInt64? {
-        try selectNextDue.bind(Int(state.rawValue)).first { $0.uint(0) }
+        try StoredNumber.checked(rank: try selectNextDue.bind(Int(state.rawValue)).first { $0.uint(0) })
     }
 }
 
@@ -239,9 +244,11 @@ extension JobPosition {
 extension JobRow {
     /// Decodes a row of `JobTables.columns`. Returns nil if the row is corrupt.
     init?(_ row: borrowing DatabaseRow) {
-        guard let state = JobState(rawValue: UInt8(truncatingIfNeeded: row.int(3))),
+        guard let state = UInt8(exactly: row.int(3)).flatMap(JobState.init),
             let ending = JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(8))),
-            let head = try? JobHead(reading: row.blob(14).span)
+            let head = try? JobHead(reading: row.blob(14).span),
+            row.hasCount(1), row.hasCount(4), (0..<Int(UInt32.max)).contains(row.int(5)),
+            (0..<Int(UInt8.max)).contains(row.int(6)), row.hasCount(7), row.hasTime(9), row.hasTime(10), row.hasSize(12)
         else { return nil }
         id = JobID(rawValue: row.uint(0))
         queue = QueueID(rawValue: row.int(1))
@@ -258,5 +265,6 @@ extension JobRow {
         size = row.int(12)
         extras = Extras(rawValue: UInt8(truncatingIfNeeded: row.int(13)))
         self.head = head
+        if attempt == 0, state == .leased || (ending == .running && token.rawValue != 0) { return nil }
     }
 }

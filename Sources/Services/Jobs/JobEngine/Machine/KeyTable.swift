@@ -100,7 +100,7 @@ extension KeyTable {
     var nextWake: UInt64? {
         get throws(DatabaseFault) {
             if let knownWake { return knownWake }
-            let wake = try selectWake.first { $0.uint(0) }
+            let wake = try StoredNumber.checked(rank: try selectWake.first { $0.uint(0) })
             knownWake = .some(wake)
             return wake
         }

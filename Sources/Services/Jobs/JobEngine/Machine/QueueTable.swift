@@ -49,13 +49,20 @@ struct QueueTable {
                 held = ?, leased = ?, retrying = ?, completed = ?, dead = ?, cancelled = ?, settled_bytes = ?,
                 ever_enqueued = ?, ever_completed = ?, ever_failed = ? WHERE id = ?
             """)
-        let all = try database.prepare(
-            """
-            SELECT id, name, paused, keep_count, keep_age, keep_bytes, scheduled, ready, held, leased, retrying,
-                completed, dead, cancelled, settled_bytes, ever_enqueued, ever_completed, ever_failed
-            FROM queues ORDER BY id
-            """)
-        for row in try all.all({ QueueRow($0) }) { append(row) }
+        for row in try database.prepare(Self.selectAll).all({ QueueRow($0) }) {
+            guard let row else { throw StoredNumber.impossible(in: "the table queues") }
+            append(row)
+        }
+    }
+
+    private static let selectAll = """
+        SELECT id, name, paused, keep_count, keep_age, keep_bytes, scheduled, ready, held, leased, retrying,
+            completed, dead, cancelled, settled_bytes, ever_enqueued, ever_completed, ever_failed
+        FROM queues ORDER BY id
+        """
+
+    static func unreadable(in database: Database) throws(DatabaseFault) -> [QueueID] {
+        try database.ids(of: selectAll) { QueueRow($0) != nil }.map { QueueID(rawValue: Int(truncatingIfNeeded: $0)) }
     }
 
     /// Returns the queue's index in `rows`, or nil if it does not exist.
@@ -116,7 +123,10 @@ struct QueueTable {
 }
 
 extension QueueRow {
-    fileprivate init(_ row: borrowing DatabaseRow) {
+    /// Nil if a number is impossible.
+    fileprivate init?(_ row: borrowing DatabaseRow) {
+        guard row.hasCount(0), row.int(3) >= 0, row.int(5) >= 0, row.hasSize(14) else { return nil }
+        for column: Int32 in 6...17 where column != 14 && !row.hasCount(column) { return nil }
         id = QueueID(rawValue: row.int(0))
         name = row.text(1)
         isPaused = row.int(2) != 0

@@ -64,7 +64,7 @@ final class ScheduleTable {
     }
 
     func timings(after revision: UInt64) throws(DatabaseFault) -> [ScheduleTiming] {
-        try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) }
+        try Self.whole(try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) })
     }
 
     func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: UInt64) throws(DatabaseFault) {
@@ -83,26 +83,36 @@ final class ScheduleTable {
 
     func delete(_ number: UInt64) throws(DatabaseFault) { try delete.bind(number).run() }
 
+    static func unreadable(in database: Database) throws(DatabaseFault) -> [UInt64] {
+        try database.ids(of: "SELECT \(columns) FROM schedules") { decode($0) != nil }
+    }
+
     private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
-        let rows: [Row?] = try select.all { row in
-            let timing = ScheduleTiming(row)
-            let bytes = row.blob(12)
-            var reader = WireReader(bytes.span)
-            guard let job = try? NewJob(readingWithPlan: &reader) else { return nil }
-            var schedule = Schedule(cron: timing.cron, zone: timing.zone, job: job)
-            schedule.skipsMissed = timing.skipsMissed
-            let details = ScheduleDetails(
-                name: ScheduleName(queue: row.text(9), id: row.text(8)), schedule: schedule, isPaused: timing.isPaused,
-                createdAt: row.uint(10), lastTick: row.isNull(11) ? nil : row.uint(11))
-            return Row(timing: timing, details: details)
-        }
+        try Self.whole(try select.all { Self.decode($0) })
+    }
+
+    private static func decode(_ row: borrowing DatabaseRow) -> Row? {
+        guard let timing = ScheduleTiming(row) else { return nil }
+        let bytes = row.blob(12)
+        var reader = WireReader(bytes.span)
+        guard let job = try? NewJob(readingWithPlan: &reader) else { return nil }
+        var schedule = Schedule(cron: timing.cron, zone: timing.zone, job: job)
+        schedule.skipsMissed = timing.skipsMissed
+        let details = ScheduleDetails(
+            name: ScheduleName(queue: row.text(9), id: row.text(8)), schedule: schedule, isPaused: timing.isPaused,
+            createdAt: row.uint(10), lastTick: row.isNull(11) ? nil : row.uint(11))
+        return Row(timing: timing, details: details)
+    }
+
+    private static func whole<Value>(_ rows: [Value?]) throws(DatabaseFault) -> [Value] {
         guard rows.allSatisfy({ $0 != nil }) else { throw DatabaseFault(.corrupt, "a schedule can't be read") }
         return rows.compactMap(\.self)
     }
 }
 
 extension ScheduleTiming {
-    fileprivate init(_ row: borrowing DatabaseRow) {
+    fileprivate init?(_ row: borrowing DatabaseRow) {
+        guard row.hasCount(1), row.hasTime(2) else { return nil }
         self.init(
             number: row.uint(0), revision: row.uint(1), last: row.uint(2), cron: row.text(3), zone: row.text(4),
             skipsMissed: row.int(5) != 0, isPaused: row.int(6) != 0, size: row.int(7))

@@ -46,6 +46,11 @@ package final class JobDatabase {
 
     package func stored() throws(DatabaseFault) -> RaftStored { try log.stored() }
 
+    /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
+    package func checkDurableLogs() throws(DatabaseFault) {
+        if let group = try machine.groups?.damagedGroups().first { throw DurableTables.damaged(group) }
+    }
+
     private func adoptState() {
         machine.defaultRetention = log.state.retention
         machine.requests.skipped = log.state.skippedTime

@@ -11,6 +11,7 @@ package final class BackupInspection {
     package private(set) var obstacle: JobStoreFault?
 
     private var damage: [JobPartitionID: String] = [:]
+    private var finishedDamage: [JobPartitionID: JobDamage] = [:]
     private var folder: String?
     /// Nil between files, and for the rest of a file after an error.
     private var draft: DraftFile?
@@ -22,6 +23,13 @@ package final class BackupInspection {
     /// A line for each damaged partition.
     package var findings: [String] {
         damage.sorted { $0.key < $1.key }.map { "job partition \($0.key.rawValue): \($0.value)" }
+    }
+
+    /// A line for each partition in which only finished jobs are damaged.
+    package var warnings: [String] {
+        finishedDamage.sorted { $0.key < $1.key }.map {
+            "checksums fail for \($0.value). A restore marks them as lost; purge them before you add a node"
+        }
     }
 
     /// A piece at offset 0 begins the file anew. `size` is that of the whole file.
@@ -55,11 +63,12 @@ package final class BackupInspection {
         let database = try Database(file.path)
         try JobSchema.migrate(database, partition)
         let found = try JobDamage(in: database)
-        damage[partition] = found.isEmpty ? nil : "checksums fail for \(found)"
-        keys.merge(try DurableTables(database)?.keyCounts() ?? [:]) { $1 }
+        damage[partition] = found.isSerious ? "checksums fail for \(found)" : nil
+        finishedDamage[partition] = found.isEmpty || found.isSerious ? nil : found
+        if !found.isSerious { keys.merge(try DurableTables(database)?.keyCounts() ?? [:]) { $1 } }
     }
 
-    /// A statement fails with `other` if the names of tables or columns are damaged.
+    /// A statement fails with `other` if the file's header names an unknown format.
     private static func isFaultOfContents(_ fault: JobStoreFault) -> Bool {
         if case .database(let cause) = fault, cause.kind == .other { return true }
         return fault.isDamage || fault == .foreign

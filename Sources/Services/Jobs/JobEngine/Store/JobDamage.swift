@@ -1,12 +1,17 @@
 import Reactor
 
-/// The contents of a job file that fail their checksums. Snapshots, backups and restores are all checked here, so that
-/// damage does not spread from one disk to others.
+/// The one definition of a sound job file. Snapshots, backups, restores and salvages all check here, so that damage does
+/// not spread from one disk to others.
+///
+/// A file is sound if SQLite finds its pages and indexes intact, all its rows can be decoded, and all its checksums
+/// hold. This value lists the contents that fail the last test; the other two need a `JobSalvage`.
 package struct JobDamage: Sendable, CustomStringConvertible {
-    /// Unfinished jobs, apart from those whose payloads are already marked as lost.
+    /// Unfinished jobs whose payloads are damaged or missing. A payload that is marked as lost is sound.
     package private(set) var payloads: [JobID] = []
-    /// Other jobs, one of whose steps is damaged or missing.
+    /// Other unfinished jobs, one of whose steps is damaged or missing.
     package private(set) var steps: [JobID] = []
+    /// Finished jobs with either kind of damage.
+    package private(set) var finished: [JobID] = []
     /// The numbers of durable databases.
     package private(set) var databases: [UInt8] = []
 
@@ -14,23 +19,39 @@ package struct JobDamage: Sendable, CustomStringConvertible {
 
     package init() {}
 
-    /// Reads the whole file, and throws if the structure of its pages is damaged. Blocking.
+    /// Reads the whole file, and throws if a page, an index or a row is unreadable. Blocking.
     init(in database: Database) throws(DatabaseFault) {
         try database.verify()
-        payloads = try JobTables(database).damagedPayloads(in: database)
-        if let table = try StepTable(database), table.isRaised {
-            steps = Set(try table.damagedJobs()).subtracting(payloads).sorted()
+        if let table = try UnreadableRows(in: database).tables.first {
+            throw DatabaseFault(.corrupt, "a row of the table \(table) can't be read")
+        }
+
+        let tables = try JobTables(database)
+        let withoutPayload = Set(try tables.damagedPayloads(in: database))
+        var withoutStep: [JobID] = []
+        if let table = try StepTable(database), table.isRaised { withoutStep = try table.damagedJobs() }
+        for id in withoutPayload.union(withoutStep).sorted() {
+            if try tables.job(id)?.state.isSettled == true {
+                finished.append(id)
+            } else if withoutPayload.contains(id) {
+                payloads.append(id)
+            } else {
+                steps.append(id)
+            }
         }
         databases = try DurableTables(database)?.damagedGroups() ?? []
     }
 
-    package var isEmpty: Bool { payloads.isEmpty && steps.isEmpty && databases.isEmpty }
+    package var isEmpty: Bool { !isSerious && finished.isEmpty }
+
+    /// Whether more than finished jobs are damaged.
+    package var isSerious: Bool { !payloads.isEmpty || !steps.isEmpty || !databases.isEmpty }
 
     package var description: String {
         var parts = databases.sorted().map { "database \($0)" }
-        for (part, ids) in [("the payload", payloads), ("a step", steps)] {
-            parts += ids.prefix(Self.namedJobsMax).map { "\(part) of job \($0)" }
-            if ids.count > Self.namedJobsMax { parts.append("\(part) of \(ids.count - Self.namedJobsMax) more jobs") }
+        for (part, ids) in [("the payload of", payloads), ("a step of", steps), ("data of finished", finished)] {
+            parts += ids.prefix(Self.namedJobsMax).map { "\(part) job \($0)" }
+            if ids.count > Self.namedJobsMax { parts.append("\(ids.count - Self.namedJobsMax) more such jobs") }
         }
         return parts.joined(separator: ", ")
     }
@@ -38,13 +59,43 @@ package struct JobDamage: Sendable, CustomStringConvertible {
     package mutating func add(_ other: JobDamage) {
         payloads += other.payloads
         steps += other.steps
+        finished += other.finished
         databases += other.databases
     }
 
     /// Marks the jobs' payloads as lost and empties the databases, within the caller's transaction.
     func remove(from database: Database) throws(DatabaseFault) {
         let tables = try JobTables(database)
-        for id in payloads + steps { try tables.markPayloadLost(of: id) }
+        for id in payloads + steps + finished { try tables.markPayloadLost(of: id) }
         try DurableTables(database)?.empty(databases)
+    }
+}
+
+/// The rows of a job file that its machine would refuse to read. Each table's own decoder judges.
+struct UnreadableRows {
+    private(set) var hasMeta = false
+    private(set) var queues: [QueueID] = []
+    private(set) var jobs: [JobID] = []
+    private(set) var rules: [QueueID] = []
+    private(set) var schedules: [UInt64] = []
+    private(set) var plans: [JobID] = []
+
+    init(in database: Database) throws(DatabaseFault) {
+        hasMeta = try JobMachine.LastEntry(in: database) == nil
+        queues = try QueueTable.unreadable(in: database)
+        jobs = try JobTables.unreadable(in: database)
+        guard try JobSchema.isRaised(database) else { return }
+        rules = try RuleTable.unreadable(in: database)
+        schedules = try ScheduleTable.unreadable(in: database)
+        plans = try AutomationTables.unreadablePlans(in: database)
+    }
+
+    /// The names of the tables that have such rows.
+    var tables: [String] {
+        let counts = [
+            ("meta", hasMeta ? 1 : 0), ("queues", queues.count), ("jobs", jobs.count), ("rules", rules.count),
+            ("schedules", schedules.count), ("plans", plans.count),
+        ]
+        return counts.filter { $0.1 > 0 }.map(\.0)
     }
 }

@@ -28,7 +28,7 @@ final class JobDiskWorker: @unchecked Sendable {
         case done(JobResults?, written: UInt64?, JobStoreStatistics)
         case part(SnapshotPart)
         case answer(ticket: UInt64, JobAnswer)
-        /// An open file was deleted or renamed, so the next opening would not find its writes. The store must be
+        /// An open file was deleted or replaced, so the next opening would not find its writes. The store must be
         /// closed.
         case vanished(path: String)
         /// The file is closed. Nothing follows.
@@ -54,6 +54,7 @@ final class JobDiskWorker: @unchecked Sendable {
     private var copy: JobDatabase?
     private var settings: JobStoreSettings
     private var frozen: Frozen?
+    private var openFiles = OpenFiles()
     private var statistics = JobStoreStatistics()
     /// Until this time, a shortage ends only if free space is well above the reserve. Monotonic nanoseconds.
     private var shortUntil: UInt64 = 0
@@ -82,6 +83,8 @@ final class JobDiskWorker: @unchecked Sendable {
         file?.removeRingDraft()
         do throws(JobStoreFault) {
             let copy = try opening.open(settings)
+            try JobStoreFault.catching { try copy.checkDurableLogs() }
+            if let file { openFiles.note(file.path, file.log, file.ring) }
             (stored, status) = try JobStoreFault.catching { (try copy.stored(), try copy.status()) }
             self.copy = copy
             logFileBytes = file?.logBytes ?? 0
@@ -99,12 +102,12 @@ final class JobDiskWorker: @unchecked Sendable {
             guard case .close(let isDiverged) = items.last else { return }
             // A clean shutdown leaves the write-ahead log practically empty for the next opening.
             try JobStoreFault.catching { if let copy { try commitWithoutCheckpoint(copy) } }
-            if let file, let copy { try file.finishWriting(copy.database) }
+            if let file, let copy { try file.finishWriting(copy.database, openFiles) }
             copy = nil
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
         } catch {
             // Compacting closes the file and removes its log on purpose.
-            fault = copy != nil && !error.isDamage && file?.hasLostLog == true ? JobFile.lostLog : error
+            fault = copy != nil && !error.isDamage && file?.hasLostLog(openFiles) == true ? JobFile.lostLog : error
         }
 
         // After a fault SQLite writes nothing more to the file, not even a WAL checkpoint (Job rule 16).
@@ -132,7 +135,7 @@ final class JobDiskWorker: @unchecked Sendable {
         }
 
         let isTidied = try follow(items, copy, send)
-        let vanished = isTidied ? file?.vanishedPath(hasRing: copy.storedCheckpoint != nil) : nil
+        let vanished = isTidied ? file?.vanishedPath(openFiles, hasRing: copy.storedCheckpoint != nil) : nil
         if let vanished { send(.vanished(path: vanished)) }
 
         for item in items {
@@ -276,6 +279,7 @@ extension JobDiskWorker {
         mayHaveRing = true
         let ring = Result { () throws(HostFile.Fault) in try file.makeRing(of: checkpoint.generation) }
         guard case .success = ring else { return ring }
+        openFiles.note(file.ring)
 
         try copy.stage(checkpoint: checkpoint)
         try copy.commit()
@@ -367,6 +371,7 @@ extension JobDiskWorker {
         copy = nil
         try file.replace(with: file.compacted)
         copy = try JobDatabase(try Database(file.path, settings.database(isInMemory: false)), partition)
+        openFiles.note(file.path, file.log)
         copy?.machine.failures = status.failures
         copy?.machine.waitCounts = status.waitCounts
         logFileBytes = 0
@@ -394,7 +399,10 @@ extension JobDiskWorker {
     private func backupPart(at offset: UInt64, _ copy: JobDatabase) throws(DatabaseFault) -> JobAnswer {
         if offset == 0, let frozen, frozen.state.applied != copy.log.state.applied { return .refused(.busy) }
         guard file != nil, offset == 0 || offset < (frozen?.figures.size ?? 0) else { return .refused(.notFound) }
-        var part = try freeze(copy).figures
+        // A failed commit closes the file. A WAL checkpoint that finds no room changes nothing.
+        if frozen == nil { try commitWithoutCheckpoint(copy) }
+        try unlessFull(copy) { () throws(DatabaseFault) in _ = try freeze(copy) }
+        guard var part = frozen?.figures else { return .refused(.storageFull) }
         part.bytes = try copy.database.readFile(at: Int(offset), min(Int(part.size - offset), JobFilePart.bytesMax))
         return .filePart(part)
     }

@@ -1,21 +1,41 @@
 import Reactor
 
-// Files that are deleted while they are open (Job rule 62). Their contents last until they are closed.
+/// The identities of open files, by path. A copy that takes a file's name does not get its later writes.
+struct OpenFiles {
+    private var identities: [String: HostFile.Identity] = [:]
+
+    mutating func note(_ paths: String...) {
+        for path in paths { identities[path] = HostFile.status(of: path)?.identity }
+    }
+
+    /// Whether the name certainly leads to no file, or to another one.
+    func hasVanished(_ path: String) -> Bool {
+        guard let found = HostFile.status(of: path)?.identity else { return HostFile.isMissing(path) }
+        return identities[path].map { $0 != found } ?? false
+    }
+}
+
+// Files that are deleted or replaced while they are open (Job rule 62). Their contents last until they are closed.
 extension JobFile {
     /// The database alone would look sound, and lack acknowledged writes.
     static let lostLog = JobStoreFault.damaged("its -wal file was deleted")
 
-    var hasLostLog: Bool { exists && HostFile.isMissing(log) }
+    func hasLostLog(_ open: OpenFiles = OpenFiles()) -> Bool { exists && open.hasVanished(log) }
 
-    func vanishedPath(hasRing: Bool) -> String? {
-        (hasRing ? [path, log, ring] : [path, log]).first(where: HostFile.isMissing)
+    func vanishedPath(_ open: OpenFiles, hasRing: Bool) -> String? {
+        (hasRing ? [path, log, ring] : [path, log]).first(where: open.hasVanished)
     }
 
     /// Moves the log into the database before it is closed. A failure matters only if a file has vanished.
-    func finishWriting(_ database: Database) throws(JobStoreFault) {
+    func finishWriting(_ database: Database, _ open: OpenFiles) throws(JobStoreFault) {
         let isWhole = (try? database.checkpoint(emptiesLog: true)) != nil
-        if !isWhole, hasLostLog { throw Self.lostLog }
-        guard HostFile.isMissing(path) else { return }
+        if !isWhole, hasLostLog(open) { throw Self.lostLog }
+        guard open.hasVanished(path) else {
+            // SQLite would apply an outdated copy of the log to the newer database.
+            if open.hasVanished(log) { HostFile.remove(log) }
+            return
+        }
+        if exists { _ = setAside(as: .givenUp) }
 
         // This may be the last copy of the jobs, so keep it for a salvage.
         guard isWhole, (try? writeBack(database)) != nil else { throw .missing }

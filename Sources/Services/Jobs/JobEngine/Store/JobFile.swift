@@ -95,7 +95,7 @@ package struct JobFile: Sendable {
 
     /// Returns the new name.
     func setAside(as reason: Aside) -> String {
-        let other = path(reason, count(reason) + 1)
+        let other = path(reason, highestNumber(reason) + 1)
         HostFile.rename(path, to: other)
         HostFile.rename(log, to: other + "-wal")
         HostFile.rename(ring, to: JobFile(path: other).ring)
@@ -115,14 +115,17 @@ package struct JobFile: Sendable {
     }
 
     private func last(_ reason: Aside) -> String? {
-        let count = count(reason)
-        return count == 0 ? nil : path(reason, count)
+        let number = highestNumber(reason)
+        return number == 0 ? nil : path(reason, number)
     }
 
-    private func count(_ reason: Aside) -> Int {
-        var count = 0
-        while HostFile.status(of: path(reason, count + 1)) != nil { count += 1 }
-        return count
+    /// An operator may have removed earlier files.
+    private func highestNumber(_ reason: Aside) -> Int {
+        let prefix = HostFile.name(of: path(reason, 1)) + "-"
+        let names = HostFile.entries(of: HostFile.folder(of: path)).map(\.name).filter { $0.hasPrefix(prefix) }
+        var number = names.compactMap { UInt16($0.dropFirst(prefix.count)).map(Int.init) }.max() ?? 0
+        while HostFile.status(of: path(reason, number + 1)) != nil { number += 1 }
+        return number
     }
 
     private func path(_ reason: Aside, _ number: Int) -> String {

@@ -53,7 +53,12 @@ package struct JobOpening: Sendable {
 
     /// A restored file of another log is left over from a restore that was cut short.
     private func takeRestored(_ file: JobFile) throws(JobStoreFault) {
-        guard (try? JobLogState(in: try Database(file.restored.path)))?.log == log else { return }
+        do throws(DatabaseFault) {
+            guard try JobLogState(in: try Database(file.restored.path)).log == log else { return }
+        } catch {
+            // Going on would found an empty log in place of the restored one.
+            throw .file(path: file.restored.path, reason: "\(error)")
+        }
         if file.exists {
             _ = retire(file, wasUsed: (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true)
         }

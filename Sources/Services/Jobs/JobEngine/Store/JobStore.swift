@@ -21,6 +21,7 @@ package final class JobStore {
         case rewound(by: UInt64)
         /// A member found this copy's snapshot damaged.
         case snapshotRejected
+        case snapshotInstalled
         /// Writes fall back to commits for a while, which are as safe but slower.
         case ringFailed(reason: String)
         /// One of the open files was deleted. Close the store, and open it again.
@@ -285,6 +286,7 @@ extension JobStore {
         replica.raft.snapshotEnded(for: transfer.member, at: receipt == .installed ? transfer.last : nil, at: now)
         thawIfUnread()
         if receipt == .damaged { loop.atEndOfTurn { [tell] in tell(.snapshotRejected) } }
+        if receipt == .installed { loop.atEndOfTurn { [tell] in tell(.snapshotInstalled) } }
     }
 }
 

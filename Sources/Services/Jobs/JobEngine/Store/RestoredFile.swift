@@ -9,6 +9,7 @@ package final class RestoredFile: @unchecked Sendable {
 
     private let file: JobFile
     private let partition: JobPartitionID
+    private let partitionCount: Int
     private var draft: DraftFile?
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
     package private(set) var groupKeys: Int?
@@ -16,8 +17,11 @@ package final class RestoredFile: @unchecked Sendable {
     package private(set) var version = 0
     /// The damaged contents that `finish` has left out.
     package private(set) var losses = JobDamage()
+    /// Present if the file had a broken index or an unreadable row, so that `finish` had to copy the rest.
+    package private(set) var rebuilt: JobSalvage?
 
-    package init(of file: JobFile, _ partition: JobPartitionID) {
+    package init(_ file: JobFile, _ partition: JobPartitionID, of partitionCount: Int) {
+        self.partitionCount = partitionCount
         self.file = file.restored
         self.partition = partition
     }
@@ -41,10 +45,9 @@ package final class RestoredFile: @unchecked Sendable {
     package func finish(log: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
         try JobStoreFault.catching {
             try draft?.commit()
-            let database = try Database(file.path)
-            try JobSchema.migrate(database, partition)
-            losses = try JobDamage(in: database)
+            try findLosses()
 
+            let database = try Database(file.path)
             try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
             try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
             try losses.remove(from: database)
@@ -59,7 +62,21 @@ package final class RestoredFile: @unchecked Sendable {
         }
     }
 
+    private func findLosses() throws(JobStoreFault) {
+        do throws(JobStoreFault) {
+            losses = try JobStoreFault.catching {
+                try JobDamage(in: try JobDatabase(try Database(file.path), partition).database)
+            }
+        } catch {
+            guard error.isDamage else { throw error }
+            let salvage = try JobSalvage(rebuilding: file, partition, of: partitionCount)
+            losses = salvage.damage
+            rebuilt = salvage
+        }
+    }
+
     package func discard() {
+        rebuilt = nil
         draft = nil
         groupKeys = nil
         version = 0

@@ -23,9 +23,17 @@ package final class JobBackup: BackupSource {
     package init(_ node: NodeContext) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()
         left = JobService.of(node).partitions[...]
+        if let restoreRefusal { throw restoreRefusal }
+    }
+
+    /// The cluster is known to be empty, and its backup must not replace a real one.
+    private var restoreRefusal: Problem? {
+        guard parts.held.isFenced || parts.held.isRestoring else { return nil }
+        return Problem(.conflict, "A restore is under way, or awaited (jobs.awaitRestore). Make the backup afterwards.")
     }
 
     package func next(completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
+        if let restoreRefusal { return completion(.failure(restoreRefusal)) }
         guard let partition = left.first else { return completion(.success(nil)) }
         if offset == 0 { transfer = random.next() }
         let query = JobQuery.filePart(transfer: transfer, offset: offset)
@@ -58,6 +66,8 @@ package final class JobBackup: BackupSource {
             case .answer(.refused(.notFound)), .answer(.refused(.busy)), .late, .full:
                 loop.monotonicNow < since + Self.patience
                     ? nil : Problem(.deadline, "A job partition keeps changing its leader, or is being copied.")
+            case .answer(.refused(.storageFull)):
+                Problem(.storageFull, "A node's disk is full, and a backup needs a little room there: free some first.")
             default: Problem(reply) ?? Problem(.internalError, "A node gave an unexpected answer.")
             }
         if let problem { return completion(.failure(problem)) }

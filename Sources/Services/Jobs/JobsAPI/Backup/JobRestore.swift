@@ -26,7 +26,8 @@ package final class JobRestore: RestoreSink {
     package init(_ node: NodeContext, pausesQueues: Bool) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()
         self.pausesQueues = pausesQueues
-        files = parts.held.all.compactMap { partition in partition.file.map { RestoredFile(of: $0, partition.id) } }
+        let all = parts.held.all
+        files = all.compactMap { partition in partition.file.map { RestoredFile($0, partition.id, of: all.count) } }
     }
 
     private var held: HeldPartitions { parts.held }
@@ -78,11 +79,21 @@ package final class JobRestore: RestoreSink {
         json.member("jobs", jobs.values.reduce(0, +))
         json.member("groupKeys", groupKeys.values.reduce(0, +))
         let losses = files.reduce(into: JobDamage()) { $0.add($1.losses) }
-        guard !losses.isEmpty else { return }
+        let rebuilt = files.compactMap(\.rebuilt)
+        var warnings = rebuilt.map { "job partition \($0.partition.rawValue) was damaged, and has been rebuilt" }
+        warnings += rebuilt.flatMap(\.notes)
+        if !losses.finished.isEmpty, !losses.isSerious { warnings.append("the backup has lost \(losses)") }
+        if jobs.values.reduce(0, +) + groupKeys.values.reduce(0, +) == 0 {
+            warnings.append("the backup has no jobs and no durable keys. If you expected some, try an older one")
+        }
+        if !warnings.isEmpty { json.array("warnings") { json in for warning in warnings { json.string(warning) } } }
+
+        let details = (losses.isSerious ? [losses.description] : []) + rebuilt.flatMap(\.omissions)
+        guard !details.isEmpty else { return }
         json.object("losses") { json in
-            json.member("jobs", losses.payloads.count + losses.steps.count)
+            json.member("jobs", losses.payloads.count + losses.steps.count + rebuilt.reduce(0) { $0 + $1.goneCount })
             json.array("databases") { json in for number in losses.databases.sorted() { json.integer(Int(number)) } }
-            json.member("detail", losses.description)
+            json.member("detail", details.joined(separator: ", "))
         }
     }
 

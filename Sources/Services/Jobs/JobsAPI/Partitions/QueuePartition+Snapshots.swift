@@ -51,7 +51,11 @@ extension QueuePartition {
             Result { () throws(JobStoreFault) in try snapshot.append(part) }
         } completion: { [self] result in
             if case .failure(let fault) = result {
-                if !fault.isDamage { complain(fault) }
+                if fault.isDamage {
+                    log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(fault)"])
+                } else {
+                    complain(fault)
+                }
                 discardDownload()
                 return answer(fault.isDamage ? .damaged : .declined)
             }

@@ -54,6 +54,7 @@ actor QueuePartition: LoopActor {
     private static let retryTimeMax: UInt64 = 5_000
     /// A file that failed counts as healthy again after a successful write, or after staying open this long.
     private static let probation: UInt64 = 5_000
+    private static let rejection = "another node found this copy damaged"
 
     init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
         self.id = id
@@ -282,7 +283,9 @@ extension QueuePartition {
             case .changed: host.reviewSoon()
             case .fault: suspect("two nodes lead this partition at once, as if a data directory had been copied")
             case .rewound(let lead): host.noteRewind(by: lead)
-            case .snapshotRejected: suspect("another node found this copy damaged")
+            case .snapshotRejected:
+                suspect(Self.rejection, first: "if that node's log names only finished jobs, purge them. Otherwise ")
+            case .snapshotInstalled: if trouble?.reason == Self.rejection { isSuspect = false }
             case .ringFailed(let reason):
                 log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
             case .vanished(let path):
@@ -333,10 +336,10 @@ extension QueuePartition {
         if !isKnown { log(.error, "jobs can't be kept", ["reason": "\(reason)", "remedy": "\(remedy)"]) }
     }
 
-    private func suspect(_ reason: String) {
+    private func suspect(_ reason: String, first advice: String = "") {
         guard !isSuspect else { return }
         isSuspect = true
-        complain(reason, "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
+        complain(reason, advice + "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
     }
 
     private func noteHealth(of store: JobStore) {

@@ -37,7 +37,7 @@ struct PushCall: Sendable {
         request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
-        request.timeout = Int(order.timeout)
+        request.timeout = Int(min(order.timeout, JobRanges.lease.upperBound))
         request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
         // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.cutsLongBody = true

@@ -1,0 +1,173 @@
+import Cluster
+import Reactor
+
+// Copies the tables, leaves out the rows that cannot be decoded, and makes the rest agree.
+extension JobSalvage {
+    mutating func rebuild(_ copy: JobDatabase, from old: Database) throws(DatabaseFault) {
+        let new = copy.database
+        try new.execute("BEGIN IMMEDIATE")
+        try copyTables(from: old, to: copy.machine)
+        let isRulesTablePartial = partialTables.contains("rules")
+        try addRescueQueues(to: new)
+        let unreadable = try UnreadableRows(in: new)
+        partialTables.formUnion(unreadable.tables)
+        let copied = try Self.number("count(*) FROM jobs", in: new)
+        try remove(unreadable, from: copy.machine)
+        if copy.machine.automation != nil {
+            try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
+            try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
+        }
+
+        let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
+        let counted = max(copied, try Self.number("min(total(\(states)), 1e12) FROM queues", in: new))
+        try new.execute(Self.repairs)
+        try Self.repairSteps(of: copy.machine)
+        damage = try JobDamage(in: new)
+        try damage.remove(from: new)
+        jobs = try Self.number("count(*) FROM bodies WHERE NOT (\(JobTables.isLost))", in: new)
+        lost = counted - jobs
+        goneCount = try counted - Self.number("count(*) FROM jobs", in: new)
+
+        // No Raft group has this log id, so the file can only found a new log.
+        copy.log.state.log = 0
+        try copy.log.save()
+        try new.execute("COMMIT")
+    }
+
+    private static func number(_ select: String, in database: Database) throws(DatabaseFault) -> Int {
+        try database.prepare("SELECT " + select).first { $0.int(0) } ?? 0
+    }
+
+    /// Upgrades before it copies, so that steps keep their checksums.
+    private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
+        var tables = ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
+        if try JobSchema.isRaised(old) {
+            try machine.raise()
+            tables += ["rules", "plans", "suspension", "schedules"]
+        }
+        if try JobSchema.hasGroups(old) {
+            try JobSchema.addGroups(machine.database)
+            tables += ["groups", "chunks"]
+        }
+        if try JobSchema.hasSteps(old) {
+            _ = try machine.stepsForWriting()
+            tables.append("steps")
+        }
+        if try JobSchema.areStepsRaised(old) { try machine.raiseSteps() }
+        if try JobSchema.hasStrictTurns(old) { try machine.raiseTurns() }
+
+        let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
+        for table in tables
+        where try !SalvagedRows.copy(table, key: keys[table] ?? "rowid", from: old, to: machine.database) {
+            partialTables.insert(table)
+        }
+    }
+
+    /// Workers find a queue by the hash of its name, so a new name must lead to this partition.
+    private mutating func addRescueQueues(to new: Database) throws(DatabaseFault) {
+        try new.execute("DELETE FROM queues WHERE id NOT BETWEEN 0 AND \(Int32.max)")
+        let taken = Set(try new.prepare("SELECT name FROM queues").all { $0.text(0) })
+        let select = try new.prepare(
+            """
+            SELECT DISTINCT queue FROM jobs WHERE typeof(queue) = 'integer' AND queue BETWEEN 0 AND \(Int32.max)
+                AND queue NOT IN (SELECT id FROM queues) ORDER BY queue
+            """)
+        var number = 0
+        for id in try select.all({ $0.int(0) }) {
+            var name: String
+            repeat {
+                number += 1
+                name = "salvaged-\(number)"
+            } while taken.contains(name) || JobPartitionID(of: name, count: partitionCount) != partition
+            try new.prepare("INSERT INTO queues (id, name) VALUES (?, ?)").bind(id).bind(name).run()
+            rescueQueues.append(name)
+        }
+    }
+
+    private mutating func remove(_ rows: UnreadableRows, from machine: JobMachine) throws(DatabaseFault) {
+        let new = machine.database
+        try new.execute("DELETE FROM meta WHERE id != 1")
+        if rows.hasMeta { try new.execute("UPDATE meta SET entry = 0, time = 0") }
+        for queue in rows.queues {
+            let reset =
+                "INSERT OR REPLACE INTO queues (id, name, paused) SELECT id, name, paused FROM queues WHERE id = ?"
+            try new.prepare(reset).bind(queue.rawValue).run()
+        }
+        for id in rows.jobs { try machine.tables.delete(id) }
+        for queue in rows.rules { try new.prepare("DELETE FROM rules WHERE id = ?").bind(queue.rawValue).run() }
+        for number in rows.schedules { try machine.automation?.schedules.delete(number) }
+        if try machine.keys.deleteUnreadableAnswers(in: new) { partialTables.insert("keys") }
+    }
+
+    /// A queue without its rules would ignore its limits and its order.
+    ///
+    /// - Parameter lost: the queues whose rules were left out, or nil if they may be any that have none now.
+    private mutating func pauseQueues(_ lost: [QueueID]?, in new: Database) throws(DatabaseFault) {
+        let select = try new.prepare("SELECT id, name FROM queues WHERE id NOT IN (SELECT id FROM rules) ORDER BY id")
+        for (id, name) in try select.all({ ($0.int(0), $0.text(1)) })
+        where lost?.contains(QueueID(rawValue: id)) ?? true {
+            try new.prepare("UPDATE queues SET paused = 1 WHERE id = ?").bind(id).run()
+            pausedQueues.append(name)
+        }
+    }
+
+    /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
+    private static func repairSteps(of machine: JobMachine) throws(DatabaseFault) {
+        guard let steps = machine.steps else { return }
+        try machine.database.execute(
+            """
+            DELETE FROM steps WHERE job NOT IN (SELECT id FROM jobs) OR state NOT BETWEEN 0 AND 3
+                OR number NOT BETWEEN 0 AND \(StoredNumber.counts.upperBound / 2);
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(number), 0) FROM steps));
+            """)
+        // `JobDamage` judges only steps that have checksums.
+        guard !steps.isRaised else { return }
+        for id in try steps.damagedJobs() { try machine.tables.markPayloadLost(of: id) }
+    }
+
+    /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.
+    private static func repairPlans(without lost: [JobID], in new: Database, _ tables: JobTables) throws(DatabaseFault)
+    {
+        try new.execute(
+            """
+            DELETE FROM plans WHERE id NOT IN (SELECT id FROM jobs);
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(CAST(revision AS INTEGER)), 0) FROM schedules));
+            """)
+        guard let automation = try AutomationTables(new) else { return }
+        for id in lost {
+            guard var job = try tables.job(id) else { continue }
+            try automation.deletePlan(of: id)
+            job.extras.subtract([.plan, .limit])
+            if job.state == .held {
+                job.state = .ready
+                job.rank = JobRank.ready(job.head.priority, at: job.rank)
+            }
+            try tables.update(job)
+        }
+
+        let limited = try new.prepare("SELECT id FROM jobs WHERE extras & ? ORDER BY id")
+        for id in try limited.bind(Int(JobRow.Extras.limit.rawValue)).all({ JobID(rawValue: $0.uint(0)) }) {
+            guard let job = try tables.job(id), let limit = try automation.plan(of: job)?.limit else { continue }
+            try automation.keys.add(job, limit)
+        }
+        try automation.keys.reset(in: new)
+    }
+
+    private static var repairs: String {
+        let counts = JobState.allCases.map {
+            "\($0) = (SELECT count(*) FROM jobs WHERE queue = queues.id AND state = \($0.rawValue))"
+        }
+        return """
+            UPDATE queues SET \(counts.joined(separator: ", ")), settled_bytes = (
+                SELECT total(size) FROM jobs WHERE queue = queues.id
+                AND state IN (\(JobState.completed.rawValue), \(JobState.cancelled.rawValue)));
+            UPDATE meta SET entry = max(entry, (SELECT ifnull(max(CAST(token AS INTEGER)), 0) FROM jobs)),
+                last_job = max(last_job, (SELECT ifnull(max(id), 0) FROM jobs));
+            DELETE FROM bodies WHERE id NOT IN (SELECT id FROM jobs);
+            DELETE FROM notes WHERE id NOT IN (SELECT id FROM jobs);
+            DELETE FROM attempts WHERE job NOT IN (SELECT id FROM jobs);
+            DELETE FROM tags WHERE job NOT IN (SELECT id FROM jobs);
+            DELETE FROM keys WHERE until IS NULL AND job NOT IN (SELECT id FROM jobs);
+            """
+    }
+}
