@@ -73,4 +73,19 @@ struct DurableTablesTests {
         try jobs.machine.database.execute("UPDATE chunks SET bytes = x'02'")
         #expect(throws: DatabaseFault.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
     }
+
+    @Test(arguments: [
+        "UPDATE chunks SET id = id + (1 << 30) WHERE id & 255 = 3",
+        "UPDATE chunks SET id = id - (1 << 52) WHERE id & 255 = 1",
+        "UPDATE groups SET last = 2", "UPDATE groups SET start = 2, sealed = 2", "UPDATE groups SET sealed = 4",
+    ])
+    func aLogThatWouldLoadInPartIsDamage(harm: String) throws {
+        let epoch = try claim()
+        for number: UInt64 in 1...3 { try call(append(epoch, number, tail: [1], seals: number == 1 ? 1 : nil)) }
+        try jobs.machine.database.execute(harm)
+        let tables = try #require(try DurableTables(jobs.machine.database))
+        #expect(try tables.damagedGroups() == [8])
+        let page = DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 1))
+        #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
+    }
 }

@@ -109,6 +109,26 @@ final class JobDiskWorkerTests {
         #expect(try copyWithoutLog().status().isUsed)
     }
 
+    @Test func aFullDiskRefusesABackupAndTheFileStaysOpen() {
+        enqueue()
+        DiskFaults.during(DiskFaults(folder: folder, isFull: true)) { work(.readForBackup(ticket: 1, offset: 0)) }
+        work(.readForBackup(ticket: 2, offset: 0))
+        let answers = reports.compactMap { if case .answer(_, let answer) = $0 { answer } else { nil } }
+        #expect(answers.map { $0 == .refused(.storageFull) } == [true, false])
+    }
+
+    @Test func anUnreadableRestoredFileFoundsNoEmptyLog() throws {
+        try HostFile.replace(file.restored.path, with: Array(repeating: 1, count: 4_096))
+        #expect(throws: JobStoreFault.self) { try open(.found) }
+        #expect(file.damaged == nil)
+    }
+
+    @Test func theNewestDamagedFileHasTheHighestNumber() throws {
+        try HostFile.replace(file.path + ".damaged-3", with: [])
+        #expect(file.setAside(as: .damaged) == file.path + ".damaged-4")
+        #expect(file.damaged == file.path + ".damaged-4")
+    }
+
     // MARK: Files that vanish
 
     private var vanished: [String] { reports.compactMap { if case .vanished(let path) = $0 { path } else { nil } } }
@@ -124,6 +144,20 @@ final class JobDiskWorkerTests {
         work(.close(isDiverged: false))
         try open()
         #expect(storage?.status.isUsed == true && file.damaged == nil)
+    }
+
+    @Test(arguments: [["-wal"], ["", "-wal"]]) func anOlderCopyInAFilesPlaceLosesNoJob(endings: [String]) throws {
+        enqueue()
+        for path in endings.map({ file.path + $0 }) {
+            try HostFile.replace(path, with: try HostFile.contents(of: path, bytesMax: 1 << 20))
+        }
+        enqueue()
+        tidy()
+        #expect(vanished == [file.path + endings[0]])
+
+        work(.close(isDiverged: false))
+        if endings.count == 2 { _ = try JobSalvage(file, TestJobStore.partition, of: 16) }
+        #expect(try JobMachine(try Database(file.path), TestJobStore.partition).queues.rows[0][.ready] == 2)
     }
 
     @Test func aDatabaseThatVanishesIsKeptForASalvage() throws {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import JobEngine
 
-/// A machine with the tables of version 3, in memory. Time passes as a leader would let it: a tick comes only when the
+/// A machine with the tables of version 3. Time passes as a leader would let it: a tick comes only when the
 /// tables say that one is due, so a wake-up that they miss shows as a stall.
 final class RaisedMachine {
     let machine: JobMachine
@@ -14,8 +14,9 @@ final class RaisedMachine {
     /// The wake-ups of each transaction, in order.
     var wakeUps: [[ReadyJobs]] = []
 
-    init() throws {
-        machine = try JobMachine(try Database(nil), JobPartitionID(rawValue: 0))
+    init(_ path: String? = nil) throws {
+        machine = try JobMachine(try Database(path), JobPartitionID(rawValue: 0))
+        time = max(time, machine.time)
         try transact { try machine.raise() }
     }
 

@@ -36,6 +36,13 @@ struct ChannelGrantTests {
         }
     }
 
+    @Test func twoTokensOfOneNameEachVerifyTheirOwnGrants() {
+        let texts: [[UInt8]] = [[7], [8]]
+        let both = TokenTable(
+            texts.map { TokenEntry(name: "shop", digest: SHA256Digest(of: $0.span), roles: [.read], keys: nil) })
+        #expect([7, 8, 9].map { holds(text(by: table($0), [old]), both, [old]) } == [true, true, false])
+    }
+
     @Test func aGrantWithoutATokenHoldsOnlyWithoutATokensFile() {
         #expect([nil, table()].map { holds(text(by: nil, []), $0, []) } == [true, false])
     }

@@ -1,0 +1,38 @@
+import RedisCommands
+import Testing
+
+@testable import RedisAPI
+
+struct BatchRunTests {
+    /// Runs up to 100 commands with replies of this size, and returns the durations of those that are answered.
+    private func answered(isChange: Bool, areReads: Bool, bytes: Int) throws -> [UInt32?] {
+        var run = BatchRun(isChange: isChange)
+        for number: UInt64 in 1...100 {
+            let reply = Reply.bytes(Array(repeating: 1, count: bytes))
+            guard run.add(reply, isRead: areReads, nanoseconds: number * 1_000) else { break }
+        }
+        let outcome = try ReplyCodec.decode(ReplyCodec.encode(run.outcome))
+        return try #require(BatchRun.replies(in: outcome, areTimed: true)).map(\.microseconds)
+    }
+
+    @Test(arguments: [true, false]) func aPartEndsAfter256KiBOfReplies(isChange: Bool) throws {
+        #expect(try answered(isChange: isChange, areReads: !isChange, bytes: 100_000) == [1, 2, 3])
+    }
+
+    @Test func aReadThatWouldSwellAReceiptIsDiscardedUnlessItComesFirst() throws {
+        #expect(try answered(isChange: true, areReads: true, bytes: 6_000) == [1, 2])
+        #expect(try answered(isChange: true, areReads: true, bytes: 20_000) == [1])
+    }
+
+    @Test func anOutcomeWithoutAllItsDurationsIsMalformed() {
+        for outcome in [Reply.ok, .array([]), .array([.ok]), .array([.ok, .bytes([0, 0, 0])])] {
+            #expect(BatchRun.replies(in: outcome, areTimed: true) == nil)
+        }
+    }
+
+    @Test func allBatchesOfATurnShare100Milliseconds() {
+        var time = BatchTime()
+        let hasTime = [1, 1, 1, 1, 2].map { time.spend(40_000_000, in: $0) }
+        #expect(hasTime == [true, true, false, false, true])
+    }
+}
