@@ -177,42 +177,11 @@ struct JSONScanner: ~Escapable {
         return unit
     }
 
-    /// Scans non-ASCII scalars, checking them against the table of well-formed sequences (Unicode, table 3-7; RFC 3629
-    /// §4).
+    /// Scans non-ASCII scalars, which must be well formed.
     private mutating func multibyteScalars() throws(JSONStop) {
         while let first = peek, first >= 0x80 {
-            let length: Int
-            let second: ClosedRange<UInt8>
-            switch first {
-            case 0xC2...0xDF:
-                length = 2
-                second = 0x80...0xBF
-            case 0xE0:
-                length = 3
-                second = 0xA0...0xBF
-            case 0xED:
-                length = 3
-                second = 0x80...0x9F
-            case 0xE1...0xEF:
-                length = 3
-                second = 0x80...0xBF
-            case 0xF0:
-                length = 4
-                second = 0x90...0xBF
-            case 0xF1...0xF3:
-                length = 4
-                second = 0x80...0xBF
-            case 0xF4:
-                length = 4
-                second = 0x80...0x8F
-            default: throw JSONStop(reason: .invalidUTF8, offset: at)
-            }
-            guard at + length <= source.count, second.contains(source[at + 1]) else {
-                throw JSONStop(reason: .invalidUTF8, offset: at)
-            }
-            for index in 2..<max(length, 2) where source[at + index] & 0xC0 != 0x80 {
-                throw JSONStop(reason: .invalidUTF8, offset: at)
-            }
+            let length = UTF8Sequence.length(in: source, at: at)
+            guard length > 0 else { throw JSONStop(reason: .invalidUTF8, offset: at) }
             at += length
         }
     }
