@@ -66,27 +66,9 @@ static const uint8_t *push_list(lua_State *lua, const uint8_t *at, uint32_t coun
     return at;
 }
 
-// `{map = {…}}` or `{set = {…}}`.
-static const uint8_t *push_keyed(lua_State *lua, const uint8_t *at, uint32_t count, int is_map) {
-    lua_createtable(lua, 0, 1);
-    lua_newtable(lua);
-    while (count-- > 0) {
-        at = push_value(lua, at);
-        if (is_map) {
-            at = push_value(lua, at);
-        } else {
-            lua_pushboolean(lua, 1);
-        }
-        lua_rawset(lua, -3);
-    }
-    lua_setfield(lua, -2, is_map ? "map" : "set");
-    return at;
-}
-
 const uint8_t *push_value(lua_State *lua, const uint8_t *at) {
     luaL_checkstack(lua, 4, "too many arrays in arrays");
     int64_t integer;
-    double number;
     uint8_t tag = *at++;
     switch (tag) {
     case TRIBE_LUA_NULL:
@@ -100,12 +82,6 @@ const uint8_t *push_value(lua_State *lua, const uint8_t *at) {
         memcpy(&integer, at, 8);
         lua_pushnumber(lua, (lua_Number)integer);
         return at + 8;
-    case TRIBE_LUA_DOUBLE:
-        memcpy(&number, at, 8);
-        lua_createtable(lua, 0, 1);
-        lua_pushnumber(lua, number);
-        lua_setfield(lua, -2, "double");
-        return at + 8;
     }
     uint32_t count = read_count(at);
     at += 4;
@@ -118,8 +94,8 @@ const uint8_t *push_value(lua_State *lua, const uint8_t *at) {
         lua_pushboolean(lua, 1);
         lua_setfield(lua, -2, "ignore_error_stats_update");
         return at + count;
-    case TRIBE_LUA_ARRAY: return push_list(lua, at, count);
-    default: return push_keyed(lua, at, count, tag == TRIBE_LUA_MAP);
+    // The only other tag that `LuaAnswer` writes is TRIBE_LUA_ARRAY.
+    default: return push_list(lua, at, count);
     }
 }
 
