@@ -91,11 +91,11 @@ package final class HTTPServer: Sendable {
         let first = group.loops[0]
         let servers = loopServers
         announceDrain()
-        let pending = DrainCount(count: servers.count, completion: completion)
+        let pending = Collected<Int>(from: servers.count) { completion($0.reduce(0, +)) }
         for server in servers {
             server.loop.execute {
                 server.drain { cut in
-                    first.execute { pending.arrive(cut: cut) }
+                    first.execute { pending.add([cut]) }
                 }
             }
         }
@@ -109,24 +109,4 @@ final class DrainFlag: Sendable {
     var isSet: Bool { flag.load(ordering: .relaxed) }
 
     func set() { flag.store(true, ordering: .relaxed) }
-}
-
-/// Waits for the drain of every loop; used on the first loop.
-private final class DrainCount: @unchecked Sendable {
-    // Only the first loop touches it.
-
-    private var missing: Int
-    private var cut = 0
-    private let completion: @Sendable (Int) -> Void
-
-    init(count: Int, completion: @escaping @Sendable (Int) -> Void) {
-        missing = count
-        self.completion = completion
-    }
-
-    func arrive(cut: Int) {
-        self.cut += cut
-        missing -= 1
-        if missing == 0 { completion(self.cut) }
-    }
 }

@@ -1,5 +1,3 @@
-import Reactor
-
 /// Collects the answers of a given number of loops or nodes. Used on one loop.
 package final class Collected<Element: Sendable>: @unchecked Sendable {
     // Only the loop that waits touches it.
