@@ -37,7 +37,7 @@ package enum PercentCoding {
 
     /// Decodes the `%XX` escape at `index`.
     private static func escaped(_ raw: Span<UInt8>, at index: Int) -> UInt8? {
-        guard raw.count - index > 2, let high = digit(raw[index + 1]), let low = digit(raw[index + 2]) else {
+        guard raw.count - index > 2, let high = raw[index + 1].hexValue, let low = raw[index + 2].hexValue else {
             return nil
         }
         return high << 4 | low
@@ -56,15 +56,6 @@ package enum PercentCoding {
             }
         }
         return String(decoding: text, as: UTF8.self)
-    }
-
-    private static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-        case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-        default: nil
-        }
     }
 }
 

@@ -170,8 +170,8 @@ struct JSONScanner: ~Escapable {
         var unit: UInt32 = 0
         for _ in 0..<4 {
             guard let byte = peek else { throw JSONStop(reason: .endInString, offset: at) }
-            guard let digit = hexadecimalDigit(byte) else { throw JSONStop(reason: .expectedHexDigit, offset: at) }
-            unit = unit << 4 | digit
+            guard let digit = byte.hexValue else { throw JSONStop(reason: .expectedHexDigit, offset: at) }
+            unit = unit << 4 | UInt32(digit)
             at += 1
         }
         return unit
@@ -184,16 +184,6 @@ struct JSONScanner: ~Escapable {
             guard length > 0 else { throw JSONStop(reason: .invalidUTF8, offset: at) }
             at += length
         }
-    }
-}
-
-/// The value of a hexadecimal digit; nil for another byte.
-func hexadecimalDigit(_ byte: UInt8) -> UInt32? {
-    switch byte {
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): UInt32(byte - UInt8(ascii: "0"))
-    case UInt8(ascii: "a")...UInt8(ascii: "f"): UInt32(byte - UInt8(ascii: "a") + 10)
-    case UInt8(ascii: "A")...UInt8(ascii: "F"): UInt32(byte - UInt8(ascii: "A") + 10)
-    default: nil
     }
 }
 

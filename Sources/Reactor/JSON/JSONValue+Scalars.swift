@@ -191,7 +191,7 @@ struct JSONUnescaper: ~Escapable {
     private mutating func unit() -> UInt32 {
         var unit: UInt32 = 0
         for index in at..<at + 4 {
-            unit = unit << 4 | (hexadecimalDigit(content[index]) ?? 0)
+            unit = unit << 4 | UInt32(content[index].hexValue ?? 0)
         }
         at += 4
         return unit
