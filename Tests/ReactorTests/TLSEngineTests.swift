@@ -179,8 +179,6 @@ extension TLSEngineTests {
         pair.exchange()
         #expect(pair.server.engine.state == .ended)
         #expect(pair.server.text == "last")
-        pair.server.engine.receiveEnd()
-        #expect(pair.server.engine.state == .ended)
         pair.server.send("answer")
         pair.exchange()
         #expect(pair.client.text == "answer")
@@ -194,16 +192,6 @@ extension TLSEngineTests {
         #expect(pair.server.engine.state == .ended)
         pair.server.take([4])
         #expect(pair.server.received.isEmpty)
-    }
-
-    @Test func anEndWithoutCloseNotifyIsATruncation() {
-        let pair = makePair()
-        pair.server.engine.receiveEnd()
-        #expect(pair.server.engine.state == .failed(.truncated))
-        let established = makePair()
-        established.exchange()
-        established.server.engine.receiveEnd()
-        #expect(established.server.engine.state == .failed(.truncated))
     }
 
     @Test func aRecordThatWasAlteredEndsTheConnection() {

@@ -17,7 +17,7 @@ import Testing
         let pair = try makePair(client: [Self.old], server: [Self.old])
         pair.exchange(piece: piece)
         #expect(pair.states == [.established, .established])
-        #expect(pair.server.engine.peerName == "n1")
+        #expect(pair.server.engine.peerProof?.name == "n1")
         #expect(pair.server.engine.version == "TLSv1.3")
         pair.client.send("HELLO")
         pair.server.send("HELLO too")
@@ -38,7 +38,7 @@ import Testing
         pair.client.send("anything")
         pair.exchange()
         #expect(pair.server.received.isEmpty)
-        #expect(pair.server.engine.peerName == nil)
+        #expect(pair.server.engine.peerProof?.name == nil)
     }
 
     /// Client's secrets, server's secrets, and whether the first and the second of the client's is accepted.

@@ -110,9 +110,6 @@ extension TLSEngine {
         return TLSApplicationProtocol(rawValue: String(decoding: Array(span: name), as: UTF8.self))
     }
 
-    /// The name that the peer offered with a secret. Nil during the handshake.
-    package var peerName: String? { state == .handshaking ? nil : claimedName }
-
     /// The peer's proven identity. Nil during the handshake and after a failure.
     package var peerProof: TLSPeerProof? {
         switch state {
@@ -142,14 +139,6 @@ extension TLSEngine {
                 guard count > 0 else { break }
                 deliver(unsafe Span(_unsafeElements: scratch.plaintext).extracting(first: count))
             }
-        }
-    }
-
-    /// Reports that the underlying stream has ended.
-    package func receiveEnd() {
-        switch state {
-        case .handshaking, .established: state = .failed(.truncated)
-        case .ended, .failed: break
         }
     }
 

@@ -11,8 +11,6 @@ package enum TLSFault: Error, Equatable, CustomStringConvertible {
     case secret(reason: String)
     /// Negotiation failed, or the input is not valid TLS. Carries OpenSSL's message.
     case connection(reason: String)
-    /// The stream ended without close_notify, so bytes may be missing.
-    case truncated
 
     package var description: String {
         switch self {
@@ -20,7 +18,6 @@ package enum TLSFault: Error, Equatable, CustomStringConvertible {
         case .mismatch(let certificate, let key):
             "the key in \(key) is not the key of the certificate in \(certificate)"
         case .secret(let reason), .connection(let reason): reason
-        case .truncated: "the stream ended without close_notify"
         }
     }
 }
