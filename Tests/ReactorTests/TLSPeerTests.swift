@@ -1,6 +1,7 @@
-import Reactor
 import TestSupport
 import Testing
+
+@testable import Reactor
 
 /// Links between nodes: pre-shared secrets in place of certificates.
 @Suite struct TLSPeerTests {
@@ -11,6 +12,15 @@ import Testing
         TLSPair(
             client: TLSEngine(.peer(.client, try TLSSecrets(name: "n1", secrets: client)), secret: secret),
             server: TLSEngine(.peer(.server, try TLSSecrets(name: "n2", secrets: server))))
+    }
+
+    /// Older peers derive the same.
+    @Test func theIdentityAndTheKeyOfASecretNeverChange() throws {
+        let offer = try TLSSecrets(name: "n1", secrets: [Self.old]).offer(place: 0)
+        let key = offer.key
+        let digits = String(decoding: Hex.encode(key.span), as: UTF8.self)
+        #expect(offer.identity == Array("n1/e861ca5fdd82ebf5".utf8))
+        #expect(digits == "a903913468ea4ec043133632406c3b5e528b0595af509c0afca0653533d0f9f8")
     }
 
     @Test(arguments: [1, 5, 100, Int.max]) func twoThatKnowASecretKnowEachOther(piece: Int) throws {

@@ -1,5 +1,3 @@
-import COpenSSL
-
 /// The secrets that nodes authenticate each other with (TLS 1.3 with external pre-shared keys, RFC 8446 §2.2).
 ///
 /// A peer offers an identity, `name/number`: its own name, and which of the secrets it means. The number is a digest of
@@ -79,14 +77,7 @@ package struct TLSSecrets: Sendable {
 
     /// HMAC-SHA-256.
     private static func digest(of text: String, with secret: [UInt8]) -> [UInt8] {
-        let count = 32
-        let bytes = Array(text.utf8)
-        return unsafe [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
-            let result = unsafe HMAC(
-                EVP_sha256(), secret, Int32(secret.count), bytes, bytes.count, buffer.baseAddress, nil)
-            precondition(unsafe result != nil, "HMAC: \(OpenSSLErrors.takeReason())")
-            written = count
-        }
+        SHA256Digest(of: text.utf8.span, keyedWith: secret).bytes
     }
 }
 
