@@ -128,10 +128,9 @@ struct RequestTableTests {
     @Test func aRequestThatIsTakenBackIsWithdrawn() {
         var pair = Pair()
         pair.ask(1)
+        pair.toServing.append(Frame(type: .cancel, stream: pair.toServing[0].stream))
         pair.exchange()
-        pair.note(pair.asking.cancel(1))
-        pair.exchange()
-        #expect(pair.answered == [1: .cancelled] && pair.withdrawn == [pair.asked[0].token])
+        #expect(pair.answered.isEmpty && pair.withdrawn == [pair.asked[0].token])
     }
 
     @Test func howManyAreUnderWayIsBounded() {
@@ -193,7 +192,8 @@ struct RequestTableTests {
                 let time = UInt64.random(in: 1...300, using: &random)
                 deadlines[token] = pair.now + time
                 pair.ask(token, in: time)
-            case 6: pair.note(pair.asking.cancel(UInt64.random(in: 0...token, using: &random)))
+            case 6:
+                if let sent = pair.toServing.last { pair.toServing.append(Frame(type: .cancel, stream: sent.stream)) }
             case 7:
                 if Int.random(in: 0..<10, using: &random) == 0 {
                     pair.toServing = []

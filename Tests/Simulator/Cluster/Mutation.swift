@@ -63,7 +63,7 @@ struct Mutation {
             echoes[connection] = nil
             echoOrder.removeAll { $0 == connection }
             return true
-        case .link, .start, .wake, .file, .settings, .rosterKept, .rosterNotKept, .lag, .ask, .answer, .cancel, .send,
+        case .link, .start, .wake, .file, .settings, .rosterKept, .rosterNotKept, .lag, .ask, .answer, .send,
             .versionRaised, .depart, .leave:
             return true
         }

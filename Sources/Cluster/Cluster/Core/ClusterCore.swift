@@ -168,7 +168,6 @@ package struct ClusterCore: Sendable {
         case .lag(let milliseconds): perform(membership.lagged(milliseconds, at: moment), at: moment)
         case .ask(let token, let peer, let payload, let deadline):
             ask(token, of: peer, payload, deadline: deadline, at: moment)
-        case .cancel(let token): perform(requests.cancel(token), at: moment)
         case .answer(let token, let payload):
             perform(requests.answer(token, payload: payload, at: moment), at: moment)
         case .send(let messages): send(messages, at: moment)

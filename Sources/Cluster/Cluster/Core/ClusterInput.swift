@@ -16,8 +16,6 @@ package enum ClusterInput: Sendable {
     case lag(milliseconds: UInt64)
     /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.
     case ask(UInt64, of: NodeID, payload: [UInt8], deadline: UInt64)
-    /// Stops waiting for the answer to `ask`.
-    case cancel(UInt64)
     /// The answer to `asked`, under the token that it came with.
     case answer(UInt64, payload: [UInt8])
     /// Sends messages to other nodes, in order. A message that cannot be sent comes back in `unsent` if its type says

@@ -9,8 +9,6 @@ package enum RequestOutcome: Hashable, Sendable {
     case noLink
     /// The request was not sent or not accepted, because too many are in flight or the peer reads too slowly.
     case refused
-    /// The caller cancelled the request.
-    case cancelled
 }
 
 /// Work that `RequestTable` gives its caller.

@@ -106,14 +106,6 @@ extension RequestTable {
         return [.send(Frame(type: .request, stream: stream.number, payload: writer.bytes), to: peer)]
     }
 
-    /// Cancels a request and tells the peer.
-    package mutating func cancel(_ token: UInt64) -> [RequestDirective] {
-        guard let stream = streams[token] else { return [] }
-        finish(stream, .cancelled)
-        outbox.append(.send(Frame(type: .cancel, stream: stream.number), to: stream.peer))
-        return takeOutbox()
-    }
-
     private mutating func nextStream(to peer: NodeID) -> Stream {
         while true {
             lastStream &+= 1
