@@ -84,9 +84,6 @@ import Testing
                 == inRange.sorted(by: less))
         let ours = all.filter { TableHarness.partition(of: $0) == partition }
         #expect(harness.table.entries(in: partition) == ours.count)
-        let inBucket = ours.filter { XXH3.hash($0.span, seed: TableHarness.seed) >> 56 == 9 }
-        #expect(!inBucket.isEmpty)
-        #expect(harness.keys(.bucket(partition, 9)).sorted(by: less) == inBucket.sorted(by: less))
     }
 
     @Test func expiredAndInvalidEntriesAreNotShown() throws {

@@ -80,7 +80,6 @@ extension CacheTable {
                 let record = arena.record(ref)
                 guard isShown(record, allowStale: allowStale, now: now, tags: tags) else { continue }
                 guard record.database == database else { continue }
-                guard scope.bucket == nil || keyHash(record) >> 56 == UInt64(scope.bucket ?? 0) else { continue }
                 show(CacheEntry(record, isStale: record.isExpired(now)))
                 shown += 1
             }

@@ -24,14 +24,11 @@ package struct ScanCursor: Hashable, Sendable {
 package enum ScanScope: Sendable {
     case all
     case partitions(first: PartitionID, last: PartitionID)
-    /// The entries of one partition in one bucket of its digest. All of the partition is visited.
-    case bucket(PartitionID, UInt8)
 
     var first: Int {
         switch self {
         case .all: 0
         case .partitions(let first, _): Int(first.rawValue)
-        case .bucket(let partition, _): Int(partition.rawValue)
         }
     }
 
@@ -39,14 +36,6 @@ package enum ScanScope: Sendable {
         switch self {
         case .all: PartitionID.count - 1
         case .partitions(_, let last): Int(last.rawValue)
-        case .bucket(let partition, _): Int(partition.rawValue)
-        }
-    }
-
-    var bucket: UInt8? {
-        switch self {
-        case .all, .partitions: nil
-        case .bucket(_, let bucket): bucket
         }
     }
 }
