@@ -56,20 +56,9 @@ package struct Placement: Sendable {
         return owners[start..<start + ownerCount]
     }
 
-    /// Nil if no node is present.
-    package func primary(of partition: PartitionID) -> NodeID? {
-        places(of: partition).first.map { order.nodes[Int($0)].id }
-    }
-
     /// The partition's owners, primary first.
     package func owners(of partition: PartitionID) -> [NodeID] {
         places(of: partition).map { order.nodes[Int($0)].id }
-    }
-
-    package func homeOwners(of partition: PartitionID) -> [NodeID] { order.homeOwners(of: partition) }
-
-    package func isOwner(_ node: NodeID, of partition: PartitionID) -> Bool {
-        places(of: partition).contains { order.nodes[Int($0)].id == node }
     }
 }
 
