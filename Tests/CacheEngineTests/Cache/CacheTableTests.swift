@@ -95,7 +95,6 @@ import Testing
         let first = try harness.knownVersion(key)
         #expect(try harness.put(key, bytes("b"), condition: .ifAbsent) == .failed(current: first))
         #expect(try harness.put(key, bytes("b"), condition: .ifNotVersion([first])) == .failed(current: first))
-        #expect(try harness.put(key, bytes("b"), condition: .ifOlder(first)) == .failed(current: first))
         #expect(try harness.put(key, bytes("b"), condition: .ifVersion([.zero, first])) == .replaced)
         let second = try harness.knownVersion(key)
         #expect(second > first)

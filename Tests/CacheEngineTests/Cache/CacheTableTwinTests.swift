@@ -108,7 +108,7 @@ private struct History: ~Copyable {
         let isEvicted = mayEvict && harness.table.statistics.entries >= 0 && outcome == .created && current != nil
         let held = isEvicted ? nil : current
         let expected: PutOutcome =
-            condition.holds(for: held?.version, stored: held?.version)
+            condition.holds(for: held?.version)
             ? (held == nil ? .created : .replaced) : .failed(current: held?.version)
         if mayEvict, case .failed(nil) = outcome {
             twin.entries[key] = nil

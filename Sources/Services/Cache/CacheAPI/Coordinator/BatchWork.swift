@@ -136,7 +136,6 @@ extension BatchOperation {
         case .ifPresent: found = (.ifPresent, [])
         case .ifVersion(let versions): found = (.ifVersion, versions)
         case .ifNotVersion(let versions): found = (.ifNotVersion, versions)
-        case .ifOlder: preconditionFailure("no client asks for that")
         }
         writer.append(found.condition.rawValue)
         writer.append(UInt32(found.versions.count))

@@ -9,18 +9,15 @@ package enum CacheCondition: Sendable {
     case ifVersion([Version])
     /// `If-None-Match`: absent, or with none of these versions.
     case ifNotVersion([Version])
-    /// Absent, or older than the change. Followers use this to apply the primary's writes (Cache rule 13).
-    case ifOlder(Version)
 
-    /// `current` is the entry's version if it is fresh. `stored` is its version even if it is past `expiresAt`.
-    func holds(for current: Version?, stored: Version?) -> Bool {
+    /// `current` is the entry's version if it is fresh.
+    func holds(for current: Version?) -> Bool {
         switch self {
         case .always: true
         case .ifAbsent: current == nil
         case .ifPresent: current != nil
         case .ifVersion(let versions): current.map(versions.contains) ?? false
         case .ifNotVersion(let versions): current.map { !versions.contains($0) } ?? true
-        case .ifOlder(let version): stored.map { $0 < version } ?? true
         }
     }
 }

@@ -157,7 +157,7 @@ extension CacheShard {
     package func check(_ condition: CacheCondition, _ key: Span<UInt8>) -> ConditionOutcome {
         if case .always = condition { return .holds }
         let current = box.contents.facts(of: key, now: loop.now)?.version
-        return condition.holds(for: current, stored: current) ? .holds : .fails(current: current)
+        return condition.holds(for: current) ? .holds : .fails(current: current)
     }
 
     package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {

@@ -10,10 +10,9 @@ extension CacheTable {
         now: UInt64, version: Version, tags: borrowing Tags
     ) throws(CacheFault) -> PutOutcome {
         let ref = find(key, now: now, tags: tags)
-        let stored = ref == 0 ? nil : arena.record(ref).version
         let isFresh = ref != 0 && !arena.record(ref).isExpired(now)
-        let current = isFresh ? stored : nil
-        guard condition.holds(for: current, stored: stored) else { return .failed(current: current) }
+        let current = isFresh ? arena.record(ref).version : nil
+        guard condition.holds(for: current) else { return .failed(current: current) }
         let keeps = keepsDeadlines && isFresh
         try write(
             key, value, keeps ? metadata.with(arena.record(ref).deadlines) : metadata,
@@ -61,10 +60,9 @@ extension CacheTable {
         now: UInt64, version: Version, tags: borrowing Tags
     ) -> RemoveOutcome {
         let ref = find(key, now: now, tags: tags)
-        let stored = ref == 0 ? nil : arena.record(ref).version
         let isFresh = ref != 0 && !arena.record(ref).isExpired(now)
-        let current = isFresh ? stored : nil
-        guard condition.holds(for: current, stored: stored) else { return .failed(current: current) }
+        let current = isFresh ? arena.record(ref).version : nil
+        guard condition.holds(for: current) else { return .failed(current: current) }
         guard ref != 0 else {
             dropAbsent(key, version)
             return .absent

@@ -181,7 +181,7 @@ extension GatheredKeyspace {
         _ key: Span<UInt8>, _ value: CacheValue, _ deadlines: Deadlines, keepsDeadlines: Bool, condition: CacheCondition
     ) throws(CacheFault) -> PutOutcome {
         let old = entry(key)
-        guard condition.holds(for: old?.version, stored: old?.version) else { return .failed(current: old?.version) }
+        guard condition.holds(for: old?.version) else { return .failed(current: old?.version) }
         let deadlines = keepsDeadlines ? old?.deadlines ?? deadlines : deadlines
         switch value {
         case .bytes(let bytes):
