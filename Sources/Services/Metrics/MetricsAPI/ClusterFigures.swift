@@ -130,7 +130,7 @@ extension MetricFamily {
 
     /// The first value of the metric `name` with these labels among others.
     static func value(_ name: String, _ labels: (String, String)..., in families: [MetricFamily]) -> Double? {
-        families.first { $0.name == name }?.samples.first { sample in
+        families.samples(of: name).first { sample in
             labels.allSatisfy { label in sample.labels.contains { $0 == label } }
         }?.value.number
     }

@@ -92,3 +92,8 @@ extension MetricFamily {
 
     package var isShown: Bool { name != Self.alertDetails.name }
 }
+
+extension [MetricFamily] {
+    /// Empty if there is no such family.
+    package func samples(of name: String) -> [MetricFamily.Sample] { first { $0.name == name }?.samples ?? [] }
+}

@@ -83,7 +83,7 @@ struct LiveDocument {
             ("expirations", "tribe_cache_expirations_total"), ("invalidations", "tribe_cache_invalidations_total"),
             ("keptMax", "tribe_cache_kept_max_bytes"),
         ] {
-            let values = samples(family).map(\.value.number)
+            let values = figures.families.samples(of: family).map(\.value.number)
             json.member(name, Int(values.reduce(0, +)))
         }
     }
@@ -94,7 +94,7 @@ struct LiveDocument {
         func value(_ name: String) -> Int {
             Int(MetricFamily.value(name, ("database", number), in: figures.families) ?? 0)
         }
-        let reports = samples("tribe_group_primary").filter { $0.firstLabel == number }
+        let reports = figures.families.samples(of: "tribe_group_primary").filter { $0.firstLabel == number }
         let isDurable = !reports.isEmpty || value("tribe_group_down") > 0 || value("tribe_group_keys") > 0
         guard isDurable || value("tribe_database_entries") > 0 else { return }
         json.object { json in
@@ -113,7 +113,7 @@ struct LiveDocument {
 
     private func writeQueues(to json: inout JSONWriter) {
         var table = FigureTable()
-        for sample in samples("tribe_jobs") where sample.labels.count == 2 {
+        for sample in figures.families.samples(of: "tribe_jobs") where sample.labels.count == 2 {
             table.set(sample.labels[1].1, of: sample.labels[0].1, to: sample.value)
         }
         for (name, family) in [
@@ -121,28 +121,25 @@ struct LiveDocument {
             ("enqueuedTotal", "tribe_jobs_enqueued_total"), ("completedTotal", "tribe_jobs_completed_total"),
             ("failedTotal", "tribe_jobs_failed_total"), ("waitingWorkers", "tribe_jobs_waiting_workers"),
         ] {
-            table.add(samples(family), as: name)
+            table.add(figures.families.samples(of: family), as: name)
         }
         table.write(to: &json)
     }
 
     private func writeBreakers(to json: inout JSONWriter) {
         var table = FigureTable()
-        for sample in samples("tribe_breaker_state") where sample.labels.count == 2 {
+        for sample in figures.families.samples(of: "tribe_breaker_state") where sample.labels.count == 2 {
             table.set(word: sample.labels[1].1, of: sample.labels[0].1, as: "state")
         }
         for (name, family) in [
             ("callsTotal", "tribe_breaker_calls_total"), ("failuresTotal", "tribe_breaker_failures_total"),
             ("deniedTotal", "tribe_breaker_denied_total"), ("openedTotal", "tribe_breaker_opened_total"),
         ] {
-            table.add(samples(family), as: name)
+            table.add(figures.families.samples(of: family), as: name)
         }
         table.write(to: &json)
     }
 
-    private func samples(_ name: String) -> [MetricFamily.Sample] {
-        figures.families.first { $0.name == name }?.samples ?? []
-    }
 }
 
 /// Several metrics that share a label, joined into one row per label value.

@@ -56,7 +56,7 @@ enum PlainPage {
     private static func rows(_ figures: ClusterFigures) -> [(String, String)] {
         let application = figures.application
         func sum(_ name: String, _ state: String? = nil) -> Int {
-            let samples = figures.families.first { $0.name == name }?.samples ?? []
+            let samples = figures.families.samples(of: name)
             let wanted = samples.filter { state == nil || $0.labels.last?.1 == state }
             return Int(wanted.reduce(0) { $0 + $1.value.number })
         }

@@ -45,17 +45,14 @@ struct TimelineReadings {
     }
 
     private static func ofServices(_ figures: ClusterFigures) -> [Timeline.Reading] {
-        func samples(_ name: String) -> [MetricFamily.Sample] {
-            figures.families.first { $0.name == name }?.samples ?? []
-        }
         func sum(_ samples: [MetricFamily.Sample]) -> Double { samples.reduce(0) { $0 + $1.value.number } }
-        let jobs = samples("tribe_jobs")
+        let jobs = figures.families.samples(of: "tribe_jobs")
         let ready = jobs.filter { $0.labels.last?.1 == "ready" }
         let dead = jobs.filter { $0.labels.last?.1 == "dead" }
         var readings = [
             Timeline.Reading("cacheReads", Double(figures.cacheReads)),
-            Timeline.Reading("cacheEntries", sum(samples("tribe_cache_entries"))),
-            Timeline.Reading("cacheMemory", sum(samples("tribe_cache_memory_used_bytes"))),
+            Timeline.Reading("cacheEntries", sum(figures.families.samples(of: "tribe_cache_entries"))),
+            Timeline.Reading("cacheMemory", sum(figures.families.samples(of: "tribe_cache_memory_used_bytes"))),
         ]
         // A gap in the plot, rather than a drop that looks like relief.
         if figures.hasAllQueues {
@@ -71,7 +68,8 @@ struct TimelineReadings {
         for sample in jobs.filter({ $0.labels.last?.1 == "retrying" }).prefix(queuesMax) {
             readings.append(Timeline.Reading("retrying:\(sample.labels[0].1)", sample.value.number))
         }
-        for sample in samples("tribe_breaker_state").prefix(breakersMax) where sample.labels.count == 2 {
+        for sample in figures.families.samples(of: "tribe_breaker_state").prefix(breakersMax)
+        where sample.labels.count == 2 {
             let severity = severity(ofBreakerState: sample.labels[1].1)
             readings.append(Timeline.Reading("breaker:\(sample.labels[0].1)", severity, .highest))
         }
@@ -90,7 +88,7 @@ struct TimelineReadings {
     /// Per minute. Totals jump when a node or a leader comes or goes, so that second is skipped.
     private mutating func jobRates(_ figures: ClusterFigures, at monotonic: UInt64) -> [Timeline.Reading] {
         func total(_ name: String) -> Double {
-            figures.families.first { $0.name == name }?.samples.reduce(0) { $0 + $1.value.number } ?? 0
+            figures.families.samples(of: name).reduce(0) { $0 + $1.value.number }
         }
         let totals = Totals(
             nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported, time: monotonic,
