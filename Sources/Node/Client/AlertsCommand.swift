@@ -137,9 +137,7 @@ private struct SilenceAlerts: ParsableCommand {
                 json.member("for", ClientOptions.summed(time))
                 if let reason { json.member("reason", reason) }
             }
-            let answer = try options.client().request(
-                "POST", AlertsCommand.path + "/silences", headers: [("Content-Type", "application/json")],
-                body: json.bytes)
+            let answer = try options.client().send("POST", AlertsCommand.path + "/silences", json.bytes)
             guard let document = try? JSONDocument(answer.body), let until = document.root.member("until")?.string
             else {
                 throw CommandFailure(kind: .negative, message: "the answer cannot be read")

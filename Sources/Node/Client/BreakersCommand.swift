@@ -25,8 +25,7 @@ package struct BreakersCommand: ParsableCommand {
 
     /// Asks a node, and prints the breaker that it answers with.
     static func change(_ name: String, _ action: String, _ body: [UInt8], _ options: ClientOptions) throws {
-        let answer = try options.client().request(
-            "POST", path(name) + "/" + action, headers: [("Content-Type", "application/json")], body: body)
+        let answer = try options.client().send("POST", path(name) + "/" + action, body)
         answer.warnIfNew("breaker", name)
         try show(answer.body, options)
     }
@@ -141,9 +140,7 @@ extension BreakersCommand {
                         if isJSON { json.raw(value.span) } else { json.string(utf8: value.span) }
                     }
                 }
-                let headers = [(name: "Content-Type", value: "application/json")]
-                let answer = try options.client().request(
-                    "PUT", BreakersCommand.path(name), headers: headers, body: json.bytes)
+                let answer = try options.client().send("PUT", BreakersCommand.path(name), json.bytes)
                 answer.warnIfNew("breaker", name)
                 try BreakersCommand.show(answer.body, options)
             }

@@ -70,11 +70,6 @@ extension JobsCommand {
 }
 
 extension NodeClient {
-    /// Sends JSON; the answer has to be a success.
-    func send(_ method: String, _ path: String, _ json: [UInt8]) throws(CommandFailure) -> HTTPTransfer.Response {
-        try request(method, path, headers: [("Content-Type", "application/json")], body: json)
-    }
-
     /// Calls `body` with up to `max` items of a list, page by page. Returns a warning if the list is incomplete.
     ///
     /// - Parameter extras: parameters that only add detail. They are dropped if the node is too old to know them.

@@ -77,6 +77,11 @@ package struct NodeClient {
         return response
     }
 
+    /// Sends JSON; the answer has to be a success.
+    func send(_ method: String, _ path: String, _ json: [UInt8]) throws(CommandFailure) -> HTTPTransfer.Response {
+        try request(method, path, headers: [("Content-Type", "application/json")], body: json)
+    }
+
     /// Describes an error response by its problem detail, its Upstash error, or else its status alone.
     package static func failure(_ response: HTTPTransfer.Response) -> CommandFailure {
         let kind: CommandFailure.Kind = response.status == 401 || response.status == 403 ? .forbidden : .negative

@@ -46,8 +46,7 @@ struct PushTrial {
             json.member("priority", Int(JobLimits.priorityMax))
             json.member("timeout", Self.callTime)
         }
-        let answer = try client.request(
-            "POST", "/v1/jobs", headers: [("Content-Type", "application/json")], body: json.bytes)
+        let answer = try client.send("POST", "/v1/jobs", json.bytes)
         let job = try JSONDocument(answer.body)
         return job.root.member("id")?.string ?? ""
     }

@@ -157,9 +157,7 @@ extension QueuesCommand {
     ) throws {
         var json = JSONWriter()
         json.object(members)
-        let answer = try options.client().request(
-            "PUT", "/v1/queues/\(NodeClient.percentEncoded(name))", headers: [("Content-Type", "application/json")],
-            body: json.bytes)
+        let answer = try options.client().send("PUT", "/v1/queues/\(NodeClient.percentEncoded(name))", json.bytes)
         answer.warnIfNew("queue", name)
         if options.json, !isQuiet { Terminal.print(json: answer.body) }
     }
