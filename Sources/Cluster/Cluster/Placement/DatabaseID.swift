@@ -18,7 +18,7 @@ package struct DatabaseID: Hashable, Sendable {
     package static let storedCount = 24
     package static var zero: DatabaseID { DatabaseID(number: 0) }
     package static var all: [DatabaseID] { (0..<UInt8(count)).map(DatabaseID.init(number:)) }
-    package static var allDurable: [DatabaseID] { all.filter(\.isGroup).map(\.durable) }
+    package static var allDurable: [DatabaseID] { all.filter(\.hasOnePartition).map(\.durable) }
     /// Bytes that a key has before its name, except in database 0.
     package static let prefixBytes = 8
 
@@ -55,21 +55,25 @@ package struct DatabaseID: Hashable, Sendable {
 
     package var index: Int { Int(number) }
 
-    package var isGroup: Bool { number >= Self.firstGroup }
+    package var hasOnePartition: Bool { number >= Self.firstGroup }
 
     package var isDurable: Bool { number >= Self.count }
 
     /// The durable twin of a group. For any other database, the database itself.
-    package var durable: DatabaseID { isGroup && !isDurable ? DatabaseID(number: number + Self.firstGroup) : self }
+    package var durable: DatabaseID {
+        hasOnePartition && !isDurable ? DatabaseID(number: number + Self.firstGroup) : self
+    }
 
     /// The database as clients number it.
     package var shown: DatabaseID { isDurable ? DatabaseID(number: number - Self.firstGroup) : self }
 
     /// The partition of a group; nil if the database is spread. Consecutive partitions are on different loops.
-    package var partition: PartitionID? { isGroup ? PartitionID(rawValue: UInt16(partitionNumber)) : nil }
+    package var partition: PartitionID? { hasOnePartition ? PartitionID(rawValue: UInt16(partitionNumber)) : nil }
 
     /// The numbers of the partitions that can hold its keys.
-    package var partitions: Range<Int> { isGroup ? partitionNumber..<partitionNumber + 1 : 0..<PartitionID.count }
+    package var partitions: Range<Int> {
+        hasOnePartition ? partitionNumber..<partitionNumber + 1 : 0..<PartitionID.count
+    }
 
     private var partitionNumber: Int { isDurable ? PartitionID.count + shown.index : index }
 
@@ -112,5 +116,5 @@ package struct DatabaseID: Hashable, Sendable {
 
 extension PartitionID {
     /// The group that lives in this partition, beside keys of spread databases.
-    package var group: DatabaseID? { DatabaseID(exactly: Int64(rawValue)).flatMap { $0.isGroup ? $0 : nil } }
+    package var group: DatabaseID? { DatabaseID(exactly: Int64(rawValue)).flatMap { $0.hasOnePartition ? $0 : nil } }
 }

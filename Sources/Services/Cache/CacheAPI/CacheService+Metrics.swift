@@ -15,7 +15,8 @@ extension CacheService {
     private func databases() async -> MetricFamily {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
         var family = MetricFamily("tribe_database_entries", .gauge, "Entries of a Redis database that is not durable.")
-        for database in DatabaseID.all where !database.isGroup || !LoopParts.of(loop).node.live.hasDurableGroups {
+        for database in DatabaseID.all where !database.hasOnePartition || !LoopParts.of(loop).node.live.hasDurableGroups
+        {
             let count = shards.reduce(0) { $0 + $1[database.index] }
             if count > 0 { family.add(count, ("database", "\(database.number)")) }
         }

@@ -56,7 +56,7 @@ package final class LiveSettings: Sendable {
 
     /// The database that a client means by this number.
     package func database(_ shown: DatabaseID) -> DatabaseID {
-        if shown.isGroup, !hasDurableGroups { oldGroupsServed.store(true, ordering: .sequentiallyConsistent) }
+        if shown.hasOnePartition, !hasDurableGroups { oldGroupsServed.store(true, ordering: .sequentiallyConsistent) }
         return hasDurableGroups ? shown.durable : shown
     }
 
@@ -65,7 +65,7 @@ package final class LiveSettings: Sendable {
 
     /// Whether this is the variant (durable or not) of a database from 8 to 15 that its number no longer selects.
     package func isOutdated(_ database: DatabaseID) -> Bool {
-        database.isGroup && database.isDurable != hasDurableGroups
+        database.hasOnePartition && database.isDurable != hasDurableGroups
     }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.

@@ -23,8 +23,8 @@ extension Coordinator {
     package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && isSolo }
 
     /// Whether all keys of the database are on the node that runs a command, so that it may use keys it does not name.
-    package func reachesAllKeys(_ database: DatabaseID) -> Bool { database.isGroup || !hasOthers }
+    package func reachesAllKeys(_ database: DatabaseID) -> Bool { database.hasOnePartition || !hasOthers }
 
     /// Whether `reachesAllKeys` holds only because there is no other node. The keys are then spread over its loops.
-    package func reachesByBeingAlone(_ database: DatabaseID) -> Bool { !database.isGroup && !hasOthers }
+    package func reachesByBeingAlone(_ database: DatabaseID) -> Bool { !database.hasOnePartition && !hasOthers }
 }

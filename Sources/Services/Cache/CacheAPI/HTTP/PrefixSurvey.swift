@@ -43,7 +43,7 @@ enum PrefixSurvey {
     }
 
     private static func share(of database: DatabaseID, before cursor: ScanCursor) -> Double {
-        guard database.isGroup else { return max(Double(cursor.partition), 1) / Double(PartitionID.count) }
+        guard database.hasOnePartition else { return max(Double(cursor.partition), 1) / Double(PartitionID.count) }
         return max(Double(cursor.hash), 1) / Double(UInt32.max)
     }
 

@@ -47,7 +47,7 @@ extension CacheTable {
 
     private func keptGrowth(forPairsOf words: Arguments) -> Int {
         var growth = 0
-        for index in stride(from: 1, to: words.count, by: 2) where DatabaseID(of: words[index]).isGroup {
+        for index in stride(from: 1, to: words.count, by: 2) where DatabaseID(of: words[index]).hasOnePartition {
             let length = words[index + 1].count
             let shape = RecordShape(keyLength: words[index].count, valueLength: length, metadata: CacheMetadata())
             growth += max(0, keptGrowth(shape, valueLength: length, over: locate(key(words[index]))))

@@ -129,7 +129,7 @@ extension CacheTable {
     /// Groups are never evicted, and neither is a structure without a deadline: it may be a queue.
     @inline(__always)
     static func isKept(_ kind: UInt8, expiresAt: UInt64, in database: DatabaseID) -> Bool {
-        database.isGroup || (kind != ValueKind.bytes.rawValue && expiresAt == 0)
+        database.hasOnePartition || (kind != ValueKind.bytes.rawValue && expiresAt == 0)
     }
 
     /// Moves an entry whose kind or deadline has changed into the queue that it now belongs in.

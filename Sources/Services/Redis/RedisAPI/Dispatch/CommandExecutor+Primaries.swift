@@ -124,7 +124,7 @@ extension CommandExecutor {
                 let command = queued.command
                 let list = queued.list
                 if command.name == "swapdb" {
-                    return (1...2).contains { (try? list.arguments.database($0))?.isGroup == true }
+                    return (1...2).contains { (try? list.arguments.database($0))?.hasOnePartition == true }
                 }
                 return command.name == "flushall" || command === TransferCommands.inSteps
                     || (coordinator.needsForwarder(queued.database) && (command.isKeyed || command.asksEveryNode))

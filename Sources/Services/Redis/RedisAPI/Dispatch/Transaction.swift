@@ -94,7 +94,7 @@ final class Transaction: @unchecked Sendable {
         let needsHome = commands.contains { if case .local = $0.command.handler { true } else { false } }
         let isApart = stops.count > 1 || (needsHome && stops.contains(where: { $0.loop != home.index }))
         if scriptsReachAll, !needsNode,
-            isApart || commands.contains(where: { $0.mayReachAllLoops && !$0.database.isGroup })
+            isApart || commands.contains(where: { $0.mayReachAllLoops && !$0.database.hasOnePartition })
         {
             meet(attemptsLeft: Self.meetingsMax)
         } else if needsNode || isApart {

@@ -61,11 +61,11 @@ extension QueuedCommand {
     /// a full database 8 must not stop work on evictable keys.
     fileprivate func couldMeet(_ limits: WriteBatch.Limits, in keys: any Keyspace) -> Bool {
         let arguments = list.arguments
-        if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.isGroup == false {
+        if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.hasOnePartition == false {
             return keys.facts(of: arguments[1]).map { $0.kind != .bytes && $0.deadlines.expiresAt != 0 } ?? false
         }
         guard command.flags.isAddition || (command.isScript && command.mayWrite) else { return false }
-        if limits.contains(.budget) || databaseOfKeys?.isGroup == true { return true }
+        if limits.contains(.budget) || databaseOfKeys?.hasOnePartition == true { return true }
 
         let facts = command.keys.places(in: arguments).map { keys.facts(of: arguments[$0]) }
         switch command.group {

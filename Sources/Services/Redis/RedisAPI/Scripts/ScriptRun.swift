@@ -186,7 +186,7 @@ final class ScriptRun {
                 guard mayUseUndeclared else {
                     throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared
                 }
-                try reach(isOnThisLoop: scope.database.isGroup)
+                try reach(isOnThisLoop: scope.database.hasOnePartition)
             }
             guard scope.database != .zero else { return try run(command, words) }
             return try binder.withWords(of: command, words, in: scope.database) { bound throws(CommandError) in
@@ -284,12 +284,12 @@ final class ScriptRun {
     }
 
     private func check(_ name: Span<UInt8>) throws(CommandError) {
-        let reachesGroup = mayUseUndeclared && isInPlace && scope.database.isGroup
+        let reachesGroup = mayUseUndeclared && isInPlace && scope.database.hasOnePartition
         if !reachesGroup, declares(name) { return }
         guard name.count <= CacheKey.lengthMax else { throw .keyTooLong }
         guard !DatabaseID.isReserved(name) else { throw .reservedKey }
         guard mayUseUndeclared else { throw scope.isConfined ? CommandError.noPermissionForKey : .keyNotDeclared }
-        if scope.database.isGroup { return try reach(isOnThisLoop: true) }
+        if scope.database.hasOnePartition { return try reach(isOnThisLoop: true) }
         if declares(tag: PartitionID.hashTag(of: name)) { return try reach(isOnThisLoop: true) }
         guard executor.coordinator.reachesAllKeys(scope.database) else { throw .keyNotDeclared }
         hasMadeUpKeys = true

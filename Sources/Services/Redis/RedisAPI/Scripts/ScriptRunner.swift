@@ -115,7 +115,7 @@ extension ScriptRunner {
     /// Whether a bound call of EVAL or one of its variants should skip the attempt on one loop.
     func startsOnAllLoops(_ command: Command, _ arguments: Arguments) -> Bool {
         guard !executor.hasOneLoop,
-            !command.keys.places(in: arguments).contains(where: { DatabaseID(of: arguments[$0]).isGroup })
+            !command.keys.places(in: arguments).contains(where: { DatabaseID(of: arguments[$0]).hasOnePartition })
         else { return false }
         let isByName = Self.isByName(command)
         let script = isByName ? try? known(arguments[1]) : texts[ScriptName(SHA1Digest(of: arguments[1]))]
@@ -263,7 +263,7 @@ extension Command {
 
     /// Whether this is an empty key, which libraries pass to scripts as a placeholder.
     func isBlank(_ key: Span<UInt8>) -> Bool {
-        isScript && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).isGroup
+        isScript && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).hasOnePartition
     }
 
     /// The error for a call whose keys are in several partitions.

@@ -41,14 +41,14 @@ struct ScriptScope {
             preconditionFailure("'\(queued.command.name)' is not a script")
         }
 
-        let count = DecimalText(Int64(places.count + (database.isGroup ? 1 : 0)))
+        let count = DecimalText(Int64(places.count + (database.hasOnePartition ? 1 : 0)))
         var words = ArgumentList(roomFor: arguments, bytes: DatabaseID.prefixBytes * (places.count + 4), words: 2)
         let name = command.name
         words.append(name.utf8.span)
         words.append(word: 1, of: arguments)
         words.append(count.span)
         for place in places { database.appendKey(for: arguments[place], to: &words) }
-        if database.isGroup { database.appendKey(for: Span(), to: &words) }
+        if database.hasOnePartition { database.appendKey(for: Span(), to: &words) }
         for index in places.upperBound..<arguments.count { words.append(word: index, of: arguments) }
         words.append(bytes: [database.number, caller.roles.rawValue, caller.patterns == nil ? 0 : 1])
         return QueuedCommand(command: command, list: words, database: database)
@@ -71,13 +71,14 @@ struct ScriptScope {
         let last = arguments.count - 1
         let scope = arguments.bytes(last)
         guard scope.count == 3, let database = DatabaseID(stored: scope[0]), places.upperBound <= last,
-            !database.isGroup || !places.isEmpty, places.allSatisfy({ DatabaseID(of: arguments[$0]) == database })
+            !database.hasOnePartition || !places.isEmpty,
+            places.allSatisfy({ DatabaseID(of: arguments[$0]) == database })
         else { throw .syntax }
         self.database = database
         roles = Roles(rawValue: scope[1])
         isConfined = scope[2] != 0
         return ScriptWords(
-            keys: places.dropLast(database.isGroup ? 1 : 0), values: places.upperBound..<last,
+            keys: places.dropLast(database.hasOnePartition ? 1 : 0), values: places.upperBound..<last,
             prefixBytes: database == .zero ? 0 : DatabaseID.prefixBytes)
     }
 }

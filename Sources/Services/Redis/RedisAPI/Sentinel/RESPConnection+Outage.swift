@@ -20,7 +20,7 @@ extension RESPLoopServer {
 extension RESPConnection {
     /// Clients of databases 0 to 7 stay, because any node serves the cache.
     fileprivate var followsMaster: Bool {
-        session.isSubscriber || session.database.isGroup || session.nextDatabase.isGroup
+        session.isSubscriber || session.database.hasOnePartition || session.nextDatabase.hasOnePartition
     }
 
     /// Sends the replies that are written already, and no more.

@@ -26,7 +26,7 @@ extension CommandTable {
     /// Patterns need a whole database. A group is in one place, and a single node can stop all its loops.
     private static func checkReach(of keys: any Keyspace, in database: DatabaseID, mayStore: Bool) throws(CommandError)
     {
-        guard !database.isGroup || !keys.isInPlace else { return }
+        guard !database.hasOnePartition || !keys.isInPlace else { return }
         guard let loop = EventLoop.current else { preconditionFailure("commands run on loops") }
         let executor = LoopRedis.of(loop).executor
         guard !executor.hasOthers else {
@@ -34,7 +34,7 @@ extension CommandTable {
                 "ERR in a cluster, patterns of SORT cannot reach their keys: \(CommandError.groupAdvice)")
         }
         guard keys.reachesAllLoops else { throw .needsAllLoops }
-        if !database.isGroup { executor.redis.clusterRefusals.count(named: mayStore ? "sort" : "sort_ro") }
+        if !database.hasOnePartition { executor.redis.clusterRefusals.count(named: mayStore ? "sort" : "sort_ro") }
     }
 }
 

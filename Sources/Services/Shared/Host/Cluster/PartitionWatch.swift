@@ -37,7 +37,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// Milliseconds.
     private static let interval: UInt64 = 100
-    private static let groups = DatabaseID.all.filter(\.isGroup)
+    private static let groups = DatabaseID.all.filter(\.hasOnePartition)
     /// The minimum time between two censuses, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
 
