@@ -17,10 +17,10 @@ extension Coordinator {
 
     package func needsForwarder(_ partition: PartitionID) -> Bool { partition.isDurable || hasOthers }
 
-    /// Whether a write may run here and now. Stricter than `!needsForwarder`: see `isSolo`.
-    package func mayRunAtOnce(_ database: DatabaseID) -> Bool { !database.isDurable && isSolo }
+    /// Whether a write may run here and now. Stricter than `!needsForwarder`: see `mayRunCacheAtOnce`.
+    package func mayRunAtOnce(_ database: DatabaseID) -> Bool { !database.isDurable && mayRunCacheAtOnce }
 
-    package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && isSolo }
+    package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && mayRunCacheAtOnce }
 
     /// Whether all keys of the database are on the node that runs a command, so that it may use keys it does not name.
     package func reachesAllKeys(_ database: DatabaseID) -> Bool { database.hasOnePartition || !hasOthers }

@@ -39,7 +39,7 @@ package final class Coordinator: @unchecked Sendable {
 
     /// Whether any request for this loop's cache partitions may run at once: there is no other node,
     /// and no earlier request waits. The answer holds until the loop's next input.
-    package var isSolo: Bool {
+    package var mayRunCacheAtOnce: Bool {
         guard replicas.isSolo, !forwarder.hasParked else { return false }
         commitDropsAtEndOfTurn()
         return true

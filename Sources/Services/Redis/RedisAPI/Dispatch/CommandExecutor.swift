@@ -102,7 +102,7 @@ final class CommandExecutor: @unchecked Sendable {
     /// Whether a command over these keys, all of them on this loop, may be run here and now.
     private func mayRunHere(_ command: Command, _ keys: KeyPlaces, _ arguments: Arguments) -> Bool {
         if keyspace.hasReservations, keys.contains(where: { keyspace.isReserved(arguments[$0]) }) { return false }
-        guard !coordinator.isSolo else { return true }
+        guard !coordinator.mayRunCacheAtOnce else { return true }
         guard command.flags.contains(.readonly) else { return false }
         let partitions = keys.map { shard.partition(of: arguments[$0]) }
         let isWhole = command.spread.joining != nil || partitions.allSatisfy { $0 == partitions.first }

@@ -83,7 +83,7 @@ extension RESPConnection {
     func runAlone(_ call: CommandCall, _ arguments: Arguments) -> Bool {
         guard !hasOrder else { return false }
         let command = call.command
-        let mayUseKeys = session.watched.keys.isEmpty || isSolo
+        let mayUseKeys = session.watched.keys.isEmpty || mayRunCacheAtOnce
         if let found = executor.replyAtOnce(command, arguments, Requester(session), mayUseKeys: mayUseKeys) {
             let reply = charged(found, of: command)
             note(call, reply, arguments)

@@ -12,7 +12,7 @@ struct CommandCall: Sendable {
 
 extension RESPConnection {
     func begin(_ command: Command, _ row: Int) -> CommandCall {
-        if !isSolo, command.mayWrite || command.group == .transactions { noteWrite() }
+        if !mayRunCacheAtOnce, command.mayWrite || command.group == .transactions { noteWrite() }
         let isMeasured = command.isMeasured || server.measuresAll
         return CommandCall(command: command, row: row, startedAt: isMeasured ? EventLoop.nanoseconds : 0)
     }

@@ -17,7 +17,7 @@ extension RESPConnection {
     @inline(never)
     func mayRunHere(_ plan: CommandPlan, _ partition: PartitionID) -> Bool {
         guard hasOneLoop || executor.cache.loopIndex(of: partition) == executor.loop.index else { return false }
-        return isSolo
+        return mayRunCacheAtOnce
             || (plan.has(.readonly) && mayReadCopy && coordinator.mayRead(partition, isLocal: session.readsCopies))
     }
 

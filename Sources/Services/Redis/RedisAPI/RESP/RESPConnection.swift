@@ -38,7 +38,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     let coordinator: Coordinator
     let commandPool: CommandPool
     /// Commands about this loop's keys run at once, writes included. Set for each run of input.
-    private(set) var isSolo = true
+    private(set) var mayRunCacheAtOnce = true
     /// The unsent batch for each loop's coordinator.
     @safe @exclusivity(unchecked) var primaryBatches: [PrimaryBatch?]
     @safe @exclusivity(unchecked) var durableBatch: DurableBatch?
@@ -146,7 +146,7 @@ extension RESPConnection {
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
         isDecoding = true
         decodingCount = bytes.count
-        isSolo = coordinator.isSolo
+        mayRunCacheAtOnce = coordinator.mayRunCacheAtOnce
         // A local decoder avoids several exclusivity checks per command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
@@ -353,7 +353,7 @@ extension RESPConnection {
     /// The fast path, which nearly every command takes: one key, on a connection in no special mode.
     @inline(__always)
     private func runOnKey(_ plan: CommandPlan, _ place: Int, _ key: Span<UInt8>, _ arguments: Arguments) -> Bool {
-        if !isSolo || !hasOneLoop {
+        if !mayRunCacheAtOnce || !hasOneLoop {
             let partition = executor.shard.partition(of: key)
             guard mayRunHere(plan, partition) else { return runAtPrimary(plan, place, partition, arguments) }
         }
