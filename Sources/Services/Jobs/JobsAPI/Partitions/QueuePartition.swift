@@ -244,7 +244,7 @@ extension QueuePartition {
         guard purpose == .found else { return open(purpose) }
         if host.isAlone, file?.exists != true, file?.restored.exists != true {
             state = .unused
-        } else if let isFounded = host.hasOthers(id, log: origin.log) {
+        } else if let isFounded = host.hasCopyElsewhere(id, log: origin.log) {
             // A restored data directory may date from before this node founded the log.
             open(isFounded ? .resume : .found)
         }
