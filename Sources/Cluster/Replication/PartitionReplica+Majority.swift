@@ -29,7 +29,7 @@ struct StructureLease: Sendable {
         let readAfter: UInt64
         /// Such a session has finished, so the voter's grant counts.
         var isRead = false
-        /// The end of the voter's latest grant. Zero if it has made none, or `endLease` has voided it.
+        /// The end of the voter's latest grant. Zero if it has made none, or `endStructureLease` has voided it.
         var grantedUntil: UInt64 = 0
     }
 
@@ -85,7 +85,7 @@ extension PartitionReplica {
 
     var isLeaseWanted: Bool { now < (reigning?.lease.wantedUntil ?? 0) || writes.hasSecond }
 
-    mutating func endLease() {
+    mutating func endStructureLease() {
         reigning?.lease.staleThrough = lastNumber
         reigning?.lease.nextPollAt = 0
         for id in reigning?.lease.voters.keys.sorted() ?? [] { reigning?.lease.voters[id]?.grantedUntil = 0 }

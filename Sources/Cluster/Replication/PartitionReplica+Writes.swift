@@ -180,7 +180,7 @@ extension PartitionReplica {
         guard !copies.isEmpty else { return }
         noteUnheard(by: copies)
         for copy in copies { reigning?.equal.remove(copy.node) }
-        if record?.complete.contains(where: copies.contains) == true { endLease() }
+        if record?.complete.contains(where: copies.contains) == true { endStructureLease() }
         edit { record in record.complete.removeAll { copies.contains($0) } }
     }
 }

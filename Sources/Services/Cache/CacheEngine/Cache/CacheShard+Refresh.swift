@@ -150,7 +150,7 @@ extension CacheShard {
     ///
     /// - Parameter answersLater: answer the waiters in a later call, because their next requests need state that this
     ///   call is using.
-    func endLease(of key: Span<UInt8>, answersLater: Bool = false) {
+    func endRefreshLease(of key: Span<UInt8>, answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
         perform(leases.stored(key), answersLater: answersLater)
     }
@@ -172,7 +172,7 @@ extension CacheShard {
     }
 
     /// Voids the leases on the partition's keys with this prefix, which were deleted. For `answersLater`, see
-    /// `endLease`.
+    /// `endRefreshLease`.
     func voidLeases(of partition: PartitionID, prefix: [UInt8] = [], answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()

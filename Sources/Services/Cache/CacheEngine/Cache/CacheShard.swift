@@ -136,7 +136,7 @@ extension CacheShard {
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition
     ) throws(CacheFault) -> ShardPutOutcome {
         let outcome = try store(key, value, metadata, condition: condition)
-        if case .stored = outcome { endLease(of: key) }
+        if case .stored = outcome { endRefreshLease(of: key) }
         return outcome
     }
 
@@ -169,7 +169,7 @@ extension CacheShard {
         _ key: Span<UInt8>, by amount: Int64, deadlines: Deadlines
     ) throws(CacheFault) -> Int64 {
         let value = try box.contents.increment(key, by: amount, deadlines: deadlines, now: loop.now)
-        endLease(of: key)
+        endRefreshLease(of: key)
         return value
     }
 

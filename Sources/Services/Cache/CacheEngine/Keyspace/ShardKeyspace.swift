@@ -96,7 +96,7 @@ package final class ShardKeyspace: Keyspace {
 
     package func put(_ key: Span<UInt8>, _ value: CacheValue) throws(CacheFault) {
         try box.contents.putPlain(key, value, now: loop.now)
-        if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
+        if box.hasLeases { shard.assumeIsolated { $0.endRefreshLease(of: key) } }
     }
 
     package func put(
@@ -105,7 +105,7 @@ package final class ShardKeyspace: Keyspace {
         let outcome = try box.contents.put(
             key, value, CacheMetadata(deadlines: deadlines), condition: condition, keepsDeadlines: keepsDeadlines,
             now: loop.now)
-        if box.hasLeases { endLease(of: key, after: outcome) }
+        if box.hasLeases { endRefreshLease(of: key, after: outcome) }
         return outcome
     }
 
@@ -124,9 +124,9 @@ package final class ShardKeyspace: Keyspace {
         try body()
     }
 
-    private func endLease(of key: Span<UInt8>, after outcome: PutOutcome) {
+    private func endRefreshLease(of key: Span<UInt8>, after outcome: PutOutcome) {
         switch outcome {
-        case .created, .replaced: shard.assumeIsolated { $0.endLease(of: key) }
+        case .created, .replaced: shard.assumeIsolated { $0.endRefreshLease(of: key) }
         case .failed: break
         }
     }
@@ -134,7 +134,7 @@ package final class ShardKeyspace: Keyspace {
     package func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault) {
         try entry.withParts { value, metadata throws(CacheFault) in
             let outcome = try box.contents.put(key, value, metadata, condition: .always, now: loop.now)
-            if box.hasLeases { endLease(of: key, after: outcome) }
+            if box.hasLeases { endRefreshLease(of: key, after: outcome) }
         }
     }
 
@@ -162,7 +162,7 @@ package final class ShardKeyspace: Keyspace {
 
     package func increment(_ key: Span<UInt8>, by amount: Int64) throws(CacheFault) -> Int64 {
         let sum = try box.contents.increment(key, by: amount, deadlines: .none, now: loop.now)
-        if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
+        if box.hasLeases { shard.assumeIsolated { $0.endRefreshLease(of: key) } }
         return sum
     }
 
@@ -170,7 +170,7 @@ package final class ShardKeyspace: Keyspace {
         _ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>
     ) throws(CacheFault) -> Int {
         let length = try box.contents.overwrite(key, from: offset, with: bytes, now: loop.now)
-        if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
+        if box.hasLeases { shard.assumeIsolated { $0.endRefreshLease(of: key) } }
         return length
     }
 
@@ -187,7 +187,7 @@ package final class ShardKeyspace: Keyspace {
         _ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void
     ) throws(CacheFault) {
         guard try box.contents.edit(key, kind, growth: growth, now: loop.now, body) else { return }
-        if box.hasLeases { shard.assumeIsolated { $0.endLease(of: key) } }
+        if box.hasLeases { shard.assumeIsolated { $0.endRefreshLease(of: key) } }
     }
 
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) {

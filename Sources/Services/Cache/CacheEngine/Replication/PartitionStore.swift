@@ -33,7 +33,7 @@ package struct PartitionStore: ReplicaStore {
 
     package func apply(_ entry: ReplicaEntry) -> Bool {
         guard box.contents.table.apply(entry, at: place, now: shard.loop.now) else { return false }
-        if box.hasLeases { endLease(entry) }
+        if box.hasLeases { endRefreshLease(entry) }
         return true
     }
 
@@ -50,13 +50,13 @@ package struct PartitionStore: ReplicaStore {
 
     /// Ends the refresh leases that a replicated entry supersedes. Waiters are answered later, because they may call
     /// into the replica that is applying the entry.
-    private func endLease(_ entry: ReplicaEntry) {
+    private func endRefreshLease(_ entry: ReplicaEntry) {
         if entry.keyHash == CacheTable.clearedHash || entry.keyHash == DatabaseID.zero.flushHash {
             return shard.assumeIsolated { [partition] in $0.voidLeases(of: partition, answersLater: true) }
         }
         guard case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) else { return }
         let key = [UInt8](span: parts.key)
-        shard.assumeIsolated { $0.endLease(of: key.span, answersLater: true) }
+        shard.assumeIsolated { $0.endRefreshLease(of: key.span, answersLater: true) }
     }
 
     package func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
