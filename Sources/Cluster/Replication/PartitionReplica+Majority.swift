@@ -77,7 +77,7 @@ extension PartitionReplica {
     package mutating func wantStructures(at moment: Moment) -> Bool {
         guard needsMajority, isPrimary else { return false }
         let wasWanted = isLeaseWanted
-        reigning?.lease.wantedUntil = moment.monotonic + settings.leaseTime / 2
+        reigning?.lease.wantedUntil = moment.monotonic + settings.structureLeaseTime / 2
         guard !wasWanted || moment.monotonic >= (reigning?.lease.nextPollAt ?? .max) else { return false }
         isReviewDue = true
         return true
@@ -150,8 +150,8 @@ extension PartitionReplica {
     private mutating func poll(_ heard: [NodeID], _ record: PartitionRecord) {
         guard now >= (reigning?.lease.nextPollAt ?? .max) else { return }
         let left = structureGrant.until - min(structureGrant.until, wall)
-        guard left <= settings.leaseTime / 2 else {
-            reigning?.lease.nextPollAt = now + min(left, settings.leaseTime) - settings.leaseTime / 2
+        guard left <= settings.structureLeaseTime / 2 else {
+            reigning?.lease.nextPollAt = now + min(left, settings.structureLeaseTime) - settings.structureLeaseTime / 2
             return
         }
         lastNumber += 1
@@ -159,14 +159,14 @@ extension PartitionReplica {
         for id in heard {
             let isInformed = writes.follower(id) != nil || (reigning?.lease.voters[id]?.grantedUntil ?? 0) > 0
             if !isInformed { send(.record(record), to: id) }
-            send(.poll(number: lastNumber, until: wall + settings.leaseTime), to: id)
+            send(.poll(number: lastNumber, until: wall + settings.structureLeaseTime), to: id)
         }
     }
 
     /// The voter's side of a poll. The lease is capped, so that a clock that is far ahead cannot delay the next
     /// primary.
     mutating func grant(_ number: UInt64, until: UInt64, to id: NodeID, in reign: Reign) {
-        let until = min(until, wall + settings.leaseTime + HybridClock.aheadMax)
+        let until = min(until, wall + settings.structureLeaseTime + HybridClock.aheadMax)
         grantedUntil = max(grantedUntil, until)
         let vote = ReplicationMessage.Vote(
             number: number, until: until, tenure: ruledSince, othersUntil: grantedToOthersUntil)

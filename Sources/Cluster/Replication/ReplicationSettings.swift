@@ -15,7 +15,7 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
     package var sessionTimeMax: UInt64 = 60_000
     /// A lease on structures lasts this long, and is renewed halfway (Cache rule 30).
-    package var leaseTime: UInt64 = 1_000
+    package var structureLeaseTime: UInt64 = 1_000
     /// A pull that receives no part for this long is abandoned.
     package var partTime: UInt64 = 10_000
     /// The delay before a session is retried, or a poll for a lease is repeated.
