@@ -33,13 +33,13 @@ struct FuzzReplication: FuzzSubject {
     }
 
     private func readsExchange(_ input: [UInt8]) -> Bool {
-        guard let messages = try? ExchangeCodec.decode(input.span) else { return false }
+        guard let messages = try? ForwardCodec.decode(input.span) else { return false }
         checkTiling(messages.map(\.range), of: input)
         for message in messages {
             check(message.content.clamped(to: message.range) == message.content, "\(message)")
             guard case .request(let head, let kind) = message.body else { continue }
             var writer = WireWriter()
-            ExchangeCodec.write(message.number, head, kind, to: &writer) {
+            ForwardCodec.write(message.number, head, kind, to: &writer) {
                 $0.append(raw: Array(input[message.content]))
             }
             check(writer.bytes[...] == input[message.range], "\(message)")
@@ -113,8 +113,8 @@ extension FuzzReplication {
             partition: Self.partition, id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4, isRead: false, acks: 1,
             hops: 1)
         var writer = WireWriter()
-        ExchangeCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }
-        ExchangeCodec.write(number, .refused(.late), to: &writer)
+        ForwardCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }
+        ForwardCodec.write(number, .refused(.late), to: &writer)
         return writer.bytes
     }
 }

@@ -26,7 +26,7 @@ final class CoordinatedNodes: Sendable {
     private func connect(_ index: Int, _ node: NodeRuntime) {
         let (group, board) = (node.context.group, board)
         // The nodes outlive their test and may still send, so they keep this object alive.
-        let port = ExchangePort(group: group) { [self] frames in
+        let port = ForwardPort(group: group) { [self] frames in
             for frame in frames { deliver(frame.payload, from: index, to: frame.to) }
         }
         board.state.withLock { $0.ports.append(port) }
@@ -109,7 +109,7 @@ final class CoordinatedNodes: Sendable {
 /// The state shared by the replicas of all nodes.
 final class Board: Sendable {
     struct State {
-        var ports: [ExchangePort] = []
+        var ports: [ForwardPort] = []
         /// By partition.
         var primaries: [Int?]
         var cuts: Set<[Int]> = []

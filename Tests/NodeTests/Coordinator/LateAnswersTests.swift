@@ -10,13 +10,13 @@ struct LateAnswersTests {
     private func answer(_ count: UInt64, bytes: Int = 1 << 20) -> (bytes: [UInt8], number: ForwardNumber) {
         var writer = WireWriter()
         let number = ForwardNumber(loop: 0, count: count)
-        ExchangeCodec.write(number, .done(WorkOutcome(bytes: [UInt8](repeating: 7, count: bytes))), to: &writer)
+        ForwardCodec.write(number, .done(WorkOutcome(bytes: [UInt8](repeating: 7, count: bytes))), to: &writer)
         return (writer.bytes, number)
     }
 
     private func numbers(_ taken: [(peer: NodeID, messages: [[UInt8]])]) -> [UInt64] {
         taken.flatMap(\.messages).flatMap { message in
-            ((try? ExchangeCodec.decode(message.span)) ?? []).map(\.number.rawValue)
+            ((try? ForwardCodec.decode(message.span)) ?? []).map(\.number.rawValue)
         }
     }
 

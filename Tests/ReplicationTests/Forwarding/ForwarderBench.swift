@@ -64,7 +64,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     private(set) var heads: [Int: RequestHead] = [:]
     private(set) var commits: [(outcome: [UInt8], demand: AckDemand)] = []
     /// Messages to `asker`.
-    private(set) var answers: [ExchangeMessage.Body] = []
+    private(set) var answers: [ForwardMessage.Body] = []
     private var numbers: [Int: ForwardNumber] = [:]
     private var (runs, finishes): ([Event], [Event]) = ([], [])
     private var arriving: Named?
@@ -95,19 +95,19 @@ class ForwarderBench: ForwarderHost, ReplicaService {
             partition: partition, id: WriteID(high: 2, low: UInt64(count)), issuedAt: moment.wall,
             deadline: moment.wall + time, isRead: isRead, acks: acks, hops: hops)
         let number = ForwardNumber(loop: 0, count: UInt64(count))
-        return receive(from: Self.asker) { ExchangeCodec.write(number, head, .commands, to: &$0) { _ in } }
+        return receive(from: Self.asker) { ForwardCodec.write(number, head, .commands, to: &$0) { _ in } }
     }
 
     func receive(from peer: NodeID, _ write: (inout WireWriter) -> Void) -> [Event] {
         var writer = WireWriter()
         write(&writer)
         let payload = writer.bytes
-        forwarder.received(try! ExchangeCodec.decode(payload.span), in: payload.span, from: peer)
+        forwarder.received(try! ForwardCodec.decode(payload.span), in: payload.span, from: peer)
         return events()
     }
 
     func answer(_ name: Int, _ result: ForwardResult, by peer: NodeID) -> [Event] {
-        receive(from: peer) { ExchangeCodec.write(numbers[name]!, result, to: &$0) }
+        receive(from: peer) { ForwardCodec.write(numbers[name]!, result, to: &$0) }
     }
 
     func ran(_ name: Int, _ outcome: [UInt8] = [1]) -> [Event] {
@@ -148,7 +148,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         var sends: [Event] = []
         for frame in forwarder.takeOutput() {
             let payload = frame.payload
-            for message in try! ExchangeCodec.decode(payload.span) {
+            for message in try! ForwardCodec.decode(payload.span) {
                 guard case .request(let head, _) = message.body else {
                     answers.append(message.body)
                     continue

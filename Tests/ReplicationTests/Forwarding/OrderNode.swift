@@ -43,7 +43,7 @@ final class OrderNode: ForwarderBench {
     let index: Int
     var believed = Dictionary(uniqueKeysWithValues: OrderRun.partitions.map { ($0, 0) })
     /// Incoming frames, by sender.
-    var links: [[(at: UInt64, messages: [ExchangeMessage], payload: [UInt8])]] = [[], [], []]
+    var links: [[(at: UInt64, messages: [ForwardMessage], payload: [UInt8])]] = [[], [], []]
     var news: [(at: UInt64, take: (OrderNode) -> Void)] = []
     var pausedUntil: UInt64 = 0
     var hindrance: (route: ReplicaRoute, until: UInt64) = (.wait, 0)

@@ -67,10 +67,10 @@ final class OrderRun {
 
     private func send(_ frame: PeerMessage, from node: OrderNode, mayFail: Bool) {
         let payload = frame.payload
-        var messages = try! ExchangeCodec.decode(payload.span)
+        var messages = try! ForwardCodec.decode(payload.span)
         if messages.contains(where: { $0.body == .early || $0.body == .reroute }) { bouncedAt = now }
         if mayFail, draw(0...60) == 0 {
-            func isRequest(_ message: ExchangeMessage) -> Bool {
+            func isRequest(_ message: ForwardMessage) -> Bool {
                 if case .request = message.body { true } else { false }
             }
             let numbers = messages.filter(isRequest).map(\.number)

@@ -61,7 +61,7 @@ extension CacheNode: ForwarderHost {
     }
 
     func receivedExchange(_ payload: [UInt8], from peer: NodeID) {
-        for var message in (try? ExchangeCodec.decode(payload.span)) ?? [] {
+        for var message in (try? ForwardCodec.decode(payload.span)) ?? [] {
             if case .request(var head, let kind) = message.body {
                 deadlineAsSent = head.deadline
                 head.deadline = mutation.deadline(head.deadline, now: moment.wall)
@@ -74,7 +74,7 @@ extension CacheNode: ForwarderHost {
     func lost(_ peer: NodeID) { forwarder.lost(peer) }
 
     func unsent(_ payload: [UInt8], to peer: NodeID) {
-        let messages = (try? ExchangeCodec.decode(payload.span)) ?? []
+        let messages = (try? ForwardCodec.decode(payload.span)) ?? []
         forwarder.unsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)
     }
 

@@ -106,8 +106,8 @@ extension Forwarder {
         }
     }
 
-    /// Takes messages that `ExchangeCodec.decode` found in `payload`.
-    package func received(_ messages: [ExchangeMessage], in payload: Span<UInt8>, from peer: NodeID) {
+    /// Takes messages that `ForwardCodec.decode` found in `payload`.
+    package func received(_ messages: [ForwardMessage], in payload: Span<UInt8>, from peer: NodeID) {
         call {
             for message in messages {
                 let number = message.number
@@ -286,7 +286,7 @@ extension Forwarder {
         var count = 0
         post(to: peer) { writer in
             let start = writer.bytes.count
-            ExchangeCodec.write(number, done: outcome, to: &writer) { host.run(read, in: bytes, into: &$0) }
+            ForwardCodec.write(number, done: outcome, to: &writer) { host.run(read, in: bytes, into: &$0) }
             count = writer.bytes.count - start
         }
         bytesRead += count
@@ -341,7 +341,7 @@ extension Forwarder {
         head.deadline -= request.cut
         if request.isOwn { head.after = predecessorToName(of: request) }
         post(to: peer) { writer in
-            ExchangeCodec.write(request.number, head, kind, to: &writer) { request.work.write(to: &$0) }
+            ForwardCodec.write(request.number, head, kind, to: &writer) { request.work.write(to: &$0) }
         }
     }
 
@@ -462,7 +462,7 @@ extension Forwarder {
     }
 
     private func answer(_ number: ForwardNumber, _ result: ForwardResult, to peer: NodeID) {
-        post(to: peer) { ExchangeCodec.write(number, result, to: &$0) }
+        post(to: peer) { ForwardCodec.write(number, result, to: &$0) }
     }
 
     private func post(to peer: NodeID, _ write: (inout WireWriter) -> Void) {

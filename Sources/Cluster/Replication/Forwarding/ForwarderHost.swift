@@ -51,7 +51,7 @@ package protocol Work: AnyObject {
     /// Whether it can keep a node busy for seconds, so that it must not be tried on a second one (Cache rule 39).
     var isHeavy: Bool { get }
 
-    /// Called before each `write`. Nil if the encoding would exceed `ExchangeCodec.bodyMax`.
+    /// Called before each `write`. Nil if the encoding would exceed `ForwardCodec.bodyMax`.
     func prepareToSend() -> ForwardedWork.Kind?
 
     func write(to writer: inout WireWriter)

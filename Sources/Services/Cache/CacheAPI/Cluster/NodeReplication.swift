@@ -13,7 +13,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     private let node: NodeContext
     private let own: CopyID
     private let hub: ReplicationHub
-    private let port: ExchangePort
+    private let port: ForwardPort
     private let kept: SnapshotKeeper.Kept
     /// In the order of the loops. Complete before `start`.
     private var hosts: [ReplicaHost] = []
@@ -26,7 +26,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         hub = ReplicationHub(loop: node.group.loops[0], own: own, tags: node.cache) { [unowned cluster] in
             cluster.send($0)
         }
-        port = ExchangePort(group: node.group) { [unowned cluster] in cluster.send($0) }
+        port = ForwardPort(group: node.group) { [unowned cluster] in cluster.send($0) }
     }
 
     /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.

@@ -76,7 +76,7 @@ final class PlainWork: Work {
     func prepareToSend() -> ForwardedWork.Kind? {
         let forwarded = work.forwarded
         encoded = forwarded.bytes
-        return encoded.count <= ExchangeCodec.bodyMax ? forwarded.kind : nil
+        return encoded.count <= ForwardCodec.bodyMax ? forwarded.kind : nil
     }
 
     func write(to writer: inout WireWriter) {

@@ -20,11 +20,11 @@ package final class Coordinator: @unchecked Sendable {
     /// Nil if the node has no Redis front. Set before the first request.
     package var commands: (any CommandDecoder)?
     private(set) lazy var registry = LoopParts.of(loop).registry
-    private let port: ExchangePort
+    private let port: ForwardPort
     private var timer: LoopTimer?
     private var willCommitDrops = false
 
-    init(loop: EventLoop, node: NodeContext, replicas: any ReplicaService, port: ExchangePort) {
+    init(loop: EventLoop, node: NodeContext, replicas: any ReplicaService, port: ForwardPort) {
         loop.assertInLoop()
         self.loop = loop
         self.node = node

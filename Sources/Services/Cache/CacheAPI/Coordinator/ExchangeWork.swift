@@ -40,10 +40,10 @@ final class ExchangeWork: Work, AnswerReceiver {
     func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
 
     func prepareToSend() -> ForwardedWork.Kind? {
-        guard let count = exchange.body?.count, count > ExchangeCodec.bodyMax / 2 else { return .exchange }
+        guard let count = exchange.body?.count, count > ForwardCodec.bodyMax / 2 else { return .exchange }
         var head = WireWriter()
         ForwardedHead.write(of: exchange, on: coordinator.loop, to: &head)
-        return 12 + head.bytes.count + count <= ExchangeCodec.bodyMax ? .exchange : nil
+        return 12 + head.bytes.count + count <= ForwardCodec.bodyMax ? .exchange : nil
     }
 
     func write(to writer: inout WireWriter) {

@@ -118,7 +118,7 @@ private final class WaitWork: Work {
 
     var traits: WorkTraits { WorkTraits(isChange: false, byteCount: request.byteCount) }
 
-    func prepareToSend() -> ForwardedWork.Kind? { request.byteCount <= ExchangeCodec.bodyMax ? .commands : nil }
+    func prepareToSend() -> ForwardedWork.Kind? { request.byteCount <= ForwardCodec.bodyMax ? .commands : nil }
 
     func write(to writer: inout WireWriter) { request.write(to: &writer) }
 

@@ -21,7 +21,7 @@ extension CommandError {
         "NOREPLICAS Too few nodes confirmed the write, but it may have taken effect")
     static let tooLongForPeers = CommandError(
         "ERR the request is too large to forward to the node that owns this key")
-    static let replyExceedsMessage = replyExceeds(ExchangeCodec.bodyMax)
+    static let replyExceedsMessage = replyExceeds(ForwardCodec.bodyMax)
     static let peerUnreadable = CommandError(
         "ERR the node that has this key runs another version and did not understand the request")
 

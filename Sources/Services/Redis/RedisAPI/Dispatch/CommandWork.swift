@@ -118,7 +118,7 @@ struct CommandWork: CoordinatedWork {
         // Reserve room for one error per command. A reply that is longer than the error must fit into the rest.
         let replacement = Reply.error(.noRoomForReply)
         let least = ReplyCodec.byteCount(of: replacement)
-        var room = ExchangeCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
+        var room = ForwardCodec.bodyMax - ReplyCodec.byteCount(of: .array([])) - commands.count * least
         func answer(_ queued: QueuedCommand, refusal: CommandError?) -> Reply {
             if queued.command.isScript { scripts.carried.note(queued) }
             if shape == .pipeline { scripts.executor.loop.refreshTime() }
@@ -158,7 +158,7 @@ struct CommandWork: CoordinatedWork {
     }
 
     static func bounded(_ reply: Reply) -> [UInt8] {
-        let isTooLong = ReplyCodec.byteCount(of: reply) > ExchangeCodec.bodyMax
+        let isTooLong = ReplyCodec.byteCount(of: reply) > ForwardCodec.bodyMax
         return ReplyCodec.encode(isTooLong ? .error(.replyExceedsMessage) : reply)
     }
 }

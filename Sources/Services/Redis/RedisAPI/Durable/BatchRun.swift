@@ -30,7 +30,7 @@ struct BatchRun {
     /// The most bytes that reads add to a receipt.
     static let bytesReadMax = 16 << 10
     /// A read that is longer cannot share a message with the replies before it, and their durations.
-    private static let sharedReplyMax = ExchangeCodec.bodyMax - 2 * bytesMax
+    private static let sharedReplyMax = ForwardCodec.bodyMax - 2 * bytesMax
 
     init(isChange: Bool) { self.isChange = isChange }
 
@@ -45,7 +45,7 @@ struct BatchRun {
         durations.append(UInt32(clamping: nanoseconds / 1_000))
         byteCount += size
         // The array and the string of durations each have a head of five bytes.
-        let fits = byteCount + durations.bytes.count + 10 <= ExchangeCodec.bodyMax
+        let fits = byteCount + durations.bytes.count + 10 <= ForwardCodec.bodyMax
         replies.append(fits ? reply : .error(.replyExceedsMessage))
         return byteCount < Self.bytesMax
     }

@@ -2,7 +2,7 @@ package import Cluster
 import Reactor
 
 /// One message in a frame of type `exchange`. Its bytes stay in the frame's payload.
-package struct ExchangeMessage: Hashable, Sendable {
+package struct ForwardMessage: Hashable, Sendable {
     package enum Body: Hashable, Sendable {
         /// `content` is the work.
         case request(RequestHead, ForwardedWork.Kind)
@@ -25,7 +25,7 @@ package struct ExchangeMessage: Hashable, Sendable {
 /// number of them.
 ///
 /// Decoding never traps: any input yields messages or a fault.
-package enum ExchangeCodec {
+package enum ForwardCodec {
     /// The most bytes that a request or an answer carries: the largest value, plus room for the data around it.
     package static let bodyMax = 64 << 20 | 32 << 10
 
@@ -113,9 +113,9 @@ package enum ExchangeCodec {
 
     // MARK: Reading
 
-    package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ExchangeMessage] {
+    package static func decode(_ payload: Span<UInt8>) throws(WireFault) -> [ForwardMessage] {
         var reader = WireReader(payload)
-        var messages: [ExchangeMessage] = []
+        var messages: [ForwardMessage] = []
         messages.reserveCapacity(min(payload.count / 24 + 1, 32))
         while reader.remaining > 0 {
             let start = payload.count - reader.remaining
@@ -124,14 +124,14 @@ package enum ExchangeCodec {
             let (body, length) = try body(kind, &reader)
             let end = payload.count - reader.remaining
             messages.append(
-                ExchangeMessage(number: number, body: body, range: start..<end, content: end - length..<end))
+                ForwardMessage(number: number, body: body, range: start..<end, content: end - length..<end))
         }
         return messages
     }
 
     private static func body(
         _ kind: Kind, _ reader: inout WireReader
-    ) throws(WireFault) -> (ExchangeMessage.Body, contentLength: Int) {
+    ) throws(WireFault) -> (ForwardMessage.Body, contentLength: Int) {
         switch kind {
         case .request: return (.request(try head(&reader), try reader.word()), try content(&reader).count)
         case .orderedRequest:

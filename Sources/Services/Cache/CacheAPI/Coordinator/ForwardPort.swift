@@ -4,7 +4,7 @@ import Replication
 
 /// Connects the forwarders of all loops with the links, which are on the first loop. It hands each incoming message to
 /// its loop, and sends answers again that found no room.
-final class ExchangePort: @unchecked Sendable {
+final class ForwardPort: @unchecked Sendable {
     // Used on the first loop only, but for `send` and `isCongested`.
 
     private let group: LoopGroup
@@ -36,7 +36,7 @@ final class ExchangePort: @unchecked Sendable {
     func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
         first.assertInLoop()
         late.heard(peer)
-        let messages = try ExchangeCodec.decode(payload.span)
+        let messages = try ForwardCodec.decode(payload.span)
         let count = group.loops.count
         for loop in group.loops {
             let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
@@ -51,7 +51,7 @@ final class ExchangePort: @unchecked Sendable {
     /// soon.
     func unsent(_ payload: [UInt8], to peer: NodeID) {
         first.assertInLoop()
-        guard let messages = try? ExchangeCodec.decode(payload.span) else { return }
+        guard let messages = try? ForwardCodec.decode(payload.span) else { return }
         var byLoop = [[ForwardNumber]](repeating: [], count: group.loops.count)
         for message in messages {
             if case .request = message.body {
@@ -96,7 +96,7 @@ final class ExchangePort: @unchecked Sendable {
     }
 }
 
-extension ExchangeMessage {
+extension ForwardMessage {
     /// A request goes to the loop of its partition, and an answer to the loop that asked.
     fileprivate func loop(of count: Int) -> Int {
         switch body {

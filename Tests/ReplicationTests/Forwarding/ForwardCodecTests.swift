@@ -4,7 +4,7 @@ import Testing
 
 @testable import Replication
 
-struct ExchangeCodecTests {
+struct ForwardCodecTests {
     enum Sample: Equatable {
         case request(ForwardNumber, RequestHead, ForwardedWork.Kind, [UInt8])
         case answer(ForwardNumber, ForwardResult)
@@ -13,14 +13,14 @@ struct ExchangeCodecTests {
             var writer = WireWriter()
             switch self {
             case .request(let number, let head, let kind, let work):
-                ExchangeCodec.write(number, head, kind, to: &writer) { $0.append(raw: work) }
-            case .answer(let number, let result): ExchangeCodec.write(number, result, to: &writer)
+                ForwardCodec.write(number, head, kind, to: &writer) { $0.append(raw: work) }
+            case .answer(let number, let result): ForwardCodec.write(number, result, to: &writer)
             }
             return writer.bytes
         }
 
         static func all(in payload: [UInt8]) throws -> [Sample] {
-            try ExchangeCodec.decode(payload.span).map { message in
+            try ForwardCodec.decode(payload.span).map { message in
                 let (number, content) = (message.number, Array(payload[message.content]))
                 return switch message.body {
                 case .request(let head, let kind): .request(number, head, kind, content)
@@ -68,7 +68,7 @@ struct ExchangeCodecTests {
     @Test func manyMessagesAreReadInTheirOrder() throws {
         let payload = Self.messages.flatMap(\.bytes)
         #expect(try Sample.all(in: payload) == Self.messages)
-        #expect(try ExchangeCodec.decode(payload.span).map { Array(payload[$0.range]) } == Self.messages.map(\.bytes))
+        #expect(try ForwardCodec.decode(payload.span).map { Array(payload[$0.range]) } == Self.messages.map(\.bytes))
     }
 
     @Test(arguments: messages.map(\.bytes)) func everyPrefixOfAMessageIsRefused(_ bytes: [UInt8]) {
