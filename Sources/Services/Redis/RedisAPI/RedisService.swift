@@ -12,7 +12,7 @@ package actor RedisService: NodeService {
     nonisolated let pubsub: PubSubState
     nonisolated let scripts = ScriptControl()
     nonisolated let keyEvents: KeyEventSwitch
-    nonisolated let clusterRefusals = ClusterRefusals()
+    nonisolated let singleNodeCalls = SingleNodeCalls()
     package nonisolated let loop: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
     private let writesByUpstash = Atomic<UInt64>(0)
@@ -115,7 +115,7 @@ package actor RedisService: NodeService {
         return [conditions]
     }
 
-    package var growthWarnings: [String] { clusterRefusals.warning.map { [$0] } ?? [] }
+    package var growthWarnings: [String] { singleNodeCalls.warning.map { [$0] } ?? [] }
 
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,

@@ -114,7 +114,7 @@ final class ScriptRun {
             // Nodes send each other either form, whichever the client has sent.
             executor.countRefusal(of: "EVAL or EVALSHA", in: scope.database)
         } else if hasMadeUpKeys || (executor.coordinator.reachesByBeingAlone(scope.database) && declaresSeveralTags) {
-            executor.redis.clusterRefusals.count(named: scope.isByName ? "evalsha" : "eval")
+            executor.redis.singleNodeCalls.count(named: scope.isByName ? "evalsha" : "eval")
         }
 
         hasMadeUpKeys = false

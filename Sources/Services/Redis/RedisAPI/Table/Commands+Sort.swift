@@ -34,7 +34,7 @@ extension CommandTable {
                 "ERR in a cluster, patterns of SORT cannot reach their keys: \(CommandError.groupAdvice)")
         }
         guard keys.reachesAllLoops else { throw .needsAllLoops }
-        if !database.hasOnePartition { executor.redis.clusterRefusals.count(named: mayStore ? "sort" : "sort_ro") }
+        if !database.hasOnePartition { executor.redis.singleNodeCalls.count(named: mayStore ? "sort" : "sort_ro") }
     }
 }
 

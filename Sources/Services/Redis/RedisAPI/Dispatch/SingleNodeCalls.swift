@@ -7,7 +7,7 @@ import Synchronization
 
 /// Counts the commands that work on this single node, but that a cluster would refuse because their keys are in several
 /// partitions. Otherwise an application would find out on the day that a second node joins. Any thread.
-final class ClusterRefusals: Sendable {
+final class SingleNodeCalls: Sendable {
     private final class Count: Sendable {
         let value = Atomic<Int>(0)
     }
@@ -45,7 +45,7 @@ extension CommandExecutor {
             isQueued || command.spread == .refuse,
             command.hasSeveralTags(arguments)
         else { return }
-        redis.clusterRefusals.count(command)
+        redis.singleNodeCalls.count(command)
     }
 
     /// The same for a transaction, which a cluster runs in parts unless it watches keys.
@@ -58,7 +58,7 @@ extension CommandExecutor {
                 let found = queued.command.partitions(of: queued.list.arguments) { shard.partition(of: $0) }
                 return !queued.command.asksEveryNode && found.allSatisfy { $0 == partition }
             }
-        if !isTogether { redis.clusterRefusals.count(named: "watch") }
+        if !isTogether { redis.singleNodeCalls.count(named: "watch") }
     }
 }
 
