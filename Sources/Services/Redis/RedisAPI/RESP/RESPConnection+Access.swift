@@ -50,7 +50,7 @@ extension RESPConnection {
             session.caller = .token(token)
             if !session.hasSelected { session.database = executor.node.live.database(token.database) }
             updatePlainness()
-            updateGrant()
+            updateSufficientRoles()
         case .wrong:
             throw .wrongPassword
         case .tooMany(let seconds):
@@ -60,11 +60,11 @@ extension RESPConnection {
         }
     }
 
-    func updateGrant() {
+    func updateSufficientRoles() {
         switch session.caller {
-        case .anybody: grant = .everything
-        case .stranger: grant = .open
-        case .token(let token): grant = token.isPlain ? token.roles : []
+        case .anybody: sufficientRoles = .everything
+        case .stranger: sufficientRoles = .open
+        case .token(let token): sufficientRoles = token.isPlain ? token.roles : []
         }
     }
 
@@ -73,7 +73,7 @@ extension RESPConnection {
     func reviewCaller() {
         let renewed = server.access.renewed(session.caller)
         session.caller = renewed
-        updateGrant()
+        updateSufficientRoles()
         guard !isReceivingForbidden else { return connection.close() }
         reviewBlocking()
         guard isStranger else { return }

@@ -63,7 +63,7 @@ extension RESPConnection {
         leavePubSub()
         session.reset()
         session.caller = server.access.newcomer
-        updateGrant()
+        updateSufficientRoles()
         isLimitedAsStranger = isStranger
         updatePlainness()
         replyInTurn { $0.simple("RESET") }

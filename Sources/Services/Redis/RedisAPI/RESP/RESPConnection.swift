@@ -54,7 +54,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     /// Whether commands may take the fast path: no transaction is open, and the connection is in no special mode.
     var isPlain = true
     /// The caller's roles, if they alone decide access. Otherwise it is empty, and each command is checked in full.
-    var grant = Roles.everything
+    var sufficientRoles = Roles.everything
     /// The postponed command has already been charged to the token's rate limit.
     var hasPaid = false
     /// The limits for unauthenticated clients apply.
@@ -93,7 +93,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
         commandPool = executor.commandPool
         primaryBatches = Array(repeating: nil, count: executor.cache.shards.count)
         isLimitedAsStranger = isStranger
-        updateGrant()
+        updateSufficientRoles()
     }
 }
 
@@ -276,7 +276,7 @@ extension RESPConnection {
         }
 
         let plan = table.plans[place]
-        guard grant.satisfy(plan.roles) else { return runIfAdmitted(plan, place, arguments) }
+        guard sufficientRoles.satisfy(plan.roles) else { return runIfAdmitted(plan, place, arguments) }
         return run(plan, place, arguments)
     }
 
