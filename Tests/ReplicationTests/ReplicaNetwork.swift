@@ -136,7 +136,8 @@ final class ReplicaNetwork {
         let boot = BootID(rawValue: now << 16 | UInt64(place))
         let replica = PartitionReplica(
             partition: PartitionID(rawValue: 0), own: CopyID(node: id, boot: boot),
-            view: ReplicaView(order: order, copies: copies, peers: []), settings: settings, standing: kept?.standing,
+            view: ReplicaView(order: order, copies: copies, peers: []), settings: settings,
+            savedState: kept?.savedState,
             at: moment)
         let node = Node(id: id, boot: boot, place: place, replica: replica, settings: settings)
         if let kept { node.take(kept, now: moment.wall) }

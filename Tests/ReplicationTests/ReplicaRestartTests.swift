@@ -6,17 +6,17 @@ import Testing
 /// A node's on-disk state for the partition.
 struct Kept {
     let store: NaiveReplicaStore
-    let standing: ReplicaStanding
+    let savedState: SavedReplicaState
 }
 
 extension ReplicaNetwork {
     /// - Parameter isOvertaken: the process goes on after this, and will end without notice.
     func kept(_ place: Int, isOvertaken: Bool = false) -> Kept {
-        let standing = nodes[place].replica.standing
+        let savedState = nodes[place].replica.savedState
         return Kept(
             store: nodes[place].store,
-            standing: ReplicaStanding(
-                confirmedAt: standing.confirmedAt, floor: standing.floor, isOvertaken: isOvertaken))
+            savedState: SavedReplicaState(
+                confirmedAt: savedState.confirmedAt, floor: savedState.floor, isOvertaken: isOvertaken))
     }
 
     func isNeeded(_ place: Int) -> Bool { nodes[place].replica.isNeeded(nodes[place].store) }

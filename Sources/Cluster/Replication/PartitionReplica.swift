@@ -136,10 +136,10 @@ package struct PartitionReplica: Sendable {
     /// The minimum milliseconds between two replies of `answerRecord` to one peer.
     static let answerInterval: UInt64 = 100
 
-    /// - Parameter standing: the state that was saved with the store's contents, or nil if the store is empty.
+    /// - Parameter savedState: the state that was saved with the store's contents, or nil if the store is empty.
     package init(
         partition: PartitionID, own: CopyID, view: ReplicaView, settings: ReplicationSettings = .init(),
-        standing: ReplicaStanding? = nil, at moment: Moment
+        savedState: SavedReplicaState? = nil, at moment: Moment
     ) {
         self.partition = partition
         self.own = own
@@ -149,9 +149,9 @@ package struct PartitionReplica: Sendable {
         wall = moment.wall
         ruledSince = moment.monotonic
         reunionEnd = settings.isAfterCleanStop ? moment.monotonic + settings.reunionTime : 0
-        confirmedAt = standing?.confirmedAt ?? moment.wall << 16
-        floor = standing?.floor ?? 0
-        isOvertaken = standing?.isOvertaken ?? false
+        confirmedAt = savedState?.confirmedAt ?? moment.wall << 16
+        floor = savedState?.floor ?? 0
+        isOvertaken = savedState?.isOvertaken ?? false
     }
 
     /// Takes an empty array to reuse for the next step's directives, which saves an allocation.

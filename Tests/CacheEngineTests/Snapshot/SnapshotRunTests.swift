@@ -13,7 +13,7 @@ import Testing
     private var path: String { folder.appending(path: "snapshot").path }
 
     private static let boot = BootID(rawValue: 5)
-    private static let standing = ReplicaStanding(confirmedAt: 3 << 16, floor: 2 << 16)
+    private static let savedState = SavedReplicaState(confirmedAt: 3 << 16, floor: 2 << 16)
 
     init() throws {
         folder = FileManager.default.temporaryDirectory.appending(path: "tribe-snapshot-\(UUID())")
@@ -31,7 +31,7 @@ import Testing
         loop.wait {
             then(
                 SnapshotRun(
-                    path, header, of: cache.directory, on: loop, standing: { _ in Self.standing }
+                    path, header, of: cache.directory, on: loop, savedState: { _ in Self.savedState }
                 ) { ended in outcome.withLock { $0 = ended } })
         }
         #expect(outcome.wait { $0 != nil })
@@ -62,7 +62,7 @@ import Testing
         let copy = try TestCache(loops: to)
         let loading = try read(into: copy)
         #expect(loading.isWhole && loading.tally.entries == 5_002 && copy.entryCount == 5_002)
-        #expect(loading.standings.count > 1_000 && Set(loading.standings.values) == [Self.standing])
+        #expect(loading.savedStates.count > 1_000 && Set(loading.savedStates.values) == [Self.savedState])
         for partition in PartitionID.all {
             let roots = [cache, copy].map { cache in
                 let shard = cache.directory.shards[cache.directory.loopIndex(of: partition)]
@@ -168,7 +168,7 @@ import Testing
             _ = write(cache, isLast: isLast)
             let loading = try read(
                 into: try TestCache(loops: 1), formerBoot: BootID(rawValue: UInt64(former)))
-            #expect(loading.standings.values.map(\.isOvertaken) == [isOvertaken])
+            #expect(loading.savedStates.values.map(\.isOvertaken) == [isOvertaken])
         }
     }
 

@@ -11,7 +11,7 @@ struct SnapshotScannerTests {
 
     private static var blocks: [SnapshotBlock] {
         var random = SeededRandom(seed: 1)
-        let kinds: [SnapshotBlock.Kind] = [.standing, .entries, .tombstones, .entries]
+        let kinds: [SnapshotBlock.Kind] = [.savedState, .entries, .tombstones, .entries]
         let parts = kinds.enumerated().map { number, kind in
             SnapshotBlock(
                 kind, PartitionID(rawValue: UInt16(number * 300)), count: number,

@@ -14,12 +14,13 @@ struct FuzzSnapshots: FuzzSubject {
     static let lengthMax = 256
 
     private static let blocksMax = 6
-    private let kinds: [SnapshotBlock.Kind] = [.begin, .standing, .entries, .tombstones, .tags]
+    private let kinds: [SnapshotBlock.Kind] = [.begin, .savedState, .entries, .tombstones, .tags]
 
     var seeds: [[UInt8]] {
         let header = SnapshotHeader(seed: PlacementSeed(rawValue: 7), boot: BootID(rawValue: 1), time: 2, isLast: true)
-        let standing = ReplicaStanding(confirmedAt: 1, floor: 2, isOvertaken: false).block(of: PartitionID(rawValue: 0))
-        return [[0, 0, 0, 0] + [UInt8](fields: [[0] + header.block.contents, [1] + standing.contents, [2, 9]])]
+        let savedState = SavedReplicaState(confirmedAt: 1, floor: 2, isOvertaken: false).block(
+            of: PartitionID(rawValue: 0))
+        return [[0, 0, 0, 0] + [UInt8](fields: [[0] + header.block.contents, [1] + savedState.contents, [2, 9]])]
     }
 
     func run(_ input: [UInt8]) -> Bool {
@@ -48,8 +49,8 @@ struct FuzzSnapshots: FuzzSubject {
 
     private func checkContents(of block: SnapshotBlock) {
         if block.kind == .begin, let header = try? SnapshotHeader(block) { check(header.block == block, "\(header)") }
-        if block.kind == .standing, let standing = try? ReplicaStanding(block, isOvertaken: false) {
-            check(standing.block(of: block.partition) == block, "\(standing)")
+        if block.kind == .savedState, let savedState = try? SavedReplicaState(block, isOvertaken: false) {
+            check(savedState.block(of: block.partition) == block, "\(savedState)")
         }
     }
 }

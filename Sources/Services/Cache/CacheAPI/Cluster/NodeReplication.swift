@@ -36,7 +36,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         settings.isAfterCleanStop = kept.isOfCleanStop
         let host = ReplicaHost(
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
-            settings: settings, standings: kept.standings)
+            settings: settings, savedStates: kept.savedStates)
         hosts.append(host)
         return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
     }

@@ -99,7 +99,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         statistics.runningSince = header.time
         let group = node.group
         run = SnapshotRun(path, header, of: node.cache, on: loop) { partition in
-            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas.standing(of: partition)
+            LoopCache.of(group.loops[Int(partition.rawValue) % group.loops.count]).replicas.savedState(of: partition)
         } completion: { [self] outcome in
             run = nil
             statistics.runningSince = nil
@@ -149,7 +149,7 @@ package struct SnapshotStatistics: Sendable {
 extension SnapshotKeeper {
     /// The state restored at startup.
     struct Kept {
-        var standings: [PartitionID: ReplicaStanding] = [:]
+        var savedStates: [PartitionID: SavedReplicaState] = [:]
         var isDamaged = false
         var isOfCleanStop = false
         /// A warning, if data of the snapshot is missing.
@@ -181,7 +181,7 @@ extension SnapshotKeeper {
             log(loading, milliseconds: (EventLoop.nanoseconds - began) / 1_000_000, logger)
             if !loading.isWhole { setAside(path, "damaged", logger) }
             return Kept(
-                standings: loading.standings, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop,
+                savedStates: loading.savedStates, isDamaged: !loading.isWhole, isOfCleanStop: loading.isOfCleanStop,
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)

@@ -67,9 +67,9 @@ extension ReplicaHost {
         replicas.isEmpty ? nil : ask(place(of: partition)) { $0.record }
     }
 
-    /// The state to save with a partition's contents, if any. Before the first view, it is the standing loaded at
+    /// The state to save with a partition's contents, if any. Before the first view, it is the saved state loaded at
     /// startup.
-    package func standing(of partition: PartitionID) -> ReplicaStanding? {
-        replicas.isEmpty ? standings[partition] : ask(place(of: partition)) { $0.standing }
+    package func savedState(of partition: PartitionID) -> SavedReplicaState? {
+        replicas.isEmpty ? savedStates[partition] : ask(place(of: partition)) { $0.savedState }
     }
 }

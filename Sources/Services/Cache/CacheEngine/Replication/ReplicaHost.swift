@@ -43,8 +43,8 @@ package final class ReplicaHost: @unchecked Sendable {
     private let orphans = Atomic(0)
     /// See `PartitionReplica.isOrphan`. From any loop.
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
-    /// The standings of the partitions loaded at startup, held until the replicas exist.
-    var standings: [PartitionID: ReplicaStanding]
+    /// The saved states of the partitions loaded at startup, held until the replicas exist.
+    var savedStates: [PartitionID: SavedReplicaState]
     /// The durable groups whose homes are on this loop, once the cluster has switched them on.
     var groups: [PartitionID: DurableHost] = [:]
     let loopCount: Int
@@ -112,10 +112,10 @@ package final class ReplicaHost: @unchecked Sendable {
 
     /// Call on `loop`, which is one of `loopCount`. Nothing is served until the first view and `trusted` have arrived.
     ///
-    /// - Parameter standings: one for each partition in which the shard holds data.
+    /// - Parameter savedStates: one for each partition in which the shard holds data.
     package init(
         loop: EventLoop, loopCount: Int, shard: any ReplicaShard, own: CopyID, transport: any ReplicaTransport,
-        settings: ReplicationSettings = ReplicationSettings(), standings: [PartitionID: ReplicaStanding] = [:]
+        settings: ReplicationSettings = ReplicationSettings(), savedStates: [PartitionID: SavedReplicaState] = [:]
     ) {
         loop.assertInLoop()
         self.loop = loop
@@ -124,7 +124,7 @@ package final class ReplicaHost: @unchecked Sendable {
         self.own = own
         self.transport = transport
         self.settings = settings
-        self.standings = standings
+        self.savedStates = savedStates
         let count = (PartitionID.count - loop.index + loopCount - 1) / loopCount
         reviews = Array(repeating: Review(), count: count)
         isDirty = Array(repeating: false, count: count)
@@ -202,10 +202,10 @@ extension ReplicaHost {
             let partition = partition(at: place)
             return PartitionReplica(
                 partition: partition, own: own, view: view.view(of: partition), settings: settings,
-                standing: standings[partition], at: moment)
+                savedState: savedStates[partition], at: moment)
         }
         stores = replicas.indices.map { shard.store(of: partition(at: $0)) }
-        standings = [:]
+        savedStates = [:]
         if isTrusted { trust() }
     }
 

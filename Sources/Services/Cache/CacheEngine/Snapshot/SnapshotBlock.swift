@@ -14,14 +14,14 @@ import Reactor
 ///     the contents
 ///
 /// The seed distinguishes a real block from one that a client has stored as a value. Numbers are little-endian. The
-/// first block is `begin` and the last is `end`. Each partition has its `standing`, then its entries, then its
+/// first block is `begin` and the last is `end`. Each partition has its `savedState`, then its entries, then its
 /// tombstones.
 package struct SnapshotBlock: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// See `SnapshotHeader`.
         case begin = 1
         /// The time up to which the partition was confirmed (u64), its floor (u64), and `isOvertaken` (u8).
-        case standing
+        case savedState
         /// For each entry: length u32, version (time u64, node u16), and the entry (`EntryCodec`).
         case entries
         /// For each tombstone: key hash u64, version.

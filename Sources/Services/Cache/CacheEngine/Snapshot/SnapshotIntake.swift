@@ -42,7 +42,7 @@ final class SnapshotIntake: @unchecked Sendable {
     /// The node's data may have changed after the snapshot began.
     private let isOvertaken: Bool
     private(set) var tally = SnapshotTally()
-    private(set) var standings: [PartitionID: ReplicaStanding] = [:]
+    private(set) var savedStates: [PartitionID: SavedReplicaState] = [:]
     /// Structures whose last part has not come yet.
     private var trees: [PartitionID: TreeEntry] = [:]
 
@@ -56,10 +56,10 @@ final class SnapshotIntake: @unchecked Sendable {
         switch block.kind {
         case .begin, .end: return
         case .tags: takeTags(block)
-        case .standing:
-            standings[block.partition] = try? ReplicaStanding(block, isOvertaken: isOvertaken)
+        case .savedState:
+            savedStates[block.partition] = try? SavedReplicaState(block, isOvertaken: isOvertaken)
         case .entries, .tombstones:
-            noteStanding(of: block.partition)
+            noteSavedState(of: block.partition)
             takeThings(block)
         }
     }
@@ -71,11 +71,11 @@ final class SnapshotIntake: @unchecked Sendable {
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
     }
 
-    /// If the standing block was damaged, assume the oldest standing: other nodes may have forgotten any tombstone
+    /// If the saved state block was damaged, assume the oldest saved state: other nodes may have forgotten any tombstone
     /// since.
-    private func noteStanding(of partition: PartitionID) {
-        if standings[partition] == nil {
-            standings[partition] = ReplicaStanding(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
+    private func noteSavedState(of partition: PartitionID) {
+        if savedStates[partition] == nil {
+            savedStates[partition] = SavedReplicaState(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
         }
     }
 
@@ -128,10 +128,10 @@ final class SnapshotIntake: @unchecked Sendable {
 extension ShardKeyspace {
     /// Runs one step of a snapshot.
     ///
-    /// - Parameter standing: returns a partition's standing, or nil if there is none to save.
+    /// - Parameter savedState: returns a partition's saved state, or nil if there is none to save.
     package func advance(
-        _ walk: inout SnapshotWalk, standing: (PartitionID) -> ReplicaStanding?
+        _ walk: inout SnapshotWalk, savedState: (PartitionID) -> SavedReplicaState?
     ) {
-        walk.step(&box.contents, now: loop.now, standing: standing)
+        walk.step(&box.contents, now: loop.now, savedState: savedState)
     }
 }

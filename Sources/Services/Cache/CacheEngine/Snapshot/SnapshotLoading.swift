@@ -6,8 +6,8 @@ package import Replication
 package struct SnapshotLoading: Sendable {
     package let header: SnapshotHeader?
     package let tally: SnapshotTally
-    /// The standings of all partitions that hold data.
-    package let standings: [PartitionID: ReplicaStanding]
+    /// The saved states of all partitions that hold data.
+    package let savedStates: [PartitionID: SavedReplicaState]
     /// The number of unreadable bytes. The rest of the file was loaded.
     package let damagedBytes: Int
     package let isWhole: Bool
@@ -57,14 +57,14 @@ package struct SnapshotLoading: Sendable {
             }
         }
         var tally = SnapshotTally()
-        var standings: [PartitionID: ReplicaStanding] = [:]
+        var savedStates: [PartitionID: SavedReplicaState] = [:]
         for (shard, intake) in zip(cache.shards, intakes) {
-            let part = shard.loop.wait { (intake.tally, intake.standings) }
+            let part = shard.loop.wait { (intake.tally, intake.savedStates) }
             tally.add(part.0)
-            standings.merge(part.1) { old, _ in old }
+            savedStates.merge(part.1) { old, _ in old }
         }
         self.tally = tally
-        self.standings = standings
+        self.savedStates = savedStates
         damagedBytes = scanner.damagedBytes
         isWhole = scanner.isWhole
     }

@@ -18,8 +18,8 @@ package final class SnapshotRun: @unchecked Sendable {
         case cancelled
     }
 
-    /// Returns the standing to save with a partition, if any. Called on the partition's loop.
-    package typealias Standing = @Sendable (PartitionID) -> ReplicaStanding?
+    /// Returns the state to save with a partition, if any. Called on the partition's loop.
+    package typealias Standing = @Sendable (PartitionID) -> SavedReplicaState?
 
     private struct Piece {
         let part: SnapshotPart
@@ -41,7 +41,7 @@ package final class SnapshotRun: @unchecked Sendable {
     /// Call on `loop`. `completion` is called there once.
     package init(
         _ path: String, _ header: SnapshotHeader, of cache: CacheDirectory, on loop: EventLoop,
-        standing: @escaping Standing, completion: @escaping (Outcome) -> Void
+        savedState: @escaping Standing, completion: @escaping (Outcome) -> Void
     ) {
         self.loop = loop
         self.completion = completion
@@ -50,7 +50,7 @@ package final class SnapshotRun: @unchecked Sendable {
         } then: { [self] file in
             self.file = file
             open = cache.shards.count
-            for shard in cache.shards { SnapshotPart(shard, standing, self, isHurried: header.isLast).goOn() }
+            for shard in cache.shards { SnapshotPart(shard, savedState, self, isHurried: header.isLast).goOn() }
         }
     }
 
@@ -132,7 +132,7 @@ private final class SnapshotPart: @unchecked Sendable {
     // Used on the shard's loop only, except for `goOn`.
 
     private let shard: CacheShard
-    private let standing: SnapshotRun.Standing
+    private let savedState: SnapshotRun.Standing
     private let run: SnapshotRun
     private var walk: SnapshotWalk
     /// Skips the pauses, because the loop has no other work.
@@ -142,9 +142,9 @@ private final class SnapshotPart: @unchecked Sendable {
     /// Milliseconds between steps. A step takes a fraction of a millisecond.
     private static let pauseTime: UInt64 = 1
 
-    init(_ shard: CacheShard, _ standing: @escaping SnapshotRun.Standing, _ run: SnapshotRun, isHurried: Bool) {
+    init(_ shard: CacheShard, _ savedState: @escaping SnapshotRun.Standing, _ run: SnapshotRun, isHurried: Bool) {
         self.shard = shard
-        self.standing = standing
+        self.savedState = savedState
         self.run = run
         self.isHurried = isHurried
         walk = SnapshotWalk(hasTags: shard.loop.index == 0)
@@ -156,7 +156,7 @@ private final class SnapshotPart: @unchecked Sendable {
     }
 
     private func step() {
-        shard.lendKeyspace().advance(&walk, standing: standing)
+        shard.lendKeyspace().advance(&walk, savedState: savedState)
         if walk.isReady {
             run.received(walk.takeBlocks(), from: self, isLast: walk.isDone)
         } else if isHurried {

@@ -4,12 +4,12 @@ import Replication
 /// One loop's part of a snapshot. It walks the table's partitions in bounded steps, and requests are served in between.
 /// The snapshot includes changes ahead of the walk's position, but not changes behind it.
 ///
-/// A partition's standing is written before its entries, so at worst it is older than they are, which is safe.
+/// A partition's saved state is written before its entries, so at worst it is older than they are, which is safe.
 package struct SnapshotWalk: Sendable {
     private enum Stage {
         /// Tag stamps, from this group on. Only the first loop writes them, since all loops have the same.
         case tags(Int)
-        case standing
+        case savedState
         case entries(ScanCursor)
         /// Tombstones, from this upper half of the key hash on.
         case tombstones(UInt64)
@@ -36,7 +36,7 @@ package struct SnapshotWalk: Sendable {
 
     /// - Parameter hasTags: whether this walk also writes the tag stamps.
     package init(hasTags: Bool) {
-        stage = hasTags ? .tags(0) : .standing
+        stage = hasTags ? .tags(0) : .savedState
     }
 
     /// Whether there are blocks to write, or the walk is done.
@@ -50,9 +50,9 @@ package struct SnapshotWalk: Sendable {
         return blocks
     }
 
-    /// - Parameter standing: returns a partition's standing, or nil if there is none to save.
+    /// - Parameter savedState: returns a partition's saved state, or nil if there is none to save.
     mutating func step(
-        _ contents: inout ShardContents, now: UInt64, standing: (PartitionID) -> ReplicaStanding?
+        _ contents: inout ShardContents, now: UInt64, savedState: (PartitionID) -> SavedReplicaState?
     ) {
         var visits = Self.stepVisits
         let bytesMax = finishedBytes + things.byteCount + Self.stepBytes
@@ -69,12 +69,12 @@ package struct SnapshotWalk: Sendable {
             }
             switch stage {
             case .tags(let first): stage = writeTags(contents.tags, from: first)
-            case .standing:
+            case .savedState:
                 guard !contents.table.partitions[place].isVacant else {
                     place += 1
                     continue
                 }
-                if let standing = standing(id) { finish(standing.block(of: id)) }
+                if let savedState = savedState(id) { finish(savedState.block(of: id)) }
                 stage = .entries(ScanCursor(partition: Int(id.rawValue), hash: 0))
             case .entries(let cursor):
                 let next = contents.table.write(
@@ -85,7 +85,7 @@ package struct SnapshotWalk: Sendable {
             case .tombstones(let start):
                 let next = contents.table.writeTombstones(at: place, from: start, to: &things)
                 close(.tombstones, id, isLast: next == nil)
-                stage = next.map { .tombstones($0) } ?? .standing
+                stage = next.map { .tombstones($0) } ?? .savedState
                 if next == nil { place += 1 }
             }
         }
@@ -106,7 +106,7 @@ package struct SnapshotWalk: Sendable {
         if excerpt.floor > 0 || !excerpt.stamps.isEmpty {
             finish(SnapshotBlock(.tags, contents: TagMessage.told(round: 0, excerpt).encoded()))
         }
-        return excerpt.next < TagDigest.groupCount ? .tags(excerpt.next) : .standing
+        return excerpt.next < TagDigest.groupCount ? .tags(excerpt.next) : .savedState
     }
 
     private mutating func close(_ kind: SnapshotBlock.Kind, _ id: PartitionID, isLast: Bool) {
@@ -151,16 +151,16 @@ struct SnapshotItems: Sendable {
     }
 }
 
-extension ReplicaStanding {
+extension SavedReplicaState {
     func block(of id: PartitionID) -> SnapshotBlock {
         var writer = WireWriter()
         writer.append(confirmedAt)
         writer.append(floor)
         writer.append(isOvertaken)
-        return SnapshotBlock(.standing, id, contents: writer.bytes)
+        return SnapshotBlock(.savedState, id, contents: writer.bytes)
     }
 
-    /// - Parameter isOvertaken: marks the standing as overtaken, even if the block does not.
+    /// - Parameter isOvertaken: marks the saved state as overtaken, even if the block does not.
     init(_ block: SnapshotBlock, isOvertaken: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
         let confirmedAt = try reader.number(UInt64.self)

@@ -1,5 +1,5 @@
 /// The replica state that a snapshot saves with a partition's contents, so that they can be used after a restart.
-package struct ReplicaStanding: Hashable, Sendable {
+package struct SavedReplicaState: Hashable, Sendable {
     /// The last time at which the primary knew of everything in this copy, on the hybrid clock.
     package let confirmedAt: UInt64
     /// Tombstones up to this time of the hybrid clock had been forgotten.
@@ -16,8 +16,8 @@ package struct ReplicaStanding: Hashable, Sendable {
 }
 
 extension PartitionReplica {
-    package var standing: ReplicaStanding {
-        ReplicaStanding(confirmedAt: confirmedAt, floor: floor, isOvertaken: isOvertaken)
+    package var savedState: SavedReplicaState {
+        SavedReplicaState(confirmedAt: confirmedAt, floor: floor, isOvertaken: isOvertaken)
     }
 
     /// Overtaken contents are a last resort, for when all nodes, or all that held the partition, have gone down. They
