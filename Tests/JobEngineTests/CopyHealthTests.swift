@@ -47,8 +47,8 @@ struct CopyHealthTests {
     @Test func logsShareAQuarterOfTheReserveOnATightDisk() {
         var settings = JobStoreSettings()
         (settings.diskReserve, settings.filesOpen) = (64 << 20, 16)
-        #expect(JobSpace(free: 100 << 20, settings).logLimit == 1 << 20)
-        #expect(JobSpace(free: 1 << 30, settings).logLimit == 16 << 20)
+        #expect(JobSpace(free: 100 << 20, settings).walLimit == 1 << 20)
+        #expect(JobSpace(free: 1 << 30, settings).walLimit == 16 << 20)
     }
 
     @Test func anOldFileIsCompactedOnlyIfThatIsWorthItAndFits() {

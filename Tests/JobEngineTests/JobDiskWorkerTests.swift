@@ -174,7 +174,7 @@ final class JobDiskWorkerTests {
 
     @Test(arguments: [true, false]) func aDatabaseThatCannotTakeInItsVanishedLogIsSetAside(isClosing: Bool) throws {
         enqueue()
-        HostFile.remove(file.log)
+        HostFile.remove(file.walPath)
         DiskFaults.during(DiskFaults(folder: folder, isFull: true)) {
             if isClosing { work(.close(isDiverged: false)) } else { enqueue() }
         }

@@ -128,7 +128,7 @@ final class RedoFileTests {
 
     @Test(arguments: [0, 1]) func anEmptiedDatabaseKeepsItsLogs(bytesLeft: Int) throws {
         copy = nil
-        let logs = { (file: JobFile) in try [file.log, file.ring].map { try Data(contentsOf: URL(filePath: $0)) } }
+        let logs = { (file: JobFile) in try [file.walPath, file.ring].map { try Data(contentsOf: URL(filePath: $0)) } }
         let before = try logs(file)
         try HostFile.truncate(file.path, to: bytesLeft)
 

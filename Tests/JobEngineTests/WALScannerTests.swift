@@ -18,12 +18,12 @@ final class WALScannerTests {
         file = JobFile(path: folder + "/jobs")
         database = try Database(file.path)
         try database?.execute("CREATE TABLE counter (n); INSERT INTO counter VALUES (0); CREATE TABLE blobs (bytes);")
-        try database?.checkpoint(emptiesLog: true)
+        try database?.checkpoint(emptiesWAL: true)
     }
 
     deinit { HostFile.removeFolder(folder) }
 
-    private func readLog() throws -> [UInt8] { try HostFile.contents(of: file.log, bytesMax: 1 << 20) }
+    private func readLog() throws -> [UInt8] { try HostFile.contents(of: file.walPath, bytesMax: 1 << 20) }
 
     /// Each transaction is a single frame.
     private func commitFrames(_ count: Int) throws -> [UInt8] {
@@ -85,7 +85,7 @@ final class WALScannerTests {
         var torn = try commitSeveralPages()
         database = nil
         torn[sound.count + Self.frameBytes + 100] ^= 1
-        try HostFile.replace(file.log, with: torn)
+        try HostFile.replace(file.walPath, with: torn)
 
         try file.prepare()
         #expect(try readLog() == sound)

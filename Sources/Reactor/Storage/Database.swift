@@ -10,7 +10,7 @@ package final class Database: @unchecked Sendable {
 
     private var connection: OpaquePointer?
     /// Where SQLite puts the length of the write-ahead log, in pages, after each transaction.
-    private let logPages: UnsafeMutablePointer<Int32>
+    private let walPages: UnsafeMutablePointer<Int32>
     package let pageBytes: Int
 
     package struct Settings: Sendable {
@@ -29,8 +29,8 @@ package final class Database: @unchecked Sendable {
     /// Opens or creates the file. A nil `path` creates an in-memory database.
     package init(_ path: String?, _ settings: Settings = Settings()) throws(DatabaseFault) {
         _ = Self.configured
-        unsafe logPages = .allocate(capacity: 1)
-        unsafe logPages.initialize(to: 0)
+        unsafe walPages = .allocate(capacity: 1)
+        unsafe walPages.initialize(to: 0)
         pageBytes = 4_096
         let flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE
         let code = unsafe sqlite3_open_v2(path ?? ":memory:", &connection, flags, nil)
@@ -56,13 +56,13 @@ package final class Database: @unchecked Sendable {
             { context, _, _, pages in
                 unsafe context!.assumingMemoryBound(to: Int32.self).pointee = pages
                 return SQLITE_OK
-            }, logPages)
+            }, walPages)
         try adopt(settings)
     }
 
     deinit {
         close()
-        unsafe logPages.deallocate()
+        unsafe walPages.deallocate()
     }
 
     /// Closes the file, leaving its write-ahead log for the next open to read. Release all statements first.
@@ -93,11 +93,11 @@ package final class Database: @unchecked Sendable {
 
     /// Copies the write-ahead log into the database, so that the log starts over.
     ///
-    /// - Parameter emptiesLog: truncate the log file instead of leaving it to be overwritten.
-    package func checkpoint(emptiesLog: Bool = false) throws(DatabaseFault) {
-        let mode = emptiesLog ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
+    /// - Parameter emptiesWAL: truncate the log file instead of leaving it to be overwritten.
+    package func checkpoint(emptiesWAL: Bool = false) throws(DatabaseFault) {
+        let mode = emptiesWAL ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
         try check(unsafe sqlite3_wal_checkpoint_v2(connection, nil, mode, nil, nil), "checkpoint")
-        unsafe logPages.pointee = 0
+        unsafe walPages.pointee = 0
     }
 
     /// False for files of earlier releases, which only `writeCompactCopy` makes smaller.
@@ -115,7 +115,7 @@ package final class Database: @unchecked Sendable {
     }
 
     /// The size of the write-ahead log after the last transaction.
-    package var logBytes: Int { unsafe Int(logPages.pointee) * pageBytes }
+    package var walBytes: Int { unsafe Int(walPages.pointee) * pageBytes }
 
     /// The size that the database has after a checkpoint.
     package var fileBytes: Int {

@@ -82,7 +82,7 @@ private final class TimelineTable: @unchecked Sendable {
     private var hasFailed = false
 
     /// Size of the write-ahead log that triggers a checkpoint.
-    private static let logBytesMax = 1 << 20
+    private static let walBytesMax = 1 << 20
     /// Values are stored as integers, multiplied by this.
     private static let precision = 1e4
 
@@ -111,7 +111,7 @@ private final class TimelineTable: @unchecked Sendable {
                 if database.isInTransaction { try? database.execute("ROLLBACK") }
                 throw error
             }
-            if database.logBytes > Self.logBytesMax { try database.checkpoint() }
+            if database.walBytes > Self.walBytesMax { try database.checkpoint() }
         }
     }
 

@@ -59,7 +59,7 @@ final class JobDiskWorker: @unchecked Sendable {
     /// Until this time, a shortage ends only if free space is well above the reserve. Monotonic nanoseconds.
     private var shortUntil: UInt64 = 0
     /// The longest that the write-ahead log has been since it was emptied.
-    private var logFileBytes: Int
+    private var walFileBytes: Int
     /// Seconds without a change.
     private var idle = 0
     /// Compacting is tried once, because a failure would cost the same again.
@@ -84,10 +84,10 @@ final class JobDiskWorker: @unchecked Sendable {
         do throws(JobStoreFault) {
             let copy = try opening.open(settings)
             try JobStoreFault.catching { try copy.checkDurableLogs() }
-            if let file { openFiles.note(file.path, file.log, file.ring) }
+            if let file { openFiles.note(file.path, file.walPath, file.ring) }
             (stored, status) = try JobStoreFault.catching { (try copy.stored(), try copy.status()) }
             self.copy = copy
-            logFileBytes = file?.logBytes ?? 0
+            walFileBytes = file?.walBytes ?? 0
             file?.compacted.remove()
         } catch {
             throw opening.file?.setAsideIfDamaged(error) ?? error
@@ -107,7 +107,7 @@ final class JobDiskWorker: @unchecked Sendable {
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
         } catch {
             // Compacting closes the file and removes its log on purpose.
-            fault = copy != nil && !error.isDamage && file?.hasLostLog(openFiles) == true ? JobFile.lostLog : error
+            fault = copy != nil && !error.isDamage && file?.hasLostWAL(openFiles) == true ? JobFile.lostWAL : error
         }
 
         // After a fault SQLite writes nothing more to the file, not even a WAL checkpoint (Job rule 16).
@@ -203,7 +203,7 @@ extension JobDiskWorker {
         }
         if tasks.hasTidy {
             let fileBytes = try copy.database.fileBytes
-            statistics.fileBytes = fileBytes + copy.database.logBytes
+            statistics.fileBytes = fileBytes + copy.database.walBytes
             statistics.spareBytes = try fileBytes - copy.database.usedBytes
         }
         let hasRoom = statistics.shortage == nil && !space.isTight && settings.bytesMax == nil
@@ -211,12 +211,12 @@ extension JobDiskWorker {
         send(.done(results, written: written, statistics))
 
         deleteUnusedRing(copy)
-        logFileBytes = max(logFileBytes, copy.database.logBytes)
+        walFileBytes = max(walFileBytes, copy.database.walBytes)
         if copy.log.state.members.since != checkpointedMembers { isWALCheckpointDue = true }
         if isWALCheckpointDue {
-            try checkpointWAL(copy, emptiesLog: true)
-        } else if copy.database.logBytes > space.logLimit {
-            try checkpointWAL(copy, emptiesLog: space.isTight)
+            try checkpointWAL(copy, emptiesWAL: true)
+        } else if copy.database.walBytes > space.walLimit {
+            try checkpointWAL(copy, emptiesWAL: space.isTight)
         }
     }
 
@@ -284,7 +284,7 @@ extension JobDiskWorker {
         try copy.stage(checkpoint: checkpoint)
         try copy.commit()
         isWALCheckpointDue = true
-        try checkpointWAL(copy, emptiesLog: true)
+        try checkpointWAL(copy, emptiesWAL: true)
         return ring
     }
 
@@ -306,11 +306,11 @@ extension JobDiskWorker {
 extension JobDiskWorker {
     private var space: JobSpace { JobSpace(free: statistics.freeBytes, settings) }
 
-    private func checkpointWAL(_ copy: JobDatabase, emptiesLog: Bool) throws(DatabaseFault) {
+    private func checkpointWAL(_ copy: JobDatabase, emptiesWAL: Bool) throws(DatabaseFault) {
         guard file != nil, frozen == nil else { return }
         try unlessFull(copy) { () throws(DatabaseFault) in
-            try copy.database.checkpoint(emptiesLog: emptiesLog)
-            if emptiesLog { logFileBytes = 0 }
+            try copy.database.checkpoint(emptiesWAL: emptiesWAL)
+            if emptiesWAL { walFileBytes = 0 }
             isWALCheckpointDue = false
             checkpointedMembers = copy.log.state.members.since
         }
@@ -336,9 +336,9 @@ extension JobDiskWorker {
             idle: idle)
         if case .shrink(let bytes) = step {
             try unlessFull(copy) { () throws(DatabaseFault) in try shrink(database, by: bytes) }
-            try checkpointWAL(copy, emptiesLog: true)
-        } else if space.emptiesLog(ofBytes: logFileBytes, idle: idle) {
-            try checkpointWAL(copy, emptiesLog: true)
+            try checkpointWAL(copy, emptiesWAL: true)
+        } else if space.emptiesWAL(ofBytes: walFileBytes, idle: idle) {
+            try checkpointWAL(copy, emptiesWAL: true)
         }
         return step == .compact && mayCompact && copy.checkpoint == nil
     }
@@ -359,11 +359,11 @@ extension JobDiskWorker {
         defer { file.compacted.remove() }
         do {
             try copy?.saveAll()
-            try copy?.database.checkpoint(emptiesLog: true)
+            try copy?.database.checkpoint(emptiesWAL: true)
             try file.compacted.prepare()
             try copy?.database.writeCompactCopy(to: file.compacted.path)
             // Opening the copy changes its journal mode, which syncs it.
-            try Database(file.compacted.path).checkpoint(emptiesLog: true)
+            try Database(file.compacted.path).checkpoint(emptiesWAL: true)
         } catch let fault as DatabaseFault where fault.kind == .full && copy?.database.isInTransaction == false {
             return
         }
@@ -371,10 +371,10 @@ extension JobDiskWorker {
         copy = nil
         try file.replace(with: file.compacted)
         copy = try JobDatabase(try Database(file.path, settings.database(isInMemory: false)), partition)
-        openFiles.note(file.path, file.log)
+        openFiles.note(file.path, file.walPath)
         copy?.machine.failures = status.failures
         copy?.machine.waitCounts = status.waitCounts
-        logFileBytes = 0
+        walFileBytes = 0
     }
 }
 

@@ -18,21 +18,21 @@ struct OpenFiles {
 // Files that are deleted or replaced while they are open (Job rule 62). Their contents last until they are closed.
 extension JobFile {
     /// The database alone would look sound, and lack acknowledged writes.
-    static let lostLog = JobStoreFault.damaged("its -wal file was deleted")
+    static let lostWAL = JobStoreFault.damaged("its -wal file was deleted")
 
-    func hasLostLog(_ open: OpenFiles = OpenFiles()) -> Bool { exists && open.hasVanished(log) }
+    func hasLostWAL(_ open: OpenFiles = OpenFiles()) -> Bool { exists && open.hasVanished(walPath) }
 
     func vanishedPath(_ open: OpenFiles, hasRing: Bool) -> String? {
-        (hasRing ? [path, log, ring] : [path, log]).first(where: open.hasVanished)
+        (hasRing ? [path, walPath, ring] : [path, walPath]).first(where: open.hasVanished)
     }
 
     /// Moves the log into the database before it is closed. A failure matters only if a file has vanished.
     func finishWriting(_ database: Database, _ open: OpenFiles) throws(JobStoreFault) {
-        let isWhole = (try? database.checkpoint(emptiesLog: true)) != nil
-        if !isWhole, hasLostLog(open) { throw Self.lostLog }
+        let isWhole = (try? database.checkpoint(emptiesWAL: true)) != nil
+        if !isWhole, hasLostWAL(open) { throw Self.lostWAL }
         guard open.hasVanished(path) else {
             // SQLite would apply an outdated copy of the log to the newer database.
-            if open.hasVanished(log) { HostFile.remove(log) }
+            if open.hasVanished(walPath) { HostFile.remove(walPath) }
             return
         }
         if exists { _ = setAside(as: .givenUp) }
@@ -51,6 +51,6 @@ extension JobFile {
         }
         try draft.commit()
         // An empty log tells the salvage that the database is whole.
-        try HostFile.replace(log, with: [])
+        try HostFile.replace(walPath, with: [])
     }
 }

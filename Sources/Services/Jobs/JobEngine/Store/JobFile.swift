@@ -22,14 +22,14 @@ package struct JobFile: Sendable {
     }
 
     /// The path of SQLite's write-ahead log.
-    var log: String { path + "-wal" }
+    var walPath: String { path + "-wal" }
 
     /// The path of the ring (see `RedoCore`). It matters only while the database has a redo checkpoint.
     var ring: String { path + "-redo" }
 
     package var exists: Bool { HostFile.status(of: path) != nil }
 
-    package var hasLogOrRing: Bool { HostFile.status(of: log) != nil || HostFile.status(of: ring)?.isFile == true }
+    package var hasWALOrRing: Bool { HostFile.status(of: walPath) != nil || HostFile.status(of: ring)?.isFile == true }
 
     /// Where a replacement for this file is assembled.
     var incoming: JobFile { JobFile(path: path + ".incoming") }
@@ -47,7 +47,7 @@ package struct JobFile: Sendable {
     package var diverged: String? { last(.diverged) }
 
     /// Bytes that the write-ahead log takes on the disk.
-    var logBytes: Int { (try? StoredFile(log).count) ?? 0 }
+    var walBytes: Int { (try? StoredFile(walPath).count) ?? 0 }
 
     /// A missing ring is damage. Any other error is worth another try.
     func readRing() throws -> [UInt8] {
@@ -71,8 +71,8 @@ package struct JobFile: Sendable {
         return file
     }
 
-    private var hasLog: Bool {
-        get throws(HostFile.Fault) { HostFile.status(of: log) == nil ? false : try StoredFile(log).count > 0 }
+    private var hasWAL: Bool {
+        get throws(HostFile.Fault) { HostFile.status(of: walPath) == nil ? false : try StoredFile(walPath).count > 0 }
     }
 
     // The database is always removed before its log and its ring. After a crash in between the node finds no file, and
@@ -80,13 +80,13 @@ package struct JobFile: Sendable {
 
     package func remove() {
         HostFile.remove(path)
-        HostFile.remove(log)
+        HostFile.remove(walPath)
         HostFile.remove(ring)
     }
 
     /// Puts `incoming`, whose write-ahead log is empty, in this file's place. SQLite must not find the old log there.
     func replace(with incoming: JobFile) throws(HostFile.Fault) {
-        if try hasLog { remove() } else { HostFile.remove(log) }
+        if try hasWAL { remove() } else { HostFile.remove(walPath) }
         try HostFile.sync(folder: HostFile.folder(of: path))
         try HostFile.move(incoming.path, to: path)
         HostFile.remove(ring)
@@ -97,7 +97,7 @@ package struct JobFile: Sendable {
     func setAside(as reason: Aside) -> String {
         let other = path(reason, highestNumber(reason) + 1)
         HostFile.rename(path, to: other)
-        HostFile.rename(log, to: other + "-wal")
+        HostFile.rename(walPath, to: other + "-wal")
         HostFile.rename(ring, to: JobFile(path: other).ring)
         return other
     }
@@ -105,7 +105,7 @@ package struct JobFile: Sendable {
     /// A crash, or an operator, may have renamed only the database.
     func finishSettingAside(as other: JobFile) {
         guard HostFile.isMissing(path) else { return }
-        if HostFile.isMissing(other.log) { HostFile.rename(log, to: other.log) }
+        if HostFile.isMissing(other.walPath) { HostFile.rename(walPath, to: other.walPath) }
         if HostFile.isMissing(other.ring) { HostFile.rename(ring, to: other.ring) }
     }
 

@@ -32,7 +32,7 @@ package struct JobSalvage: Sendable {
         file.finishSettingAside(as: damaged)
         try Self.replace(file) { new in
             try damaged.checkLength()
-            lacksLatest = try damaged.hasLostLog() || damaged.scanLog()?.isDamaged == true
+            lacksLatest = try damaged.hasLostWAL() || damaged.scanWAL()?.isDamaged == true
             let old = try Database(damaged.path)
             try rebuild(try JobDatabase(new, partition), from: old)
 
@@ -78,7 +78,7 @@ package struct JobSalvage: Sendable {
             try file.incoming.prepare()
             let new = try Database(file.incoming.path)
             try fill(new)
-            try new.checkpoint(emptiesLog: true)
+            try new.checkpoint(emptiesWAL: true)
         }
         try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }

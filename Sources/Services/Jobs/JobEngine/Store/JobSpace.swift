@@ -12,12 +12,12 @@ struct JobSpace {
 
     /// The size of the write-ahead log that triggers a WAL checkpoint. With a longer log, hot pages are written less
     /// often, but each checkpoint takes longer.
-    static let logBytesMax = 16 << 20
-    private static let logBytesMin = 256 << 10
+    static let walBytesMax = 16 << 20
+    private static let walBytesMin = 256 << 10
     /// A log is emptied after this many seconds without a change, unless it is this short: a file that has to grow
     /// takes longer to sync.
     private static let idleTime = 5
-    private static let idleLogBytes = 1 << 20
+    private static let idleWALBytes = 1 << 20
     /// Free pages that a file keeps for new jobs while the disk has room: this much, or a quarter of the file.
     private static let spareBytes = 8 << 20
     /// An idle file that can shrink keeps less.
@@ -33,23 +33,23 @@ struct JobSpace {
     }
 
     /// The logs of all partitions at their longest would reach into the reserve.
-    var isTight: Bool { free - settings.filesOpen * Self.logBytesMax < settings.diskReserve }
+    var isTight: Bool { free - settings.filesOpen * Self.walBytesMax < settings.diskReserve }
 
     /// On a tight disk all logs together stay within a quarter of the reserve.
-    var logLimit: Int {
-        guard isTight else { return Self.logBytesMax }
-        return min(max(settings.diskReserve / 4 / settings.filesOpen, Self.logBytesMin), Self.logBytesMax)
+    var walLimit: Int {
+        guard isTight else { return Self.walBytesMax }
+        return min(max(settings.diskReserve / 4 / settings.filesOpen, Self.walBytesMin), Self.walBytesMax)
     }
 
     /// - Parameter idle: seconds since the last change.
-    func emptiesLog(ofBytes bytes: Int, idle: Int) -> Bool {
-        bytes > (isTight ? logLimit : 2 * logLimit) || (idle >= Self.idleTime && bytes > Self.idleLogBytes)
+    func emptiesWAL(ofBytes bytes: Int, idle: Int) -> Bool {
+        bytes > (isTight ? walLimit : 2 * walLimit) || (idle >= Self.idleTime && bytes > Self.idleWALBytes)
     }
 
     func step(fileBytes: Int, usedBytes: Int, canShrink: Bool, idle: Int) -> Step? {
         let spare = fileBytes - usedBytes
         let kept = canShrink && idle >= Self.idleTime ? Self.idleSpareBytes : Self.spareBytes
-        guard spare > (isTight ? Self.logBytesMin : max(kept, fileBytes / 4)) else { return nil }
+        guard spare > (isTight ? Self.walBytesMin : max(kept, fileBytes / 4)) else { return nil }
         // Pages that move go through the log.
         guard !canShrink else { return .shrink(min(spare, free / 2, Self.shrinkBytesMax)) }
         let isWorthIt = spare > usedBytes && (usedBytes <= Self.compactBytesMax || isTight)

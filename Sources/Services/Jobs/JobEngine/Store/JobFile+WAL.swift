@@ -5,33 +5,33 @@ extension JobFile {
     /// Creates a missing file, accessible only to its owner, or checks an existing one. Damaged files stay unchanged.
     func prepare() throws {
         guard exists else {
-            if hasLogOrRing { _ = setAside(as: .givenUp) }
+            if hasWALOrRing { _ = setAside(as: .givenUp) }
             try HostFile.makeFolder(HostFile.folder(of: path))
             return try HostFile.replace(path, with: [])
         }
         try checkLength()
-        guard let scan = try scanLog() else { return }
+        guard let scan = try scanWAL() else { return }
         guard !scan.isDamaged else { throw JobStoreFault.damaged("its -wal file fails a checksum") }
-        try rewriteLog(keeping: scan.validBytes)
+        try rewriteWAL(keeping: scan.validBytes)
     }
 
     /// SQLite takes a database without its first page for a new one, and deletes its log.
     func checkLength() throws {
         let ringBytes = (try? StoredFile(ring).count) ?? 0
-        guard logBytes + ringBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
+        guard walBytes + ringBytes > 0, try StoredFile(path).count < WALScanner.usualPageBytes else { return }
         throw JobStoreFault.damaged("the database was emptied, and only its logs are left")
     }
 
     /// Nil if there is no log, or not even its header.
-    func scanLog() throws(HostFile.Fault) -> WALScanner? {
-        guard !HostFile.isMissing(log) else { return nil }
-        let stored = try StoredFile(log)
+    func scanWAL() throws(HostFile.Fault) -> WALScanner? {
+        guard !HostFile.isMissing(walPath) else { return nil }
+        let stored = try StoredFile(walPath)
         guard stored.count >= WALScanner.headerBytes else { return nil }
 
-        let header = try readLog(stored, at: 0, count: WALScanner.headerBytes)
+        let header = try readWAL(stored, at: 0, count: WALScanner.headerBytes)
         var scanner = WALScanner(header: header.span)
         for offset in stride(from: header.count, through: stored.count - scanner.frameBytes, by: scanner.frameBytes) {
-            let frame = try readLog(stored, at: offset, count: scanner.frameBytes)
+            let frame = try readWAL(stored, at: offset, count: scanner.frameBytes)
             scanner.take(frame: frame.span)
         }
         return scanner
@@ -42,19 +42,23 @@ extension JobFile {
     /// overwritten in place.
     ///
     /// A torn end is cut off, so that its frames cannot mix with those of the next crash.
-    private func rewriteLog(keeping count: Int) throws(HostFile.Fault) {
-        let old = try StoredFile(log)
-        let copy = (DiskSpace.free(at: path) ?? .max) > count + Self.copyStep ? try DraftFile(of: log) : nil
+    private func rewriteWAL(keeping count: Int) throws(HostFile.Fault) {
+        let old = try StoredFile(walPath)
+        let copy = (DiskSpace.free(at: path) ?? .max) > count + Self.copyStep ? try DraftFile(of: walPath) : nil
         for offset in stride(from: 0, to: count, by: Self.copyStep) {
-            let piece = try readLog(old, at: offset, count: min(Self.copyStep, count - offset))
-            if let copy { try copy.append(piece.span) } else { try HostFile.overwrite(log, at: offset, with: piece) }
+            let piece = try readWAL(old, at: offset, count: min(Self.copyStep, count - offset))
+            if let copy {
+                try copy.append(piece.span)
+            } else {
+                try HostFile.overwrite(walPath, at: offset, with: piece)
+            }
         }
-        if let copy { try copy.commit() } else { try HostFile.truncate(log, to: count) }
+        if let copy { try copy.commit() } else { try HostFile.truncate(walPath, to: count) }
     }
 
-    private func readLog(_ stored: StoredFile, at offset: Int, count: Int) throws(HostFile.Fault) -> [UInt8] {
+    private func readWAL(_ stored: StoredFile, at offset: Int, count: Int) throws(HostFile.Fault) -> [UInt8] {
         let bytes = stored.bytes(at: offset, count)
-        guard bytes.count == count else { throw HostFile.Fault(path: log, reason: "it can't be read to its end") }
+        guard bytes.count == count else { throw HostFile.Fault(path: walPath, reason: "it can't be read to its end") }
         return bytes
     }
 }
