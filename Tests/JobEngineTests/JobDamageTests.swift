@@ -34,7 +34,7 @@ final class JobDamageTests {
             append.tail = [1, 2, 3]
             try jobs.apply(.group(DurableLogCall(group: 8, .append(append))), id: WriteID(high: 2, low: number))
         }
-        try jobs.machine.database.checkpoint(emptiesWAL: true)
+        try jobs.machine.database.checkpointWAL(emptiesWAL: true)
     }
 
     deinit { HostFile.removeFolder(folder) }

@@ -22,7 +22,7 @@ final class RedoFileTests {
         copy = try TestJobStore.opening(file.path, .found).open(JobStoreSettings())
         try file.makeRingDraft()
         ring = try file.makeRing(of: 9)
-        try copy?.stage(checkpoint: RedoCheckpoint(generation: 9, write: 0))
+        try copy?.stage(redoCheckpoint: RedoCheckpoint(generation: 9, write: 0))
         for number in 1...6 {
             try write(JobEntry(Self.enqueue, time: 1).bytes)
             if number == 3 { try copy?.commit() }

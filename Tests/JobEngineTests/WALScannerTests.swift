@@ -18,7 +18,7 @@ final class WALScannerTests {
         file = JobFile(path: folder + "/jobs")
         database = try Database(file.path)
         try database?.execute("CREATE TABLE counter (n); INSERT INTO counter VALUES (0); CREATE TABLE blobs (bytes);")
-        try database?.checkpoint(emptiesWAL: true)
+        try database?.checkpointWAL(emptiesWAL: true)
     }
 
     deinit { HostFile.removeFolder(folder) }
@@ -56,7 +56,7 @@ final class WALScannerTests {
 
     @Test func framesFromBeforeACheckpointAreNeitherValidNorDamage() throws {
         _ = try commitFrames(8)
-        try database?.checkpoint()
+        try database?.checkpointWAL()
         let found = scan(try commitFrames(2))
         #expect(!found.isDamaged && found.validBytes == 32 + 2 * Self.frameBytes)
     }
@@ -64,7 +64,7 @@ final class WALScannerTests {
     /// The torn transaction overwrites old commits. A sector ends in the header of frame 41, after its commit field.
     @Test(.optimisedOnly, arguments: [1, 19, 39, 41]) func noPowerCutLooksLikeDamage(soundFrames: Int) throws {
         _ = try commitFrames(60)
-        try database?.checkpoint()
+        try database?.checkpointWAL()
         let before = try commitFrames(soundFrames)
         let after = try commitSeveralPages()
         let sectors = stride(from: 0, to: after.count, by: Self.sectorBytes)

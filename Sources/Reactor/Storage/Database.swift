@@ -94,7 +94,7 @@ package final class Database: @unchecked Sendable {
     /// Copies the write-ahead log into the database, so that the log starts over.
     ///
     /// - Parameter emptiesWAL: truncate the log file instead of leaving it to be overwritten.
-    package func checkpoint(emptiesWAL: Bool = false) throws(DatabaseFault) {
+    package func checkpointWAL(emptiesWAL: Bool = false) throws(DatabaseFault) {
         let mode = emptiesWAL ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE
         try check(unsafe sqlite3_wal_checkpoint_v2(connection, nil, mode, nil, nil), "checkpoint")
         unsafe walPages.pointee = 0

@@ -85,7 +85,7 @@ struct JobDisks {
         if write == .commit { try configuration.files.endSync(of: file) }
         switch wait.take()! {
         case .header(let checkpoint):
-            try copy.stage(checkpoint: checkpoint)
+            try copy.stage(redoCheckpoint: checkpoint)
             commit(.checkpoint(checkpoint), at: now)
         case .checkpoint(let checkpoint): redo.checkpointed(checkpoint.generation, isStored: true)
         case .commit(let write, let results):
@@ -97,9 +97,9 @@ struct JobDisks {
 
     private mutating func follow(_ order: RedoCore.Order, at now: UInt64, calls: inout [SystemCall]) throws {
         switch order {
-        case .tasks(let tasks, let commits) where copy.checkpoint != nil:
+        case .tasks(let tasks, let commits) where copy.redoCheckpoint != nil:
             redo.stage(try copy.stage(tasks))
-            if commits { commit(.commit(write: copy.checkpoint?.write, results: nil), at: now) }
+            if commits { commit(.commit(write: copy.redoCheckpoint?.write, results: nil), at: now) }
         case .tasks(let tasks, _):
             let isFull = configuration.mayFillDisk && copy.isAlone(with: tasks) && random.happens(permille: 20)
             let results = try copy.stage(tasks, admitting: isFull ? .nothing : .all)
@@ -111,13 +111,13 @@ struct JobDisks {
             wait = .header(checkpoint)
             write(RedoBatch.header(of: checkpoint.generation).bytes[...], at: 0, as: .header, calls: &calls)
         case .removeCheckpoint:
-            commit(.commit(write: copy.checkpoint?.write, results: nil), at: now)
-            try copy.stage(checkpoint: nil)
+            commit(.commit(write: copy.redoCheckpoint?.write, results: nil), at: now)
+            try copy.stage(redoCheckpoint: nil)
         }
     }
 
     private mutating func commit(_ wait: Wait, at now: UInt64) {
-        let isSlow = copy.checkpoint != nil && random.happens(permille: 300)
+        let isSlow = copy.redoCheckpoint != nil && random.happens(permille: 300)
         (self.wait, commitAt) = (wait, now + (isSlow ? .random(in: 1...300, using: &random) : 0))
     }
 

@@ -48,7 +48,7 @@ final class JobFiles: @unchecked Sendable {
         guard !record.isEmpty else { return record }
         let file = try snapshot(of: copies[UInt64(littleEndian: record)]!, without: nil)
         let backup = try open(file)
-        try backup.stage(checkpoint: nil)
+        try backup.stage(redoCheckpoint: nil)
         try backup.commit()
         return file.littleEndianBytes + UInt64.zero.littleEndianBytes
     }

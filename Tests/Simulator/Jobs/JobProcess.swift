@@ -367,7 +367,7 @@ struct JobProcess: SimulatedProcess {
         replica!.hasRing = disks!.redo.isArmed || mutant == .shortcutWithoutRing
         try disks!.drive(at: now, calls: &calls)
         guard isRead, disks!.isIdle else { return }
-        if copy!.storedCheckpoint != nil { try copy!.stage(checkpoint: nil) }
+        if copy!.storedCheckpoint != nil { try copy!.stage(redoCheckpoint: nil) }
         try copy!.commit()
         while let member = snapshots.popLast() { try sendSnapshot(to: member, at: now, calls: &calls) }
         backUpAt = now + .random(in: 5_000...60_000, using: &random)

@@ -111,7 +111,7 @@ private final class TimelineTable: @unchecked Sendable {
                 if database.isInTransaction { try? database.execute("ROLLBACK") }
                 throw error
             }
-            if database.walBytes > Self.walBytesMax { try database.checkpoint() }
+            if database.walBytes > Self.walBytesMax { try database.checkpointWAL() }
         }
     }
 
@@ -160,7 +160,7 @@ private final class TimelineTable: @unchecked Sendable {
     }
 
     func close() {
-        attempt { database throws(DatabaseFault) in try database.checkpoint() }
+        attempt { database throws(DatabaseFault) in try database.checkpointWAL() }
         database?.close()
         database = nil
     }

@@ -181,7 +181,7 @@ enum JobSchema {
             try checkDefinitions(in: database, version: version)
             for step in min(version, openingVersion)..<openingVersion { try migrate(database, partition, step) }
             // After a WAL checkpoint the file can be identified even if its write-ahead log is lost.
-            if version < openingVersion { try database.checkpoint() }
+            if version < openingVersion { try database.checkpointWAL() }
             let owner = try database.prepare("SELECT partition FROM meta").first { $0.int(0) }
             guard let owner else { throw DatabaseFault(.corrupt, "the table meta is empty") }
             guard owner == Int(partition.rawValue) else { throw JobStoreFault.foreign }

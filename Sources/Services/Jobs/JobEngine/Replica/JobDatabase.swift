@@ -15,7 +15,7 @@ package final class JobDatabase {
     /// A checksum request that is waiting for its entry to be applied.
     private var probe: StateProbe?
     /// The redo checkpoint that the next commit stores. If nil, there is no ring, and only commits make writes durable.
-    package private(set) var checkpoint: RedoCheckpoint?
+    package private(set) var redoCheckpoint: RedoCheckpoint?
     /// The redo checkpoint as of the last commit. One that a crash left with no writes to replay stays until the next
     /// save.
     package private(set) var storedCheckpoint: RedoCheckpoint?
@@ -123,13 +123,13 @@ extension JobDatabase {
     package func commit() throws(DatabaseFault) {
         guard database.isInTransaction else { return }
         try log.saveEntries()
-        if needsSave || (checkpoint != nil && checkpoint != storedCheckpoint) { machine.noteChange() }
+        if needsSave || (redoCheckpoint != nil && redoCheckpoint != storedCheckpoint) { machine.noteChange() }
         if machine.isChanged {
             try log.save()
-            if checkpoint != storedCheckpoint { try RedoCheckpoint.store(checkpoint, in: database) }
+            if redoCheckpoint != storedCheckpoint { try RedoCheckpoint.store(redoCheckpoint, in: database) }
         }
         try machine.commit()
-        if machine.isChanged { storedCheckpoint = checkpoint }
+        if machine.isChanged { storedCheckpoint = redoCheckpoint }
         needsSave = false
     }
 
@@ -169,7 +169,7 @@ extension JobDatabase {
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
         results.write = write.number
-        if let old = checkpoint { checkpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
+        if let old = redoCheckpoint { redoCheckpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
         if let hardState = write.hardState { log.state.hardState = hardState }
         if let first = write.entries.first, first.index <= write.committed { results.awaitsCommit = true }
         let isKept = !write.isForMachineAlone || write.entries.last?.index != write.committed
@@ -206,9 +206,9 @@ extension JobDatabase {
 
 extension JobDatabase {
     /// Makes the next commit store this redo checkpoint. Nil removes the stored one.
-    package func stage(checkpoint: RedoCheckpoint?) throws(DatabaseFault) {
+    package func stage(redoCheckpoint: RedoCheckpoint?) throws(DatabaseFault) {
         if !database.isInTransaction { try machine.begin() }
-        self.checkpoint = checkpoint
+        self.redoCheckpoint = redoCheckpoint
         needsSave = true
     }
 

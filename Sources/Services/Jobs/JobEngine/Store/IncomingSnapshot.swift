@@ -40,7 +40,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
         try JobStoreFault.catching {
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
             try copy.adoptSnapshot(hardState: hardState)
-            try copy.database.checkpoint(emptiesWAL: true)
+            try copy.database.checkpointWAL(emptiesWAL: true)
         }
         try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }

@@ -158,7 +158,7 @@ final class JobDiskWorker: @unchecked Sendable {
             switch order {
             case .tasks(let tasks, let commits):
                 isTidied = isTidied || tasks.hasTidy
-                if copy.checkpoint == nil {
+                if copy.redoCheckpoint == nil {
                     try transact(tasks, copy, send)
                 } else {
                     try stage(tasks, commits, copy, send)
@@ -166,7 +166,7 @@ final class JobDiskWorker: @unchecked Sendable {
             case .checkpoint(let checkpoint):
                 send(.checkpointed(generation: checkpoint.generation, try store(checkpoint, copy)))
             case .removeCheckpoint:
-                let written = copy.checkpoint?.write
+                let written = copy.redoCheckpoint?.write
                 try commitWithoutCheckpoint(copy)
                 try noteCommit(of: [], nil, written: written, copy, send)
             }
@@ -267,7 +267,7 @@ extension JobDiskWorker {
         guard commits else { return }
         try copy.commit()
         statistics.shortage = try shortage(copy)
-        try noteCommit(of: tasks, nil, written: copy.checkpoint?.write, copy, send)
+        try noteCommit(of: tasks, nil, written: copy.redoCheckpoint?.write, copy, send)
     }
 
     /// Makes the ring from its draft, and stores the redo checkpoint if that succeeds.
@@ -281,7 +281,7 @@ extension JobDiskWorker {
         guard case .success = ring else { return ring }
         openFiles.note(file.ring)
 
-        try copy.stage(checkpoint: checkpoint)
+        try copy.stage(redoCheckpoint: checkpoint)
         try copy.commit()
         isWALCheckpointDue = true
         try checkpointWAL(copy, emptiesWAL: true)
@@ -289,7 +289,7 @@ extension JobDiskWorker {
     }
 
     private func commitWithoutCheckpoint(_ copy: JobDatabase) throws(DatabaseFault) {
-        if copy.storedCheckpoint != nil { try copy.stage(checkpoint: nil) }
+        if copy.storedCheckpoint != nil { try copy.stage(redoCheckpoint: nil) }
         try copy.commit()
         deleteUnusedRing(copy)
     }
@@ -309,7 +309,7 @@ extension JobDiskWorker {
     private func checkpointWAL(_ copy: JobDatabase, emptiesWAL: Bool) throws(DatabaseFault) {
         guard file != nil, frozen == nil else { return }
         try unlessFull(copy) { () throws(DatabaseFault) in
-            try copy.database.checkpoint(emptiesWAL: emptiesWAL)
+            try copy.database.checkpointWAL(emptiesWAL: emptiesWAL)
             if emptiesWAL { walFileBytes = 0 }
             isWALCheckpointDue = false
             checkpointedMembers = copy.log.state.members.since
@@ -340,7 +340,7 @@ extension JobDiskWorker {
         } else if space.emptiesWAL(ofBytes: walFileBytes, idle: idle) {
             try checkpointWAL(copy, emptiesWAL: true)
         }
-        return step == .compact && mayCompact && copy.checkpoint == nil
+        return step == .compact && mayCompact && copy.redoCheckpoint == nil
     }
 
     private func shrink(_ database: Database, by bytes: Int) throws(DatabaseFault) {
@@ -359,11 +359,11 @@ extension JobDiskWorker {
         defer { file.compacted.remove() }
         do {
             try copy?.saveAll()
-            try copy?.database.checkpoint(emptiesWAL: true)
+            try copy?.database.checkpointWAL(emptiesWAL: true)
             try file.compacted.prepare()
             try copy?.database.writeCompactCopy(to: file.compacted.path)
             // Opening the copy changes its journal mode, which syncs it.
-            try Database(file.compacted.path).checkpoint(emptiesWAL: true)
+            try Database(file.compacted.path).checkpointWAL(emptiesWAL: true)
         } catch let fault as DatabaseFault where fault.kind == .full && copy?.database.isInTransaction == false {
             return
         }
@@ -409,9 +409,9 @@ extension JobDiskWorker {
 
     private func freeze(_ copy: JobDatabase) throws(DatabaseFault) -> Frozen {
         if let frozen { return frozen }
-        precondition(copy.checkpoint == nil, "a file is frozen while its ring is in use")
+        precondition(copy.redoCheckpoint == nil, "a file is frozen while its ring is in use")
         try commitWithoutCheckpoint(copy)
-        try copy.database.checkpoint()
+        try copy.database.checkpointWAL()
         var figures = JobFilePart()
         figures.size = UInt64(try copy.database.fileBytes)
         figures.queues = copy.machine.queues.rows.count

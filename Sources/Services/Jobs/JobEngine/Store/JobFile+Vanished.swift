@@ -28,7 +28,7 @@ extension JobFile {
 
     /// Moves the log into the database before it is closed. A failure matters only if a file has vanished.
     func finishWriting(_ database: Database, _ open: OpenFiles) throws(JobStoreFault) {
-        let isWhole = (try? database.checkpoint(emptiesWAL: true)) != nil
+        let isWhole = (try? database.checkpointWAL(emptiesWAL: true)) != nil
         if !isWhole, hasLostWAL(open) { throw Self.lostWAL }
         guard open.hasVanished(path) else {
             // SQLite would apply an outdated copy of the log to the newer database.

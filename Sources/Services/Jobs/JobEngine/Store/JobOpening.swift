@@ -81,7 +81,7 @@ package struct JobOpening: Sendable {
             let isOrphan = copy.log.state.log == nil && copy.machine.last.number > 0
             guard purpose == .upgrade || (purpose == .found && !isOrphan) else { return nil }
             try copy.found(log, as: own)
-            try copy.database.checkpoint()
+            try copy.database.checkpointWAL()
             return copy
         }
     }

@@ -78,7 +78,7 @@ package struct JobSalvage: Sendable {
             try file.incoming.prepare()
             let new = try Database(file.incoming.path)
             try fill(new)
-            try new.checkpoint(emptiesWAL: true)
+            try new.checkpointWAL(emptiesWAL: true)
         }
         try JobStoreFault.catching { try file.replace(with: file.incoming) }
     }

@@ -58,7 +58,7 @@ package final class RestoredFile: @unchecked Sendable {
             try database.execute("COMMIT;")
 
             try JobDatabase(database, partition).found(log, as: own)
-            try database.checkpoint(emptiesWAL: true)
+            try database.checkpointWAL(emptiesWAL: true)
         }
     }
 
