@@ -94,7 +94,7 @@ struct CopyHealthTests {
         #expect(try CopyMessage.all(in: bytes.span).map(\.1) == messages)
         var (report, notes) = (JobReport(), JobReport.Notes())
         (notes.use, notes.isRestoring, notes.unheard, notes.notices) = (.used, true, nodes, ["ü"])
-        (report.notes, report.copies[TestJobStore.partition]) = (notes, JobReport.Copy(log: 3, .open))
+        (report.notes, report.copies[TestJobStore.partition]) = (notes, JobReport.Copy(logID: 3, .open))
         let reported = report.bytes
         #expect(try JobReport(reading: reported.span, hasNotes: true) == report)
     }

@@ -141,7 +141,7 @@ struct JobBootstrapTests {
         let after = try #require(network.manifest(a))
         #expect(network.manifest(b) == after && !after.founders.contains(c))
         for (old, new) in zip(before.partitions, after.partitions) {
-            #expect((old.log == new.log) == (old.founder.id != c))
+            #expect((old.logID == new.logID) == (old.founder.id != c))
         }
         network.link([a, b, c])
         #expect(network.manifest(c) == after, "whoever returns learns of it")

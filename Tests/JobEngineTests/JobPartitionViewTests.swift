@@ -22,7 +22,7 @@ private struct Reports {
 
     init() {
         for voter in homes {
-            var copy = JobReport.Copy(log: 7, .open)
+            var copy = JobReport.Copy(logID: 7, .open)
             (copy.term, copy.members) = (Term(rawValue: 1), RaftMembers(voters: homes))
             (copy.isLeader, copy.isSettled) = (voter == a, voter == a)
             copies[voter] = copy
@@ -37,7 +37,7 @@ private struct Reports {
             #expect((try? JobReport(reading: report.bytes.span)) == report)
             peers[member.id] = .linked(member.uid, report)
         }
-        let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(log: 7, founder: a)])
+        let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
         return JobPartitionView(partition, manifest, homes: homes.map(\.id), favourite: favourite, peers: peers)
     }
 }
@@ -59,7 +59,7 @@ struct JobPartitionViewTests {
         reports.copies[b]?.isLeader = true
         reports.copies[b]?.term = Term(rawValue: 2)
         #expect(reports.group.route == .leader(b.id))
-        reports.copies[b]?.log = 6
+        reports.copies[b]?.logID = 6
         #expect(reports.group.route == .leader(a.id), "a leader of a log that was given up counts for nothing")
     }
 
@@ -126,8 +126,8 @@ struct JobPartitionViewTests {
     @Test func messagesOfCopiesAreReadWholeOrNotAtAll() throws {
         var part = SnapshotPart()
         (part.members, part.offset, part.bytes) = (RaftMembers(voters: [a], learners: [b]), 5, [1, 2, 3])
-        let raft = RaftMessage(log: 7, term: .zero, .timeoutNow)
-        for message in [CopyMessage.raft(raft), .noCopy(log: 7), .part(part), .receipt(transfer: 3, .damaged)] {
+        let raft = RaftMessage(logID: 7, term: .zero, .timeoutNow)
+        for message in [CopyMessage.raft(raft), .noCopy(logID: 7), .part(part), .receipt(transfer: 3, .damaged)] {
             var writer = WireWriter()
             message.write(partition, to: &writer)
             let (once, twice) = (writer.bytes, writer.bytes + writer.bytes)

@@ -43,7 +43,7 @@ final class TestJobStore: @unchecked Sendable {
 
     static func opening(_ path: String?, _ purpose: JobOpening.Purpose) -> JobOpening {
         let own = RaftMember(id: NodeID("n1")!, uid: NodeUID(high: 1, low: 1))
-        return JobOpening(purpose, path.map(JobFile.init), partition, log: 1, own: own)
+        return JobOpening(purpose, path.map(JobFile.init), partition, logID: 1, own: own)
     }
 
     func submit(_ command: JobCommand, id: WriteID? = nil) -> JobAnswer? {

@@ -35,12 +35,13 @@ struct CopyOutboxTests {
 
     @Test func aTurnSendsOneMessageForEachNodeAndLink() throws {
         let sent = try sent([
-            (.noCopy(log: 1), Self.first), (.noCopy(log: 2), Self.second), (Self.part(3), Self.first),
-            (.noCopy(log: 4), Self.first),
+            (.noCopy(logID: 1), Self.first), (.noCopy(logID: 2), Self.second), (Self.part(3), Self.first),
+            (.noCopy(logID: 4), Self.first),
         ])
         #expect(sent.map(\.to) == [Self.first, Self.second, Self.first])
         #expect(sent.map(\.kind) == [.control, .control, .bulk])
-        #expect(try sent.map(contents) == [[.noCopy(log: 1), .noCopy(log: 4)], [.noCopy(log: 2)], [Self.part(3)]])
+        #expect(
+            try sent.map(contents) == [[.noCopy(logID: 1), .noCopy(logID: 4)], [.noCopy(logID: 2)], [Self.part(3)]])
     }
 
     @Test func aLongQueueIsSplitAndKeepsItsOrder() throws {

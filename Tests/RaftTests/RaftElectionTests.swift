@@ -125,7 +125,7 @@ struct RaftElectionTests {
     @Test func nobodyVotesTwiceInATermWhateverCrashes() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
         let ask = { (log: RaftBench) in
-            RaftMessage(log: 1, term: Term(rawValue: 1), .ask(RequestVote(.vote, last: .zero)))
+            RaftMessage(logID: 1, term: Term(rawValue: 1), .ask(RequestVote(.vote, last: .zero)))
         }(bench)
         let (first, second) = (bench["n1"].identity, bench["n2"].identity)
         bench.with("n3") { $0.receive(ask, from: first, at: $1) }
@@ -214,7 +214,7 @@ struct RaftElectionTests {
 
     @Test func messagesOfAnotherLogAreIgnored() {
         var bench = RaftBench(voters: ["n1", "n2", "n3"])
-        let other = RaftMessage(log: 2, term: Term(rawValue: 9), .ask(RequestVote(.vote, last: .zero)))
+        let other = RaftMessage(logID: 2, term: Term(rawValue: 9), .ask(RequestVote(.vote, last: .zero)))
         let sender = bench["n2"].identity
         bench.with("n1") { $0.receive(other, from: sender, at: $1) }
         #expect(bench.wire.isEmpty)

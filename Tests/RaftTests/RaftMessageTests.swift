@@ -22,7 +22,7 @@ struct RaftMessageTests {
             .appended(AppendEntriesResponse(number: 6, .differs(candidate: position, last: LogIndex(rawValue: 9)))),
             .timeoutNow,
         ]
-        return bodies.map { RaftMessage(log: 0x0102_0304_0506_0708, term: Term(rawValue: 5), $0) }
+        return bodies.map { RaftMessage(logID: 0x0102_0304_0506_0708, term: Term(rawValue: 5), $0) }
     }()
 
     @Test func everyMessageComesBackAsItWas() throws {
@@ -52,7 +52,7 @@ struct RaftMessageTests {
             }
             let append = AppendEntries(
                 number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)
-            let bytes = RaftMessage(log: 1, term: Term(rawValue: 5), .append(append)).bytes
+            let bytes = RaftMessage(logID: 1, term: Term(rawValue: 5), .append(append)).bytes
             #expect(throws: WireFault.invalid) { try RaftMessage(reading: bytes.span) }
         }
     }

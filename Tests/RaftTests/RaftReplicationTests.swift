@@ -215,7 +215,7 @@ struct RaftReplicationTests {
             committed: index(2), released: .zero)
         let leader = bench["n2"].identity
         bench.with("n3") {
-            $0.receive(RaftMessage(log: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: $1)
+            $0.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: $1)
         }
         #expect(bench["n3"].faults == [.contradiction(at: entry.position, leader: leader)])
         #expect(bench["n3"].store.last == bench["n1"].store.last)

@@ -23,7 +23,7 @@ struct RaftRestoreTests {
         var core = member(voters: [leader, own])
         let append = AppendEntries(
             number: 1, previous: Self.position(100, 1), entries: [], committed: .zero, released: .zero)
-        core.receive(RaftMessage(log: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: 1)
+        core.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: 1)
         let answers = core.takeWork().messages.map(\.message.body)
         #expect(answers == [.appended(AppendEntriesResponse(number: 1, .matches(LogIndex(rawValue: 100))))])
     }
@@ -32,7 +32,7 @@ struct RaftRestoreTests {
         var core = member(voters: [leader, own])
         let previous = Self.position(index, 9)
         let append = AppendEntries(number: 1, previous: previous, entries: [], committed: .zero, released: .zero)
-        core.receive(RaftMessage(log: 1, term: previous.term, .append(append)), from: leader, at: 1)
+        core.receive(RaftMessage(logID: 1, term: previous.term, .append(append)), from: leader, at: 1)
         let work = core.takeWork()
         #expect(work.faults == [.contradiction(at: previous, leader: leader)] && work.messages.isEmpty)
     }

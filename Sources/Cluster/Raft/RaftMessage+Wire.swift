@@ -27,7 +27,7 @@ extension RaftMessage {
     }
 
     package func write(to writer: inout WireWriter) {
-        writer.append(log)
+        writer.append(logID)
         writer.append(term.rawValue)
         switch body {
         case .ask(let ask):
@@ -55,7 +55,7 @@ extension RaftMessage {
 
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
-        log = try reader.number()
+        logID = try reader.number()
         term = try reader.term()
         switch try reader.word(Kind.self) {
         case .ask: body = .ask(RequestVote(try reader.word(), last: try reader.logPosition()))

@@ -1,7 +1,7 @@
 /// A message between the members of a group.
 package struct RaftMessage: Hashable, Sendable {
     /// Random, of the group's log: a group that began anew under an old name ignores messages of the old one.
-    package let log: UInt64
+    package let logID: UInt64
     /// The sender's. A `PreVote` names the term that the sender would begin, and so does the grant of one.
     package let term: Term
     package let body: Body
@@ -15,8 +15,8 @@ package struct RaftMessage: Hashable, Sendable {
         case timeoutNow
     }
 
-    package init(log: UInt64, term: Term, _ body: Body) {
-        self.log = log
+    package init(logID: UInt64, term: Term, _ body: Body) {
+        self.logID = logID
         self.term = term
         self.body = body
     }

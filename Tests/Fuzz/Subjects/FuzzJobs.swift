@@ -9,8 +9,9 @@ struct FuzzJobs: FuzzSubject {
 
     /// Tests/Corpus/jobs has the entries, queries and answers.
     var seeds: [[UInt8]] {
-        let manifest = JobManifest(id: 1, revision: 1, partitions: [.init(log: 2, founder: FuzzRaft.members.voters[0])])
-        var copy = JobReport.Copy(log: 1, .open)
+        let manifest = JobManifest(
+            id: 1, revision: 1, partitions: [.init(logID: 2, founder: FuzzRaft.members.voters[0])])
+        var copy = JobReport.Copy(logID: 1, .open)
         (copy.members, copy.behind, copy.trouble) = (FuzzRaft.members, [0, 1, 2], "disk full")
         var report = JobReport()
         report.copies[JobPartitionID(rawValue: 1)] = copy

@@ -27,12 +27,12 @@ struct FuzzRaft: FuzzSubject {
             .appended(AppendEntriesResponse(number: 1, .matches(index))),
             .appended(AppendEntriesResponse(number: 1, .differs(candidate: position, last: index))),
         ]
-        let messages = bodies.map { RaftMessage(log: 1, term: term, $0) }
+        let messages = bodies.map { RaftMessage(logID: 1, term: term, $0) }
         var part = SnapshotPart()
         (part.members, part.bytes) = (Self.members, [1, 2])
         let checksum = StateChecksum(StateProbe(position: position, first: JobID(firstAfter: 1)), value: 3)
         let others: [CopyMessage] = [
-            .raft(messages[3]), .noCopy(log: 1), .part(part), .receipt(transfer: 1, .next), .probe(checksum.probe),
+            .raft(messages[3]), .noCopy(logID: 1), .part(part), .receipt(transfer: 1, .next), .probe(checksum.probe),
             .checksum(checksum), .differs(checksum),
         ]
         return messages.map(\.bytes) + others.map { write([$0]) }

@@ -35,7 +35,7 @@ struct BootstrapProcess: SimulatedProcess {
         patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .max
         let record = start.files["record"].flatMap { try? JobBootstrap.Record($0) } ?? JobBootstrap.Record()
         // A record is saved together with what is founded under it.
-        saved = (record, Set(record.manifest?.partitions.map(\.log) ?? []))
+        saved = (record, Set(record.manifest?.partitions.map(\.logID) ?? []))
         (self.own, mutant) = (RaftMember(own), start.configuration.mutant)
         core = JobBootstrap(own: own, partitions: 4, seed: PlacementSeed(rawValue: 1), roster: roster, record: record)
     }
@@ -70,9 +70,9 @@ struct BootstrapProcess: SimulatedProcess {
         defer { saved.record = core.record }
         guard let manifest = core.manifest else { return [] }
         if mutant != .foundAgain {
-            saved.spent.formUnion(saved.record.forgotten(in: manifest, by: own).map { manifest[$0].log })
+            saved.spent.formUnion(saved.record.forgotten(in: manifest, by: own).map { manifest[$0].logID })
         }
-        return manifest.partitions.filter { $0.founder == own && saved.spent.insert($0.log).inserted }.map(\.log)
+        return manifest.partitions.filter { $0.founder == own && saved.spent.insert($0.logID).inserted }.map(\.logID)
     }
 
     private mutating func note(_ news: RaftLinks.News, calls: inout [SystemCall]) {

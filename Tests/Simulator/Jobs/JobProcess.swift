@@ -225,7 +225,7 @@ struct JobProcess: SimulatedProcess {
             number: append.number, previous: raft.log.position(at: raft.committed),
             entries: append.entries.filter { $0.index > raft.committed }, committed: append.committed,
             released: append.released)
-        return RaftMessage(log: message.log, term: message.term, .append(rest))
+        return RaftMessage(logID: message.logID, term: message.term, .append(rest))
     }
 
     private mutating func note(_ news: RaftLinks.News, at moment: Moment, calls: inout [SystemCall]) throws {
@@ -244,7 +244,7 @@ struct JobProcess: SimulatedProcess {
             let message = tampered(message)
             replica?.raft.receive(message, from: peer, at: now)
             guard copy == nil, wait == nil, case .append = message.body else { return }
-            links.send(.copy(.noCopy(log: 1)), to: peer, calls: &calls)
+            links.send(.copy(.noCopy(logID: 1)), to: peer, calls: &calls)
         case .message(.copy(.receipt(_, let receipt)), let peer):
             let index = sentSnapshots[peer]
             replica?.raft.snapshotEnded(for: peer, at: receipt == .installed ? index : nil, at: now)

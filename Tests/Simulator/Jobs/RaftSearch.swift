@@ -230,9 +230,9 @@ extension RaftMessage {
             let same = AppendEntries(
                 number: 0, previous: append.previous, entries: append.entries, committed: append.committed,
                 released: append.released)
-            return RaftMessage(log: log, term: term, .append(same))
+            return RaftMessage(logID: logID, term: term, .append(same))
         case .appended(let appended):
-            return RaftMessage(log: log, term: term, .appended(AppendEntriesResponse(number: 0, appended.outcome)))
+            return RaftMessage(logID: logID, term: term, .appended(AppendEntriesResponse(number: 0, appended.outcome)))
         case .ask, .vote, .timeoutNow: return self
         }
     }

@@ -152,7 +152,9 @@ extension JobService.Parts {
                 return completion(.failure(Problem(.deadline, detail)))
             }
             // A concurrent request to another node may have changed the manifest instead.
-            let isDone = founders.allSatisfy { manifest[$0].log != before?[$0].log && manifest[$0].founder.id == $1 }
+            let isDone = founders.allSatisfy {
+                manifest[$0].logID != before?[$0].logID && manifest[$0].founder.id == $1
+            }
             completion(
                 isDone ? .success(recovery) : .failure(Problem(.conflict, "Another change came first. Try again.")))
         }

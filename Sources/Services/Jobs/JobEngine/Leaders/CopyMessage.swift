@@ -8,7 +8,7 @@ package import Raft
 package enum CopyMessage: Hashable, Sendable {
     case raft(RaftMessage)
     /// The answer to a leader from a node that has no file of this log.
-    case noCopy(log: UInt64)
+    case noCopy(logID: UInt64)
     case part(SnapshotPart)
     case receipt(transfer: UInt64, SnapshotReceipt)
     /// A leader asks for a checksum. This and the next two need version 4 of the peer protocol.
@@ -38,7 +38,7 @@ package enum CopyMessage: Hashable, Sendable {
 
 /// A piece of a leader's file. The next one is sent when this one has its receipt.
 package struct SnapshotPart: Hashable, Sendable {
-    package var log: UInt64 = 0
+    package var logID: UInt64 = 0
     /// Identifies this attempt to send the file.
     package var transfer: UInt64 = 0
     /// The leader's term.
@@ -93,12 +93,12 @@ extension CopyMessage {
         case .raft(let message):
             writer.append(Kind.raft.rawValue)
             writer.append(sized: { message.write(to: &$0) })
-        case .noCopy(let log):
+        case .noCopy(let logID):
             writer.append(Kind.noCopy.rawValue)
-            writer.append(log)
+            writer.append(logID)
         case .part(let part):
             writer.append(Kind.part.rawValue)
-            for number in [part.log, part.transfer, part.term.rawValue, part.offset] { writer.append(number) }
+            for number in [part.logID, part.transfer, part.term.rawValue, part.offset] { writer.append(number) }
             writer.append(part.last)
             writer.append(part.members)
             writer.append(part.isLast)
@@ -129,10 +129,10 @@ extension CopyMessage {
         case .raft:
             let length = Int(try reader.number(UInt32.self))
             self = .raft(try RaftMessage(reading: try reader.span(length)))
-        case .noCopy: self = .noCopy(log: try reader.number())
+        case .noCopy: self = .noCopy(logID: try reader.number())
         case .part:
             var part = SnapshotPart()
-            part.log = try reader.number()
+            part.logID = try reader.number()
             part.transfer = try reader.number()
             part.term = try reader.term()
             part.offset = try reader.number()

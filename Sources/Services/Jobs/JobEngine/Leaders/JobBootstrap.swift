@@ -185,7 +185,7 @@ extension JobBootstrap {
             if let manifest, renewed[id] == nil { return manifest[id] }
             let node = renewed[id] ?? placement.replicas(of: id)[0]
             let founder = RaftMember(id: node, uid: linked[node] ?? own.uid)
-            return JobManifest.Partition(log: logs[id] ?? random.next(), founder: founder)
+            return JobManifest.Partition(logID: logs[id] ?? random.next(), founder: founder)
         }
         return JobManifest(id: manifest?.id ?? random.next(), revision: revision + 1, partitions: led)
     }

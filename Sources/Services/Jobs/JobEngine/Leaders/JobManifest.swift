@@ -5,12 +5,12 @@ package import Raft
 package struct JobManifest: Hashable, Sendable {
     package struct Partition: Hashable, Sendable {
         /// A random id, which changes when the partition is founded again.
-        package let log: UInt64
+        package let logID: UInt64
         /// The first voter, and the only one that may make the first file. Others join it (Job rule 2).
         package let founder: RaftMember
 
-        package init(log: UInt64, founder: RaftMember) {
-            self.log = log
+        package init(logID: UInt64, founder: RaftMember) {
+            self.logID = logID
             self.founder = founder
         }
     }
@@ -36,7 +36,7 @@ extension WireWriter {
         append(manifest.revision)
         append(UInt16(manifest.partitions.count))
         for partition in manifest.partitions {
-            append(partition.log)
+            append(partition.logID)
             append(partition.founder)
         }
     }
@@ -50,7 +50,7 @@ extension WireReader {
         guard 1...JobPartitionID.countMax ~= count else { throw .invalid }
         var partitions: [JobManifest.Partition] = []
         for _ in 0..<count {
-            partitions.append(JobManifest.Partition(log: try number(), founder: try raftMember()))
+            partitions.append(JobManifest.Partition(logID: try number(), founder: try raftMember()))
         }
         return JobManifest(id: id, revision: revision, partitions: partitions)
     }

@@ -59,7 +59,7 @@ package struct JobPartitionView: Sendable {
     ) {
         let origin = manifest[id]
         var copies: [RaftMember: JobReport.Copy] = [:]
-        for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.log == origin.log {
+        for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.logID == origin.logID {
             copies[RaftMember(id: node, uid: uid)] = report.copies[id]
         }
 

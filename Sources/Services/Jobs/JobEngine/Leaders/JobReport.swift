@@ -47,7 +47,7 @@ package struct JobReport: Hashable, Sendable {
             case missing = 3
         }
 
-        package var log: UInt64
+        package var logID: UInt64
         package var state: State
         package var term = Term.zero
         package var isLeader = false
@@ -60,8 +60,8 @@ package struct JobReport: Hashable, Sendable {
         /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
 
-        package init(log: UInt64, _ state: State) {
-            self.log = log
+        package init(logID: UInt64, _ state: State) {
+            self.logID = logID
             self.state = state
         }
     }
@@ -85,7 +85,7 @@ extension JobReport {
         writer.append(mayLead)
         for (id, copy) in copies.sorted(by: { $0.key < $1.key }) {
             writer.append(id.rawValue)
-            writer.append(copy.log)
+            writer.append(copy.logID)
             writer.append(copy.state.rawValue)
             writer.append(copy.term.rawValue)
             writer.append(copy.isLeader)
@@ -114,7 +114,7 @@ extension JobReport {
         mayLead = try reader.flag()
         while reader.remaining > 0 {
             let id = try reader.jobPartition()
-            var copy = Copy(log: try reader.number(), try reader.word())
+            var copy = Copy(logID: try reader.number(), try reader.word())
             copy.term = try reader.term()
             copy.isLeader = try reader.flag()
             copy.isSettled = try reader.flag()

@@ -66,7 +66,7 @@ package final class JobDatabase {
         machine.tables.hasOtherCopies = false
         var results = JobResults()
         if let last = log.unapplied.last { try apply(through: last.index, .all, &results) }
-        log.state.log = id
+        log.state.logID = id
         log.state.members = RaftMembersRecord(RaftMembers(voters: [own]), since: log.state.applied.index)
         try restart(RaftHardState(term: log.state.hardState.term))
     }

@@ -5,7 +5,7 @@ import Reactor
 /// Row 1 of the table `vote`: a copy's persistent state, apart from its entries and jobs.
 struct JobLogState: Hashable, Sendable {
     /// Nil until the file belongs to a Raft group.
-    var log: UInt64?
+    var logID: UInt64?
     var hardState = RaftHardState()
     /// The last entry that was deleted.
     var base = LogPosition.zero
@@ -19,7 +19,7 @@ struct JobLogState: Hashable, Sendable {
 
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 200)
-        writer.append(optional: log) { $0.append($1) }
+        writer.append(optional: logID) { $0.append($1) }
         writer.append(hardState.term.rawValue)
         writer.append(optional: hardState.vote) { $0.append($1) }
         writer.append(base)
@@ -46,7 +46,7 @@ extension JobLogState {
 
     private mutating func read(_ bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
-        log = try reader.optionalNumber()
+        logID = try reader.optionalNumber()
         hardState = RaftHardState(term: try reader.term(), vote: try reader.flag() ? try reader.raftMember() : nil)
         base = try reader.logPosition()
         applied = try reader.logPosition()

@@ -27,7 +27,7 @@ package final class IncomingSnapshot: @unchecked Sendable {
 
             try draft?.commit()
             let copy = try JobDatabase(try Database(file.incoming.path), partition)
-            guard copy.log.state.log == part.log, copy.log.state.applied == part.last else {
+            guard copy.log.state.logID == part.logID, copy.log.state.applied == part.last else {
                 throw JobStoreFault.foreign
             }
             let damage = try JobDamage(in: copy.database)

@@ -18,15 +18,15 @@ package struct JobOpening: Sendable {
     let purpose: Purpose
     let file: JobFile?
     let partition: JobPartitionID
-    let log: UInt64
+    let logID: UInt64
     let own: RaftMember
 
     /// - Parameter file: nil keeps the jobs in memory (`tribe dev`).
-    package init(_ purpose: Purpose, _ file: JobFile?, _ partition: JobPartitionID, log: UInt64, own: RaftMember) {
+    package init(_ purpose: Purpose, _ file: JobFile?, _ partition: JobPartitionID, logID: UInt64, own: RaftMember) {
         self.purpose = purpose
         self.file = file
         self.partition = partition
-        self.log = log
+        self.logID = logID
         self.own = own
     }
 
@@ -54,7 +54,7 @@ package struct JobOpening: Sendable {
     /// A restored file of another log is left over from a restore that was cut short.
     private func takeRestored(_ file: JobFile) throws(JobStoreFault) {
         do throws(DatabaseFault) {
-            guard try JobLogState(in: try Database(file.restored.path)).log == log else { return }
+            guard try JobLogState(in: try Database(file.restored.path)).logID == logID else { return }
         } catch {
             // Going on would found an empty log in place of the restored one.
             throw .file(path: file.restored.path, reason: "\(error)")
@@ -74,13 +74,13 @@ package struct JobOpening: Sendable {
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
             if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }
-            guard copy.log.state.log != log else { return copy }
+            guard copy.log.state.logID != logID else { return copy }
 
             wasUsed = copy.isUsed
             // Jobs without a log were given up before the upgrade.
-            let isOrphan = copy.log.state.log == nil && copy.machine.last.number > 0
+            let isOrphan = copy.log.state.logID == nil && copy.machine.last.number > 0
             guard purpose == .upgrade || (purpose == .found && !isOrphan) else { return nil }
-            try copy.found(log, as: own)
+            try copy.found(logID, as: own)
             try copy.database.checkpointWAL()
             return copy
         }

@@ -29,7 +29,7 @@ extension JobSalvage {
         goneCount = try counted - Self.number("count(*) FROM jobs", in: new)
 
         // No Raft group has this log id, so the file can only found a new log.
-        copy.log.state.log = 0
+        copy.log.state.logID = 0
         try copy.log.save()
         try new.execute("COMMIT")
     }

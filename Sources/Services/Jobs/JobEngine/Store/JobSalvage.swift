@@ -104,7 +104,7 @@ package struct JobSalvage: Sendable {
         if let last = copy.log.unapplied.last { try run(.apply(last.index), copy) }
 
         try copy.log.clear()
-        copy.log.state.log = 0
+        copy.log.state.logID = 0
         try copy.saveAll()
         jobs = max(0, jobs + count() - before)
     }

@@ -125,7 +125,7 @@ package final class JobStore {
     ) throws(JobStoreFault) {
         var random = LoopRandom()
         let raft = RaftCore(
-            own: opening.own, logID: opening.log, stored: storage.stored, settings: Self.raftSettings(settings),
+            own: opening.own, logID: opening.logID, stored: storage.stored, settings: Self.raftSettings(settings),
             seed: random.next(), termMin: Term(rawValue: loop.now), at: loop.monotonicNow)
         replica = JobReplica(raft, storage.status, settings)
         var system = SystemRandom()
@@ -348,7 +348,7 @@ extension JobStore {
             redo.noteCommit(through: written, allowsRing: statistics.allowsRing)
             if let results { redo.stage(results) }
         case .part(var part):
-            part.log = replica.raft.logID
+            part.logID = replica.raft.logID
             part.term = replica.raft.hardState.term
             if thread != nil, let member = transfers.sending(part, at: now) { tell(.send(.part(part), to: member)) }
         case .answer(let ticket, let answer): waiting.removeValue(forKey: ticket)?(answer)

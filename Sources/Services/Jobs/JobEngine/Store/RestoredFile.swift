@@ -42,7 +42,7 @@ package final class RestoredFile: @unchecked Sendable {
     ///
     /// - Parameter now: milliseconds since 1970. Lease tokens continue from this time in microseconds, which is higher
     ///   than any token that the old cluster issued, even after the backup.
-    package func finish(log: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
+    package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
         try JobStoreFault.catching {
             try draft?.commit()
             try findLosses()
@@ -57,7 +57,7 @@ package final class RestoredFile: @unchecked Sendable {
             version = try JobSchema.version(of: database).tables
             try database.execute("COMMIT;")
 
-            try JobDatabase(database, partition).found(log, as: own)
+            try JobDatabase(database, partition).found(logID, as: own)
             try database.checkpointWAL(emptiesWAL: true)
         }
     }

@@ -132,15 +132,15 @@ package final class JobRestore: RestoreSink {
         let id = JobPartitionID(rawValue: piece.partition)
         let file = files[Int(piece.partition)]
         let isLast = piece.offset + UInt64(piece.bytes.count) == piece.size
-        let log = isLast && piece.size > 0 ? random.next() : nil
-        logs[id] = log
+        let logID = isLast && piece.size > 0 ? random.next() : nil
+        logs[id] = logID
         jobs[piece.partition] = piece.jobs.values.reduce(0, +)
 
         held.loop.offload { [own = held.own, now = held.loop.now, pausesQueues] in
             Result { () throws(JobStoreFault) in
                 guard piece.size > 0 else { return file.discard() }
                 try file.append(piece.bytes, at: piece.offset)
-                if let log { try file.finish(log: log, as: own, pausesQueues: pausesQueues, now: now) }
+                if let logID { try file.finish(logID: logID, as: own, pausesQueues: pausesQueues, now: now) }
             }
         } completion: { [self] result in
             groupKeys[piece.partition] = file.groupKeys
@@ -161,7 +161,7 @@ package final class JobRestore: RestoreSink {
         // Keep the files: the new manifest may take effect even if this node stops waiting for it.
         isStaging = false
         parts.keeper.giveUp([], founders: founders, logs: logs, time: Self.answerTime) { [self] isInForce in
-            guard isInForce, let manifest = parts.keeper.manifest, logs.allSatisfy({ manifest[$0].log == $1 }) else {
+            guard isInForce, let manifest = parts.keeper.manifest, logs.allSatisfy({ manifest[$0].logID == $1 }) else {
                 return completion(Problem(.deadline, "The other nodes have not agreed in time. Run the restore again."))
             }
             held.isRestoring = false

@@ -132,9 +132,9 @@ extension HeldPartitions {
     }
 
     /// Whether another node has a copy of this log. Returns nil while still waiting for the nodes' reports.
-    func hasCopyElsewhere(_ id: JobPartitionID, log: UInt64) -> Bool? {
+    func hasCopyElsewhere(_ id: JobPartitionID, logID: UInt64) -> Bool? {
         let others = peers.all.compactMapValues(\.report)
-        if others.values.contains(where: { $0.copies[id].map { $0.log == log && $0.members != .none } ?? false }) {
+        if others.values.contains(where: { $0.copies[id].map { $0.logID == logID && $0.members != .none } ?? false }) {
             return true
         }
         let isComplete = view.snapshot.members.allSatisfy { $0.id == own.id || others[$0.id] != nil }

@@ -58,13 +58,14 @@ final class JobFolder {
     func file(of id: JobPartitionID) -> JobFile? { folder.map { JobFile(of: id, in: $0) } }
 
     /// Decides how the founder of a log may open its file.
-    func purpose(of id: JobPartitionID, log: UInt64) -> JobOpening.Purpose {
-        contents.founded[id.rawValue] == log ? .resume : contents.unreplicated[id.rawValue] == log ? .upgrade : .found
+    func purpose(of id: JobPartitionID, logID: UInt64) -> JobOpening.Purpose {
+        contents.founded[id.rawValue] == logID
+            ? .resume : contents.unreplicated[id.rawValue] == logID ? .upgrade : .found
     }
 
     /// Records that this node has founded the log. Calls `completion` once that is on disk, or with the failure.
-    func noteFounded(_ id: JobPartitionID, log: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
-        contents.founded[id.rawValue] = log
+    func noteFounded(_ id: JobPartitionID, logID: UInt64, completion: @escaping (HostFile.Fault?) -> Void) {
+        contents.founded[id.rawValue] = logID
         save { [self] failure in
             if failure != nil { contents.founded[id.rawValue] = nil }
             completion(failure)
@@ -76,7 +77,7 @@ final class JobFolder {
     func keep(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
         if let manifest = record.manifest {
             for id in contents.record.forgotten(in: manifest, by: own) {
-                contents.founded[id.rawValue] = manifest[id].log
+                contents.founded[id.rawValue] = manifest[id].logID
             }
         }
         contents.record = record
@@ -123,9 +124,9 @@ final class JobFolder {
         }
         for logs in [contents.unreplicated, contents.founded] {
             body.append(UInt16(logs.count))
-            for (partition, log) in logs.sorted(by: { $0.key < $1.key }) {
+            for (partition, logID) in logs.sorted(by: { $0.key < $1.key }) {
                 body.append(partition)
-                body.append(log)
+                body.append(logID)
             }
         }
 

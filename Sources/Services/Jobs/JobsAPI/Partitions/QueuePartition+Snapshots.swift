@@ -22,9 +22,10 @@ extension QueuePartition {
     func receive(_ message: CopyMessage, from member: RaftMember) {
         if case .part(let part) = message { return take(part, from: member) }
         if let store { return store.receive(message, from: member) }
-        guard case .absent = state, case .raft(let raft) = message, case .append = raft.body, raft.log == origin?.log
+        guard case .absent = state, case .raft(let raft) = message, case .append = raft.body,
+            raft.logID == origin?.logID
         else { return }
-        host.send(.noCopy(log: raft.log), of: id, to: member)
+        host.send(.noCopy(logID: raft.logID), of: id, to: member)
     }
 
     /// See `JobStore.lost`.
@@ -68,7 +69,7 @@ extension QueuePartition {
 
     /// Returns nil if the snapshot should be accepted.
     private func refusal(of part: SnapshotPart) -> SnapshotReceipt? {
-        guard part.log == origin?.log else { return .declined }
+        guard part.logID == origin?.logID else { return .declined }
         return switch state {
         case .open, .absent: part.refusal(by: host.own, store?.raft)
         case .closed, .unused, .busy, .closing: .declined

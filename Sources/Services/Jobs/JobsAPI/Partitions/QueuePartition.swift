@@ -100,7 +100,7 @@ actor QueuePartition: LoopActor {
     /// Nil if this node has no copy and no problem to report.
     var report: JobReport.Copy? {
         guard let origin else { return nil }
-        var copy = JobReport.Copy(log: origin.log, failures > 0 ? .failed : .opening)
+        var copy = JobReport.Copy(logID: origin.logID, failures > 0 ? .failed : .opening)
         copy.trouble = (trouble ?? hindrance).map { "\($0.reason): \($0.remedy)" }
         switch state {
         case .closed, .busy, .closing: break
@@ -240,11 +240,11 @@ extension QueuePartition {
     }
 
     private func look(_ origin: JobManifest.Partition) {
-        let purpose = origin.founder == host.own ? host.folder.purpose(of: id, log: origin.log) : .resume
+        let purpose = origin.founder == host.own ? host.folder.purpose(of: id, logID: origin.logID) : .resume
         guard purpose == .found else { return open(purpose) }
         if host.isAlone, file?.exists != true, file?.restored.exists != true {
             state = .unused
-        } else if let isFounded = host.hasCopyElsewhere(id, log: origin.log) {
+        } else if let isFounded = host.hasCopyElsewhere(id, logID: origin.logID) {
             // A restored data directory may date from before this node founded the log.
             open(isFounded ? .resume : .found)
         }
@@ -253,7 +253,7 @@ extension QueuePartition {
     func open(_ purpose: JobOpening.Purpose, completion: @escaping () -> Void = {}) {
         guard let origin else { preconditionFailure("partition \(id.rawValue) is opened without a log") }
         state = .busy
-        let opening = JobOpening(purpose, file, id, log: origin.log, own: host.own)
+        let opening = JobOpening(purpose, file, id, logID: origin.logID, own: host.own)
         JobStore.open(opening, host.storeSettings, drafts: host.ringDrafts, loop: loop) { [self] result in
             defer { completion() }
             switch result {
@@ -261,7 +261,7 @@ extension QueuePartition {
             case .success(let store) where purpose == .resume: start(store)
             case .success(let store):
                 // Record the founding before accepting any job, because a log must never be founded twice.
-                host.folder.noteFounded(id, log: origin.log) { [self] failure in
+                host.folder.noteFounded(id, logID: origin.logID) { [self] failure in
                     start(store)
                     if let failure { close { [self] in fail(.file(path: failure.path, reason: failure.reason)) } }
                 }
