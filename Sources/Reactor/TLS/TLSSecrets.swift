@@ -70,9 +70,7 @@ package struct TLSSecrets: Sendable {
     }
 
     private static func number(_ digest: [UInt8]) -> String {
-        let text = OutputBuffer()
-        for byte in digest.prefix(numberCount / 2) { text.append(hex: UInt64(byte), digits: 2) }
-        return String(decoding: text.contents, as: UTF8.self)
+        String(decoding: Hex.encode(digest.span).prefix(numberCount), as: UTF8.self)
     }
 
     /// HMAC-SHA-256.

@@ -51,6 +51,12 @@ package enum Hex {
         }
     }
 
+    /// All 16 digits, with leading zeros.
+    package static func padded(_ number: UInt64) -> String {
+        let digits = String(number, radix: 16)
+        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
+    }
+
     /// Decodes two digits per byte. Returns nil for an odd length or an invalid character.
     package static func decode(_ text: Span<UInt8>) -> [UInt8]? {
         guard text.count.isMultiple(of: 2) else { return nil }

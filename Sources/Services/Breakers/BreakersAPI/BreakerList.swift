@@ -39,18 +39,14 @@ enum BreakerList {
     }
 
     /// The name and a keyed check of it, in hexadecimal digits.
-    private static func cursor(after name: String, _ secret: HashSecret) -> String {
+    static func cursor(after name: String, _ secret: HashSecret) -> String {
         let check = secret.hash(name.utf8.span)
         let bytes = Array(name.utf8) + (0..<8).map { UInt8(truncatingIfNeeded: check >> (8 * $0)) }
-        return bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        return String(decoding: Hex.encode(bytes.span), as: UTF8.self)
     }
 
-    private static func name(ofCursor text: String, _ secret: HashSecret) -> String? {
-        let digits = Array(text.utf8)
-        guard digits.count > 16, digits.count.isMultiple(of: 2) else { return nil }
-        let bytes = stride(from: 0, to: digits.count - 16, by: 2).compactMap { place in
-            Hex.parse(digits.span.extracting(place..<place + 2)).map { UInt8($0) }
-        }
+    static func name(ofCursor text: String, _ secret: HashSecret) -> String? {
+        guard let bytes = Hex.decode(text.utf8.span)?.dropLast(8), !bytes.isEmpty else { return nil }
         guard let name = String(validating: bytes, as: UTF8.self), cursor(after: name, secret) == text else {
             return nil
         }

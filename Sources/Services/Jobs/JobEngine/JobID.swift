@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// A job's id: its enqueue time, a counter, and its partition. Ids therefore sort by time, and any node can route a
 /// request by the id alone (Job rule 20).
@@ -34,10 +35,7 @@ package struct JobID: Hashable, Comparable, Sendable {
 
 extension JobID: CustomStringConvertible {
     /// 16 hexadecimal digits: as text, too, they sort by time.
-    package var description: String {
-        let digits = String(rawValue, radix: 16)
-        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
-    }
+    package var description: String { Hex.padded(rawValue) }
 
     /// Returns nil if the text is not a valid id.
     package init?(_ text: String) {

@@ -52,18 +52,12 @@ enum QueueListing {
     }
 
     /// The cursor is a keyed checksum followed by the name, both in hexadecimal.
-    private static func cursor(of name: String, _ secret: HashSecret) -> String {
-        let digits = name.utf8.flatMap { [Hex.digit($0 >> 4), Hex.digit($0)] }
-        return JobID(rawValue: secret.hash(name.utf8.span) >> 1).description + String(decoding: digits, as: UTF8.self)
+    static func cursor(of name: String, _ secret: HashSecret) -> String {
+        Hex.padded(secret.hash(name.utf8.span) >> 1) + String(decoding: Hex.encode(name.utf8.span), as: UTF8.self)
     }
 
-    private static func name(in cursor: [UInt8], _ secret: HashSecret) -> String? {
-        guard cursor.count > 16, cursor.count.isMultiple(of: 2) else { return nil }
-        var bytes: [UInt8] = []
-        for index in stride(from: 16, to: cursor.count, by: 2) {
-            guard let high = Hex.value(cursor[index]), let low = Hex.value(cursor[index + 1]) else { return nil }
-            bytes.append(high << 4 | low)
-        }
+    static func name(in cursor: [UInt8], _ secret: HashSecret) -> String? {
+        guard let bytes = Hex.decode(cursor.span)?.dropFirst(8), !bytes.isEmpty else { return nil }
         guard let name = String(validating: bytes, as: UTF8.self), Array(self.cursor(of: name, secret).utf8) == cursor
         else { return nil }
         return name

@@ -75,7 +75,7 @@ extension KeyspacePosition {
     /// Opaque text: 16 hexadecimal digits of place and 16 of a keyed check, so that no other text is one.
     func text(secret: HashSecret) -> String {
         let place = place
-        return Self.hex(place) + Self.hex(Self.check(place, secret))
+        return Hex.padded(place) + Hex.padded(Self.check(place, secret))
     }
 
     init?(cursor text: [UInt8], secret: HashSecret) {
@@ -90,11 +90,6 @@ extension KeyspacePosition {
     private var place: UInt64 { UInt64(loop) << 48 | UInt64(cursor.partition) << 32 | UInt64(cursor.hash) }
 
     private static func check(_ place: UInt64, _ secret: HashSecret) -> UInt64 {
-        secret.hash(hex(place).utf8.span)
-    }
-
-    private static func hex(_ number: UInt64) -> String {
-        let digits = String(number, radix: 16)
-        return String(repeating: "0", count: 16 - digits.count) + digits
+        secret.hash(Hex.padded(place).utf8.span)
     }
 }

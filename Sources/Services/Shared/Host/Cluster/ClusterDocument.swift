@@ -133,10 +133,7 @@ extension ClusterEventLog.Entry {
 
 extension Roster {
     /// 16 hexadecimal digits.
-    var hashText: String {
-        let digits = String(hash, radix: 16)
-        return String(repeating: "0", count: 16 - digits.utf8.count) + digits
-    }
+    var hashText: String { Hex.padded(hash) }
 }
 
 extension JSONWriter {
