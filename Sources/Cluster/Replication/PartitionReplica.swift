@@ -20,6 +20,8 @@ package import Cluster
 /// copies that start sessions (two sides would decide), and acknowledging each write (cumulative acknowledgements say
 /// the same for less).
 package struct PartitionReplica: Sendable {
+    // MARK: Identity and time (every input advances the time)
+
     package let partition: PartitionID
     let own: CopyID
     let settings: ReplicationSettings
@@ -28,6 +30,9 @@ package struct PartitionReplica: Sendable {
     /// Milliseconds since 1970. `wall << 16` is the same moment on the hybrid clock.
     var wall: UInt64
     var view: ReplicaView
+
+    // MARK: Reign (+Reigns and +Handover; most extensions change `reigning`)
+
     /// The best record that this node knows (Cache rule 2). Nil if it knows none yet.
     package internal(set) var record: PartitionRecord? {
         didSet {
@@ -45,25 +50,39 @@ package struct PartitionReplica: Sendable {
     var highest = Reign.none
     /// The primary's state. Nil if this node is not the primary.
     var reigning: Reigning?
-    var writes = WriteStream()
     /// True from the start or a stall until `trusted` is called. Meanwhile this node stamps no writes, releases nothing
     /// and does not take over (Cache rule 11).
     var isMistrusted = true
     /// From this time on, a majority would have told this node of a later reign (Cache rule 41). `.max` while the node
     /// hears no majority or mistrusts its state.
     var informedAt = UInt64.max
+    /// The earliest time at which `answerRecord` may reply to each peer again. Without this limit, two nodes that
+    /// disagree on which nodes are alive would trade records forever.
+    var answeredAt: [NodeID: UInt64] = [:]
+
+    // MARK: Writes and receipts (+Writes, +Steady, +Receipts and +Reads; a new reign or session resets them)
+
+    var writes = WriteStream()
     /// The outcomes of recent writes, for answering retries (Cache rule 16).
     package internal(set) var recent = RecentWrites()
     /// Write receipts whose writes may not have arrived yet, by sender; see `+Receipts`.
     var receiptsAhead: [NodeID: [WriteReceipt]] = [:]
     /// This follower's position in the primary's stream. Nil if no stream has started, or it has broken.
     var source: Source?
+    /// Until then this copy may hold only a part of a write; see `noteTear`.
+    var tornUntil: UInt64 = 0
+
+    // MARK: Trees (+Trees; +Reigns and +Forgetting drop them)
+
     /// Messages that wait for trees, by sender; see `+Trees`.
     var backlogs: [NodeID: Backlog] = [:]
     /// True while a backlog is being applied, so that its messages are not held back again.
     var isReplaying = false
     /// Trees that other nodes are pulling from this one, by pulling node.
     var lent: [NodeID: LentTree] = [:]
+
+    // MARK: Structure lease (+Majority and +Reigns)
+
     /// See `+Majority`.
     package internal(set) var structureGrant = StructureGrant()
     /// Until this time the lease needs every missed node, unless an earlier whole reign is known (Cache rule 38). Zero
@@ -73,12 +92,18 @@ package struct PartitionReplica: Sendable {
     var grantedUntil: UInt64 = 0
     /// The same for primaries before the current one: `grantedToOthersUntil <= grantedUntil`.
     var grantedToOthersUntil: UInt64 = 0
+
+    // MARK: Saved state (+Answers and +Forgetting)
+
     /// The last time at which the primary knew of everything in this copy, on the hybrid clock.
     var confirmedAt: UInt64
     /// Tombstones up to this time of the hybrid clock have been forgotten.
     var floor: UInt64 = 0
     /// The contents were loaded from a snapshot after a crash, and may be out of date; see `judgeOvertaken`.
     var isOvertaken = false
+
+    // MARK: Sessions and leaving (+Sessions, +Answers, +Handover, +Reigns and +Forgetting)
+
     /// The last number given to a stream, session, offer, pull or poll. Replies quote it, so it is never reset.
     var lastNumber: UInt64 = 0
     /// The session of the last comparison that this copy received.
@@ -89,6 +114,11 @@ package struct PartitionReplica: Sendable {
     var isSurrendering = false
     /// This copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot (Cache rule 34).
     var isReleased = false
+    /// The busy peers with which a session was due in the last step. The shell calls `tick` when one has capacity.
+    package internal(set) var postponed: Set<NodeID> = []
+
+    // MARK: Set by the shell
+
     /// Peers that have no capacity for another comparison from this loop (Cache rule 21). No session with them starts,
     /// except for a takeover or a lease, which must not wait. The shell sets this before a step.
     package var busy: Set<NodeID> = []
@@ -96,15 +126,11 @@ package struct PartitionReplica: Sendable {
     package var declinesOffers = false
     /// The loop's `ReadLeases.granted`. The shell sets this before a step.
     package var readLeasesGranted: [NodeID: UInt64] = [:]
-    /// Until then this copy may hold only a part of a write; see `noteTear`.
-    var tornUntil: UInt64 = 0
+
+    // MARK: Review results (this file; any extension asks for a review and fills the outbox)
+
     /// `isBehind` at the last review.
     private var wasBehind = false
-    /// The busy peers with which a session was due in the last step. The shell calls `tick` when one has capacity.
-    package internal(set) var postponed: Set<NodeID> = []
-    /// The earliest time at which `answerRecord` may reply to each peer again. Without this limit, two nodes that
-    /// disagree on which nodes are alive would trade records forever.
-    var answeredAt: [NodeID: UInt64] = [:]
     /// Set by any change that may affect the primary, the followers or the sessions. Most inputs are writes and
     /// acknowledgements, which normally affect none of these and so skip `review`.
     var isReviewDue = true
