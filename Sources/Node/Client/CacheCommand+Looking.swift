@@ -1,5 +1,6 @@
 import ArgumentParser
 import Reactor
+import Web
 
 extension CacheCommand {
     struct Scan: ParsableCommand {
@@ -106,14 +107,14 @@ struct CacheFigures: Equatable {
 
     init(_ metrics: MetricsReading) {
         func count(_ name: String) -> Int { Int(metrics.sum(of: name)) }
-        entries = count("tribe_cache_entries")
-        memoryUsed = count("tribe_cache_memory_used_bytes")
-        memoryBudget = count("tribe_cache_memory_budget_bytes")
-        hits = count("tribe_cache_hits_total")
-        misses = count("tribe_cache_misses_total")
-        evictions = count("tribe_cache_evictions_total")
-        expirations = count("tribe_cache_expirations_total")
-        refusals = count("tribe_cache_refusals_total")
+        entries = count(MetricName.cacheEntries)
+        memoryUsed = count(MetricName.cacheMemoryUsedBytes)
+        memoryBudget = count(MetricName.cacheMemoryBudgetBytes)
+        hits = count(MetricName.cacheHits)
+        misses = count(MetricName.cacheMisses)
+        evictions = count(MetricName.cacheEvictions)
+        expirations = count(MetricName.cacheExpirations)
+        refusals = count(MetricName.cacheRefusals)
     }
 
     /// Nil: nothing was asked for yet.

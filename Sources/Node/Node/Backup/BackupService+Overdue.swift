@@ -36,7 +36,7 @@ extension BackupService {
         var time = MetricFamily(
             "tribe_backup_time_seconds", .gauge, "When the last backup finished, since 1970.", merging: .highest)
         var overdue = MetricFamily(
-            "tribe_backup_overdue", .gauge, "1 while the last backup is older than 1.5 times alerts.backupEvery.",
+            MetricName.backupOverdue, .gauge, "1 while the last backup is older than 1.5 times alerts.backupEvery.",
             merging: .highest)
         if let last = registry.view.lastBackup { time.add(last / 1_000) }
         // A node that was away would miss the latest backup, or restart the count.

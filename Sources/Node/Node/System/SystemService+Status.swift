@@ -36,7 +36,7 @@ extension SystemService {
         // It stays on, or the moment of the expiry would bring an all-clear.
         family.add(certificateTime < renewalTime ? 1 : 0, ("name", "certificate_ending"))
         var end = MetricFamily(
-            "tribe_certificate_end_time_seconds", .gauge, "When the certificate of a node ends, since 1970.",
+            MetricName.certificateEndTimeSeconds, .gauge, "When the certificate of a node ends, since 1970.",
             merging: .highest)
         if let time = settingsKeeper?.tls.end { end.add(time / 1_000, ("member", LoopParts.of(loop).node.identity.id)) }
         return [family, end]

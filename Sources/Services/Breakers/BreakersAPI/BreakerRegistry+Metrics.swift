@@ -14,13 +14,14 @@ extension BreakerRegistry {
     private static func families(
         _ statuses: [BreakerStatus], _ figures: [[String: BreakerFigures]], _ openings: [String: UInt64]
     ) -> [MetricFamily] {
-        var states = MetricFamily("tribe_breaker_state", .gauge, "1 for the state of each breaker.", merging: .highest)
+        var states = MetricFamily(
+            MetricName.breakerState, .gauge, "1 for the state of each breaker.", merging: .highest)
         var open = MetricFamily(
-            "tribe_breaker_open", .gauge, "1 from when a breaker opens until it closes, else 0.", merging: .highest)
-        var calls = MetricFamily("tribe_breaker_calls_total", .counter, "Reported calls.")
-        var failures = MetricFamily("tribe_breaker_failures_total", .counter, "Reported calls that failed.")
-        var opened = MetricFamily("tribe_breaker_opened_total", .counter, "Times the breaker opened by itself.")
-        var refused = MetricFamily("tribe_breaker_denied_total", .counter, "Refused calls.")
+            MetricName.breakerOpen, .gauge, "1 from when a breaker opens until it closes, else 0.", merging: .highest)
+        var calls = MetricFamily(MetricName.breakerCalls, .counter, "Reported calls.")
+        var failures = MetricFamily(MetricName.breakerFailures, .counter, "Reported calls that failed.")
+        var opened = MetricFamily(MetricName.breakerOpened, .counter, "Times the breaker opened by itself.")
+        var refused = MetricFamily(MetricName.breakerDenied, .counter, "Refused calls.")
         let isClosed = { (status: BreakerStatus) in status.state == .closed }
         let sampled = statuses.filter { !isClosed($0) } + statuses.filter(isClosed)
         for status in sampled.prefix(sampledMax) {

@@ -14,7 +14,8 @@ extension CacheService {
     /// Durable ones have their own metrics. Empty ones are left out.
     private func databases() async -> MetricFamily {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
-        var family = MetricFamily("tribe_database_entries", .gauge, "Entries of a Redis database that is not durable.")
+        var family = MetricFamily(
+            MetricName.databaseEntries, .gauge, "Entries of a Redis database that is not durable.")
         for database in DatabaseID.all where !database.hasOnePartition || !LoopParts.of(loop).node.live.hasDurableGroups
         {
             let count = shards.reduce(0) { $0 + $1[database.index] }
@@ -35,14 +36,14 @@ extension CacheService {
             uses.add(bytes, ("use", use))
         }
         return [
-            MetricFamily("tribe_cache_entries", .gauge, "Entries in the cache.", sum { $0.entries }),
-            MetricFamily("tribe_cache_memory_budget_bytes", .gauge, "Memory that the cache may use.", account.budget),
-            MetricFamily("tribe_cache_memory_used_bytes", .gauge, "Memory that the cache uses.", account.used),
+            MetricFamily(MetricName.cacheEntries, .gauge, "Entries in the cache.", sum { $0.entries }),
+            MetricFamily(MetricName.cacheMemoryBudgetBytes, .gauge, "Memory that the cache may use.", account.budget),
+            MetricFamily(MetricName.cacheMemoryUsedBytes, .gauge, "Memory that the cache uses.", account.used),
             MetricFamily(
                 "tribe_cache_memory_owed_bytes", .gauge, "Unread replies of writes that found no room.",
                 account.owed.bytes),
             MetricFamily(
-                "tribe_cache_kept_max_bytes", .gauge, "Memory that data which is never evicted may use on a node.",
+                MetricName.cacheKeptMaxBytes, .gauge, "Memory that data which is never evicted may use on a node.",
                 account.limits.keptMax, merging: .highest),
             uses,
         ]
@@ -52,17 +53,17 @@ extension CacheService {
         func counter(_ name: String, _ help: String, _ value: (CacheStatistics) -> UInt64) -> MetricFamily {
             MetricFamily(name, .counter, help, shards.reduce(0) { $0 + value($1) })
         }
-        var evictions = MetricFamily("tribe_cache_evictions_total", .counter, "Entries evicted, by queue.")
+        var evictions = MetricFamily(MetricName.cacheEvictions, .counter, "Entries evicted, by queue.")
         evictions.add(shards.reduce(0) { $0 + $1.evictedFromSmall }, ("queue", "small"))
         evictions.add(shards.reduce(0) { $0 + $1.evictedFromMain }, ("queue", "main"))
         return [
-            counter("tribe_cache_hits_total", "Reads that found a fresh value.") { $0.hits },
-            counter("tribe_cache_misses_total", "Reads that found no value.") { $0.misses },
+            counter(MetricName.cacheHits, "Reads that found a fresh value.") { $0.hits },
+            counter(MetricName.cacheMisses, "Reads that found no value.") { $0.misses },
             counter("tribe_cache_stale_hits_total", "Reads that took a stale value.") { $0.staleHits },
             evictions,
-            counter("tribe_cache_expirations_total", "Entries that expired.") { $0.expired },
-            counter("tribe_cache_invalidations_total", "Entries invalidated by their tags.") { $0.invalidated },
-            counter("tribe_cache_refusals_total", "Writes refused for lack of memory.") { $0.refused },
+            counter(MetricName.cacheExpirations, "Entries that expired.") { $0.expired },
+            counter(MetricName.cacheInvalidations, "Entries invalidated by their tags.") { $0.invalidated },
+            counter(MetricName.cacheRefusals, "Writes refused for lack of memory.") { $0.refused },
             counter("tribe_cache_evacuated_pages_total", "Memory pages compacted.") { $0.evacuatedPages },
         ]
     }

@@ -52,7 +52,7 @@ extension JobService {
 
     private static func reported(_ partitions: [JobPartitionID]) -> MetricFamily {
         var family = MetricFamily(
-            "tribe_jobs_partition_reported", .gauge, "1 for each job partition whose queues are among these metrics.",
+            MetricName.jobsPartitionReported, .gauge, "1 for each job partition whose queues are among these metrics.",
             merging: .highest)
         for number in partitions.map(\.rawValue).sorted() { family.add(1, ("partition", String(number))) }
         return family
@@ -75,13 +75,15 @@ extension JobService {
 
     private static func sizes(_ rows: [Row], _ merging: MetricFamily.Merging, now: UInt64) -> [MetricFamily] {
         var jobs = MetricFamily(
-            "tribe_jobs", .gauge, "Jobs of the partitions that this node leads, by queue and state.", merging: merging)
+            MetricName.jobs, .gauge, "Jobs of the partitions that this node leads, by queue and state.",
+            merging: merging)
         var ages = MetricFamily(
-            "tribe_jobs_oldest_ready_seconds", .gauge, "How long the oldest ready job of a queue has been ready.",
+            MetricName.jobsOldestReadySeconds, .gauge, "How long the oldest ready job of a queue has been ready.",
             merging: .highest)
         var dead = MetricFamily(
-            "tribe_jobs_dead_recently", .gauge, "Jobs that died in the last 5 minutes, up to 1,000.", merging: merging)
-        var paused = MetricFamily("tribe_jobs_paused", .gauge, "1 while a queue is paused, else 0.", merging: .highest)
+            MetricName.jobsDeadRecently, .gauge, "Jobs that died in the last 5 minutes, up to 1,000.", merging: merging)
+        var paused = MetricFamily(
+            MetricName.jobsPaused, .gauge, "1 while a queue is paused, else 0.", merging: .highest)
 
         for row in rows {
             paused.add(row.queues.allSatisfy(\.isPaused) ? 1 : 0, ("queue", row.name))
@@ -108,10 +110,10 @@ extension JobService {
             return family
         }
         return [
-            counter("tribe_jobs_enqueued_total", "Jobs enqueued.") { $0.enqueued },
-            counter("tribe_jobs_completed_total", "Jobs completed.") { $0.completed },
-            counter("tribe_jobs_failed_total", "Attempts that failed.") { $0.failed },
-            counter("tribe_jobs_waits_total", "Runs that ended in a wait, since the queue's leader started.") { queue in
+            counter(MetricName.jobsEnqueued, "Jobs enqueued.") { $0.enqueued },
+            counter(MetricName.jobsCompleted, "Jobs completed.") { $0.completed },
+            counter(MetricName.jobsFailed, "Attempts that failed.") { $0.failed },
+            counter(MetricName.jobsWaits, "Runs that ended in a wait, since the queue's leader started.") { queue in
                 waits.reduce(0) { $0 + $1[queue.name, default: 0] }
             },
         ]
@@ -136,14 +138,15 @@ extension JobService {
         }
 
         let worked = gauge(
-            "tribe_jobs_failing", "1 while the jobs of a queue with workers keep failing, else 0.", isPushed: false)
-        let pushed = gauge("tribe_push_failing", "1 while the pushes of a queue keep failing, else 0.", isPushed: true)
+            MetricName.jobsFailing, "1 while the jobs of a queue with workers keep failing, else 0.", isPushed: false)
+        let pushed = gauge(
+            MetricName.pushFailing, "1 while the pushes of a queue keep failing, else 0.", isPushed: true)
         return [worked, details, pushed]
     }
 
     private func waiting(_ named: Set<String>) -> MetricFamily {
         var family = MetricFamily(
-            "tribe_jobs_waiting_workers", .gauge, "Workers of all nodes that wait here for jobs of a queue.")
+            MetricName.jobsWaitingWorkers, .gauge, "Workers of all nodes that wait here for jobs of a queue.")
         var others = 0
         for (queue, count) in parts?.leases.waitingWorkers ?? [] {
             if named.contains(queue) { family.add(count, ("queue", queue)) } else { others += count }
@@ -160,14 +163,14 @@ extension JobService {
         let isTroubled = partitions.map { $0.assumeIsolated { $0.report?.trouble != nil || $0.divergedFile != nil } }
         return [
             MetricFamily(
-                "tribe_jobs_partitions_led", .gauge, "Job partitions that this node leads.",
+                MetricName.jobsPartitionsLed, .gauge, "Job partitions that this node leads.",
                 statuses.count(where: \.isLeader)),
             MetricFamily(
-                "tribe_jobs_partitions_failed", .gauge,
+                MetricName.jobsPartitionsFailed, .gauge,
                 "Job partitions of this node whose file or disk needs attention.",
                 isTroubled.count { $0 || isOutranked }),
-            groups(.noQuorum, "tribe_jobs_partitions_without_quorum", "Job partitions that have lost their majority."),
-            groups(.atRisk, "tribe_jobs_partitions_at_risk", "Job partitions with too few sound copies, or no leader."),
+            groups(.noQuorum, MetricName.jobsPartitionsWithoutQuorum, "Job partitions that have lost their majority."),
+            groups(.atRisk, MetricName.jobsPartitionsAtRisk, "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
                 "tribe_jobs_commits_total", .counter, "Transactions of job files. Syncs of redo files do not count.",
                 statistics.reduce(0) { $0 + $1.commits }),
@@ -180,7 +183,7 @@ extension JobService {
 
     private func diskFull(_ statistics: [JobStoreStatistics]) -> MetricFamily {
         var family = MetricFamily(
-            "tribe_disk_full", .gauge, "1 while a node's disk has no room for new jobs or durable keys.",
+            MetricName.diskFull, .gauge, "1 while a node's disk has no room for new jobs or durable keys.",
             merging: .highest)
         guard begin.dataDirectory != nil else { return family }
         let node = LoopParts.of(loop).node
@@ -197,13 +200,13 @@ extension JobService {
         for (outcome, count) in parts.pusher.ended.sorted(by: <) { calls.add(count, ("outcome", outcome)) }
 
         var stalled = MetricFamily(
-            "tribe_jobs_automation_stalled", .gauge,
+            MetricName.jobsAutomationStalled, .gauge,
             "1 while pushes or schedules stand still: after a restore, or without a key or a time zone.",
             merging: .highest)
         stalled.add(parts.notices.isEmpty ? 0 : 1)
 
         var pages = MetricFamily(
-            "tribe_push_web_page", .gauge, "1 for an hour after a web page has completed a pushed job of a queue.",
+            MetricName.pushWebPage, .gauge, "1 for an hour after a web page has completed a pushed job of a queue.",
             merging: .highest)
         for queue in parts.pusher.failures.queuesWithWebPages(now: loop.monotonicNow) { pages.add(1, ("queue", queue)) }
 

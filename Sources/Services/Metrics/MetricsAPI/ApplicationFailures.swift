@@ -5,7 +5,7 @@ import Web
 
 /// Tells alerts which routes and operations fail, and why.
 enum ApplicationFailures {
-    static let flagName = "tribe_app_failing"
+    static let flagName = MetricName.appFailing
 
     /// `series` must be those of the whole cluster, because a success at any node ends a run.
     static func flags(of series: [SeriesFigures], at now: UInt64) -> MetricFamily {
@@ -32,7 +32,7 @@ enum ApplicationFailures {
         let latest = (recent.first { $0.route == worst } ?? recent.first).map(text)
         let words = [route, latest].compactMap(\.self).joined(separator: ", ")
         let count = Int(clamping: report.application.errorsPerMinute)
-        if !words.isEmpty { details.add(detail: words, rank: count, to: "tribe_app_errors_per_minute") }
+        if !words.isEmpty { details.add(detail: words, rank: count, to: MetricName.appErrorsPerMinute) }
         return details
     }
 

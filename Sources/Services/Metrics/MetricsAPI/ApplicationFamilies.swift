@@ -20,25 +20,28 @@ struct ApplicationFamilies {
 
     private var lastMinute: [MetricFamily] {
         func gauge(_ name: String, _ help: String, _ value: Double) -> MetricFamily {
-            MetricFamily("tribe_app_" + name, .gauge, help, value, merging: .highest)
+            MetricFamily(name, .gauge, help, value, merging: .highest)
         }
         var percentiles = MetricFamily(
-            "tribe_app_response_seconds", .summary, "Response time of the last minute, by percentile.",
+            MetricName.appResponseSeconds, .summary, "Response time of the last minute, by percentile.",
             merging: .highest)
         for (name, share) in [("0.5", 0.5), ("0.95", 0.95), ("0.99", 0.99)] {
             percentiles.add(figures.durations.percentile(share) / 1e6, ("quantile", name))
         }
         return [
-            gauge("requests_per_minute", "Requests in the last minute.", Double(figures.requests.count)),
+            gauge(MetricName.appRequestsPerMinute, "Requests in the last minute.", Double(figures.requests.count)),
             gauge(
-                "errors_per_minute", "Failed requests or reported errors in the last minute, whichever are more.",
+                MetricName.appErrorsPerMinute,
+                "Failed requests or reported errors in the last minute, whichever are more.",
                 Double(figures.errorsPerMinute)),
-            gauge("error_ratio", "Share of requests that failed in the last minute, 0 to 1.", figures.errorRate),
             gauge(
-                "response_average_seconds", "Average response time of the last minute.",
+                "tribe_app_error_ratio", "Share of requests that failed in the last minute, 0 to 1.", figures.errorRate),
+            gauge(
+                MetricName.appResponseAverageSeconds, "Average response time of the last minute.",
                 figures.requests.average / 1e6),
             percentiles,
-            gauge("active_users", "Distinct users in the last five minutes.", figures.users.estimate.rounded()),
+            gauge(
+                "tribe_app_active_users", "Distinct users in the last five minutes.", figures.users.estimate.rounded()),
         ]
     }
 

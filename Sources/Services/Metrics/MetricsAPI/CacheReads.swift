@@ -15,7 +15,7 @@ struct CacheReads {
     /// Takes the counters from `families`, as they are at `second`.
     mutating func note(_ families: [MetricFamily], at second: UInt64) {
         func total(_ name: String) -> Int { Int(MetricFamily.value(name, in: families) ?? 0) }
-        let counts = Counts(hits: total("tribe_cache_hits_total"), misses: total("tribe_cache_misses_total"))
+        let counts = Counts(hits: total(MetricName.cacheHits), misses: total(MetricName.cacheMisses))
         // Counters start at zero, so reads before the first sample count too.
         if samples.isEmpty { samples.append((second - min(second, 1), Counts())) }
         if samples.last?.second == second { samples.removeLast() }

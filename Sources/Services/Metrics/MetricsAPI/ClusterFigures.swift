@@ -33,8 +33,8 @@ struct ClusterFigures: Sendable {
     /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.
     var hasAllQueues: Bool {
         func value(_ name: String) -> Double { MetricFamily.value(name, in: families) ?? 0 }
-        guard value("tribe_jobs_partitions_without_quorum") == 0 else { return false }
-        let haveJobsBegun = value("tribe_jobs_partitions_led") > 0 || value("tribe_jobs_partitions_at_risk") > 0
+        guard value(MetricName.jobsPartitionsWithoutQuorum) == 0 else { return false }
+        let haveJobsBegun = value(MetricName.jobsPartitionsLed) > 0 || value(MetricName.jobsPartitionsAtRisk) > 0
         return haveJobsBegun ? jobPartitionsReported >= jobPartitions : missing.isEmpty
     }
 
@@ -43,11 +43,11 @@ struct ClusterFigures: Sendable {
         var named: Set<String> = []
         var unnamed = 0
         for families in nodes {
-            if let reported = families.first(where: { $0.name == "tribe_jobs_partition_reported" }) {
+            if let reported = families.first(where: { $0.name == MetricName.jobsPartitionReported }) {
                 named.formUnion(reported.samples.map(\.firstLabel))
             } else {
                 // Older versions only count theirs.
-                let led = MetricFamily.value("tribe_jobs_partitions_led", in: families) ?? 0
+                let led = MetricFamily.value(MetricName.jobsPartitionsLed, in: families) ?? 0
                 unnamed += Int(UInt16(exactly: led) ?? 0)
             }
         }
@@ -57,7 +57,8 @@ struct ClusterFigures: Sendable {
     /// A node's memory usage. Merging keeps the highest.
     static func memory(_ usage: Double) -> MetricFamily {
         MetricFamily(
-            "tribe_memory_usage_ratio", .gauge, "Memory use relative to the limit of the machine or container, 0 to 1.",
+            MetricName.memoryUsageRatio, .gauge,
+            "Memory use relative to the limit of the machine or container, 0 to 1.",
             usage,
             merging: .highest)
     }
@@ -65,7 +66,7 @@ struct ClusterFigures: Sendable {
     /// Has no value for a node without a data directory.
     static func disks(_ nodes: [NodeID: NodeVitals]) -> MetricFamily {
         var family = MetricFamily(
-            "tribe_disk_usage_ratio", .gauge, "How full the disk of a node's data directory is, 0 to 1.",
+            MetricName.diskUsageRatio, .gauge, "How full the disk of a node's data directory is, 0 to 1.",
             merging: .highest)
         for (id, vitals) in nodes.sorted(by: { $0.key < $1.key }) {
             guard let disk = vitals.disk, disk.total > 0 else { continue }

@@ -167,7 +167,7 @@ extension Health {
 
     private static func breakers(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "circuitBreakers")
-        for sample in figures.families.samples(of: "tribe_breaker_open") where sample.value.number > 0 {
+        for sample in figures.families.samples(of: MetricName.breakerOpen) where sample.value.number > 0 {
             let name = sample.firstLabel
             check.warn(10, max: 30, Issue("the circuit breaker \(name) is open", rule: "breaker-open", subject: name))
         }
@@ -176,11 +176,11 @@ extension Health {
 
     private static func jobs(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "jobs")
-        for sample in figures.families.samples(of: "tribe_jobs_partitions_failed") where sample.value.number > 0 {
+        for sample in figures.families.samples(of: MetricName.jobsPartitionsFailed) where sample.value.number > 0 {
             check.warn(15, max: 15, Issue("a node has trouble with its job files or its disk: see tribe status"))
         }
         let paused = MetricFamily.pausedQueues(in: figures.families)
-        for sample in figures.families.samples(of: "tribe_jobs_oldest_ready_seconds")
+        for sample in figures.families.samples(of: MetricName.jobsOldestReadySeconds)
         where sample.value.number > lateSeconds {
             guard !paused.contains(sample.firstLabel) else { continue }
             let minutes = Int(sample.value.number / 60)
@@ -188,7 +188,7 @@ extension Health {
             let issue = Issue(text, rule: "jobs-late", subject: sample.firstLabel)
             if minutes >= 60 { check.fail(40, issue) } else { check.warn(15, max: 15, issue) }
         }
-        for sample in figures.families.samples(of: "tribe_jobs_partitions_without_quorum") where sample.value.number > 0
+        for sample in figures.families.samples(of: MetricName.jobsPartitionsWithoutQuorum) where sample.value.number > 0
         {
             let text = "\(Int(sample.value.number)) job partitions have stopped: too few copies are available"
             check.fail(40, Issue(text, rule: "jobs-no-quorum"))
@@ -199,7 +199,7 @@ extension Health {
     private static func cluster(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "cluster")
         for condition in figures.conditions { check.warn(10, max: 20, Issue(condition)) }
-        for sample in figures.families.samples(of: "tribe_group_down") where sample.value.number > 0 {
+        for sample in figures.families.samples(of: MetricName.groupDown) where sample.value.number > 0 {
             check.fail(60, Issue("database \(sample.firstLabel) is not served: see tribe status"))
         }
         return check
@@ -207,7 +207,7 @@ extension Health {
 
     private static func alerts(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "alerts")
-        for sample in figures.families.samples(of: "tribe_alert_target_failing") where sample.value.number > 0 {
+        for sample in figures.families.samples(of: MetricName.alertTargetFailing) where sample.value.number > 0 {
             check.warn(15, max: 15, Issue("alerts do not reach \(sample.firstLabel): `tribe alerts test` shows why"))
         }
         return check
@@ -222,7 +222,7 @@ extension MetricFamily.Sample {
 
 extension MetricFamily {
     static func pausedQueues(in families: [MetricFamily]) -> Set<String> {
-        let samples = families.samples(of: "tribe_jobs_paused")
+        let samples = families.samples(of: MetricName.jobsPaused)
         return Set(samples.filter { $0.value.number > 0 }.map(\.firstLabel))
     }
 }

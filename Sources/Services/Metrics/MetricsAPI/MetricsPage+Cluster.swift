@@ -11,7 +11,7 @@ extension MetricsPage {
         for state in MemberState.allCases {
             page.sample([("state", state.word)], snapshot.members.count { $0.state == state })
         }
-        page.family("tribe_cluster_member_state", .gauge, "1 for the state of each member.")
+        page.family(MetricName.clusterMemberState, .gauge, "1 for the state of each member.")
         for member in snapshot.members {
             let labels = [("member", member.id.text), ("state", member.state.word)]
             page.sample(labels, 1)

@@ -13,7 +13,7 @@ struct MetricsPage {
     /// The metrics of all services.
     let services: [MetricFamily]
 
-    private static let requestsName = "tribe_http_requests_total"
+    private static let requestsName = MetricName.httpRequests
     /// Upper bounds of the latency histogram in microseconds: 100 µs to 10 s.
     private static let bounds: [UInt64] = [
         100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,

@@ -39,7 +39,7 @@ package struct LoopReading: Sendable {
 // Families that both the node and its services have samples in.
 extension MetricFamily {
     package static let conditions = MetricFamily(
-        "tribe_condition", .gauge, "1 while this condition needs attention.", merging: .highest)
+        MetricName.condition, .gauge, "1 while this condition needs attention.", merging: .highest)
     package static let droppedClients = MetricFamily(
         "tribe_clients_dropped_total", .counter, "Clients disconnected because they did not read their output.")
 }

@@ -29,11 +29,11 @@ extension CacheService {
     /// Only the node that serves a group counts its keys, so that the cluster's sum is right.
     var groupFigures: [MetricFamily] {
         guard groupSwitch?.isComplete == true else { return [] }
-        var keys = MetricFamily("tribe_group_keys", .gauge, "Keys of a durable database that this node serves.")
-        var bytes = MetricFamily("tribe_group_bytes", .gauge, "Memory of a durable database that this node serves.")
+        var keys = MetricFamily(MetricName.groupKeys, .gauge, "Keys of a durable database that this node serves.")
+        var bytes = MetricFamily(MetricName.groupBytes, .gauge, "Memory of a durable database that this node serves.")
         var loads = MetricFamily("tribe_group_loads_total", .counter, "Loads of a durable database from its log.")
         var appends = MetricFamily("tribe_group_appends_total", .counter, "Synced batches of a durable database.")
-        var down = MetricFamily("tribe_group_down", .gauge, "1 while this node fails to serve a durable database.")
+        var down = MetricFamily(MetricName.groupDown, .gauge, "1 while this node fails to serve a durable database.")
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in DatabaseID.allDurable {
             let report = groups[database]
@@ -52,7 +52,7 @@ extension CacheService {
     /// Every node reports the groups that it knows to have keys, so that one without a primary still has a value.
     private var primaries: MetricFamily {
         var family = MetricFamily(
-            "tribe_group_primary", .gauge, "1 if this node serves a durable database that has keys, else 0.",
+            MetricName.groupPrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
             merging: .highest)
         for database in DatabaseID.allDurable where groups[database].size.keys > 0 {
             family.add(

@@ -35,18 +35,18 @@ struct AlertFigures {
     private var attempts: [String: Double] = [:]
 
     /// By queue: ready jobs, if no worker runs one, waits for one or has ended one since the last reading; else 0.
-    static let jobsWithoutWorkers = "tribe_alerts_jobs_without_workers"
+    static let jobsWithoutWorkers = MetricName.alertsJobsWithoutWorkers
     /// By member: 1 if it is unreachable, else 0.
-    static let memberUnreachable = "tribe_alerts_member_unreachable"
+    static let memberUnreachable = MetricName.alertsMemberUnreachable
 
-    private static let responseAverage = "tribe_app_response_average_seconds"
+    private static let responseAverage = MetricName.appResponseAverageSeconds
 
     /// The average response time, unless few requests outweigh the rest: at night a cron route that takes its time may
     /// be nearly the only one.
     private static func responseSeconds(in families: [MetricFamily]) -> Double {
         let average = MetricFamily.value(responseAverage, in: families) ?? 0
-        let count = MetricFamily.value("tribe_app_requests_per_minute", in: families) ?? 0
-        let median = MetricFamily.value("tribe_app_response_seconds", ("quantile", "0.5"), in: families) ?? 0
+        let count = MetricFamily.value(MetricName.appRequestsPerMinute, in: families) ?? 0
+        let median = MetricFamily.value(MetricName.appResponseSeconds, ("quantile", "0.5"), in: families) ?? 0
         return count >= 100 ? average : count >= 3 ? min(average, median) : 0
     }
 
@@ -83,7 +83,7 @@ struct AlertFigures {
                     return AlertFigure(family.name, labels, Self.responseSeconds(in: families))
                 }
                 // The jobs of a paused queue are meant to wait.
-                let isExcused = family.name == "tribe_jobs_oldest_ready_seconds" && paused.contains(sample.firstLabel)
+                let isExcused = family.name == MetricName.jobsOldestReadySeconds && paused.contains(sample.firstLabel)
                 return AlertFigure(family.name, labels, isExcused ? 0 : sample.value.number)
             }
         }
@@ -100,10 +100,10 @@ struct AlertFigures {
         for figure in metrics {
             guard let queue = figure["queue"] else { continue }
             switch (figure.series, figure["state"]) {
-            case ("tribe_jobs", "ready"): queues[queue, default: (0, 0, 0)].ready = figure.value
-            case ("tribe_jobs", "leased"), ("tribe_jobs_waiting_workers", _):
+            case (MetricName.jobs, "ready"): queues[queue, default: (0, 0, 0)].ready = figure.value
+            case (MetricName.jobs, "leased"), (MetricName.jobsWaitingWorkers, _):
                 queues[queue, default: (0, 0, 0)].workers += figure.value
-            case ("tribe_jobs_completed_total", _), ("tribe_jobs_failed_total", _), ("tribe_jobs_waits_total", _):
+            case (MetricName.jobsCompleted, _), (MetricName.jobsFailed, _), (MetricName.jobsWaits, _):
                 queues[queue, default: (0, 0, 0)].attempts += figure.value
             default: break
             }

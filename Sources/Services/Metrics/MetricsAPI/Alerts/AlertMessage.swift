@@ -51,10 +51,11 @@ struct AlertMessage: Equatable, Sendable {
 
     /// Metrics that are 0 or 1.
     private static let flags: Set = [
-        AlertFigures.memberUnreachable, "tribe_alert_target_failing", "tribe_backup_overdue", "tribe_breaker_open",
-        "tribe_breaker_state", "tribe_cluster_member_state", "tribe_condition", "tribe_disk_full", "tribe_group_down",
-        "tribe_jobs_automation_stalled", "tribe_jobs_failing", "tribe_jobs_paused", "tribe_push_failing",
-        "tribe_push_web_page", ApplicationFailures.flagName,
+        AlertFigures.memberUnreachable, MetricName.alertTargetFailing, MetricName.backupOverdue, MetricName.breakerOpen,
+        MetricName.breakerState, MetricName.clusterMemberState, MetricName.condition, MetricName.diskFull,
+        MetricName.groupDown,
+        MetricName.jobsAutomationStalled, MetricName.jobsFailing, MetricName.jobsPaused, MetricName.pushFailing,
+        MetricName.pushWebPage, ApplicationFailures.flagName,
     ]
 
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.
@@ -64,7 +65,7 @@ struct AlertMessage: Equatable, Sendable {
         func counted(_ noun: String) -> String { "\(number) \(noun)\(value == 1 ? "" : "s")" }
         switch series {
         case _ where series.isEmpty || flags.contains(series): return nil
-        case "tribe_jobs", "tribe_jobs_dead_recently", AlertFigures.jobsWithoutWorkers: return counted("job")
+        case MetricName.jobs, MetricName.jobsDeadRecently, AlertFigures.jobsWithoutWorkers: return counted("job")
         case _ where series.hasPrefix("tribe_jobs_partitions_"): return counted("partition")
         case _ where series.hasSuffix("_seconds") && isOrdinary:
             return value < 60 ? "\(number) s" : DurationText.approximate(milliseconds: UInt64(value * 1_000))

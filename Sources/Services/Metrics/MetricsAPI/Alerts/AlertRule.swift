@@ -1,3 +1,5 @@
+import Web
+
 /// When an alert begins and when it ends.
 struct AlertRule: Equatable, Sendable {
     let id: String
@@ -67,7 +69,7 @@ struct AlertRule: Equatable, Sendable {
 
     /// Its metric is the worst value of any node, without a label for the node, and so falls when that node is silent.
     var watchesWorstNode: Bool {
-        ["tribe_memory_usage_ratio", "tribe_condition", "tribe_jobs_automation_stalled"].contains(series)
+        [MetricName.memoryUsageRatio, MetricName.condition, MetricName.jobsAutomationStalled].contains(series)
     }
 
     func begins(at value: Double) -> Bool {
@@ -99,64 +101,64 @@ extension AlertRule {
 
     /// The rules that every cluster has until an operator changes them.
     static let defaults = [
-        AlertRule("backup-overdue", "No backup has finished in time", series: "tribe_backup_overdue", threshold: 0),
+        AlertRule("backup-overdue", "No backup has finished in time", series: MetricName.backupOverdue, threshold: 0),
         AlertRule(
-            "breaker-open", "A circuit breaker is open", series: "tribe_breaker_open", threshold: 0),
+            "breaker-open", "A circuit breaker is open", series: MetricName.breakerOpen, threshold: 0),
         AlertRule(
-            "dead-jobs", "There are new dead jobs", series: "tribe_jobs_dead_recently", threshold: 0),
+            "dead-jobs", "There are new dead jobs", series: MetricName.jobsDeadRecently, threshold: 0),
         AlertRule(
-            "disk", "The disk of a node is filling up", series: "tribe_disk_usage_ratio", threshold: 0.85,
+            "disk", "The disk of a node is filling up", series: MetricName.diskUsageRatio, threshold: 0.85,
             for: 5 * 60_000, endLevel: 0.8),
         AlertRule(
             "disk-full", "A node refuses jobs or durable writes for lack of disk space", severity: .critical,
-            series: "tribe_disk_full", threshold: 0),
+            series: MetricName.diskFull, threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
-            series: "tribe_app_errors_per_minute", threshold: 10, for: 30_000, endLevel: 5),
+            series: MetricName.appErrorsPerMinute, threshold: 10, for: 30_000, endLevel: 5),
         AlertRule(
             "jobs-failing", "The jobs of a queue keep failing", severity: .critical,
-            series: "tribe_jobs_failing", threshold: 0, for: 30_000),
+            series: MetricName.jobsFailing, threshold: 0, for: 30_000),
         AlertRule(
-            "jobs-late", "Jobs are waiting too long", series: "tribe_jobs_oldest_ready_seconds",
+            "jobs-late", "Jobs are waiting too long", series: MetricName.jobsOldestReadySeconds,
             threshold: Health.lateSeconds, endLevel: 60),
         AlertRule(
             "jobs-no-quorum", "Queues have stopped: most of their copies are unavailable", severity: .critical,
-            series: "tribe_jobs_partitions_without_quorum", threshold: 0, for: 10_000),
+            series: MetricName.jobsPartitionsWithoutQuorum, threshold: 0, for: 10_000),
         AlertRule(
             "jobs-quorum-at-risk", "Jobs have too few copies: another failure may stop their queues",
-            series: "tribe_jobs_partitions_at_risk", threshold: 0, for: 60_000),
+            series: MetricName.jobsPartitionsAtRisk, threshold: 0, for: 60_000),
         AlertRule(
             "jobs-stalled", "Pushes or schedules stand still: tribe status says why", severity: .critical,
-            series: "tribe_jobs_automation_stalled", threshold: 0, for: 60_000),
+            series: MetricName.jobsAutomationStalled, threshold: 0, for: 60_000),
         AlertRule(
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
             series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: cronPatience),
         AlertRule(
             "member-restarting", "A node of the cluster keeps restarting", severity: .critical,
-            series: "tribe_member_recent_restarts", threshold: 3, endLevel: 1),
+            series: MetricName.memberRecentRestarts, threshold: 3, endLevel: 1),
         AlertRule(
             "member-unreachable", "A node of the cluster is unreachable", severity: .critical,
             series: AlertFigures.memberUnreachable, threshold: 0, for: 10_000),
         AlertRule(
-            "memory", "A node is running out of memory", severity: .critical, series: "tribe_memory_usage_ratio",
+            "memory", "A node is running out of memory", severity: .critical, series: MetricName.memoryUsageRatio,
             threshold: 0.9, for: 60_000, endLevel: 0.85),
         AlertRule(
             "needs-attention", "Data, settings or a certificate need attention: tribe status says why",
             severity: .critical,
-            series: "tribe_condition", threshold: 0, for: 60_000),
+            series: MetricName.condition, threshold: 0, for: 60_000),
         AlertRule(
             "only-failing", "A route or an operation fails every time", severity: .critical,
             series: ApplicationFailures.flagName, threshold: 0),
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
-            series: "tribe_push_failing", threshold: 0, for: 30_000),
+            series: MetricName.pushFailing, threshold: 0, for: 30_000),
         AlertRule(
             "push-web-page",
             "A push URL answers with a web page, so jobs have probably completed without running. Correct the URL, "
                 + "find them with tribe jobs list --state completed, and run tribe jobs retry on them",
-            severity: .critical, series: "tribe_push_web_page", threshold: 0),
+            severity: .critical, series: MetricName.pushWebPage, threshold: 0),
         AlertRule(
             "slow-responses", "Applications respond slowly",
-            series: "tribe_app_response_average_seconds", threshold: 1, for: 60_000, endLevel: 0.8),
+            series: MetricName.appResponseAverageSeconds, threshold: 1, for: 60_000, endLevel: 0.8),
     ]
 }

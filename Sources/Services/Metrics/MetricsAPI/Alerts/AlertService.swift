@@ -255,7 +255,7 @@ package actor AlertService: NodeService {
 
     private var restarts: MetricFamily {
         var family = MetricFamily(
-            "tribe_member_recent_restarts", .gauge, "Restarts of a member that others saw in the last 15 minutes.",
+            MetricName.memberRecentRestarts, .gauge, "Restarts of a member that others saw in the last 15 minutes.",
             merging: .highest)
         for member in cluster?.view.snapshot.members ?? [] {
             family.add(memory.restartCount(of: member.id, at: loop.monotonicNow), ("member", member.id.text))
@@ -265,7 +265,7 @@ package actor AlertService: NodeService {
 
     private var failingTargets: MetricFamily {
         var family = MetricFamily(
-            "tribe_alert_target_failing", .gauge, "1 while alerts do not reach a target, else 0.", merging: .highest)
+            MetricName.alertTargetFailing, .gauge, "1 while alerts do not reach a target, else 0.", merging: .highest)
         for target in targets {
             let isBroken = queues[target.name]?.isBroken(now: loop.monotonicNow) ?? false
             family.add(isBroken ? 1 : 0, ("target", target.name))

@@ -64,7 +64,7 @@ struct LiveDocument {
             json.member("memoryUsed", vitals.residentBytes)
             json.member("memoryLimit", vitals.memoryLimit)
             let label = ("member", member.id.text)
-            if let end = MetricFamily.value("tribe_certificate_end_time_seconds", label, in: figures.families) {
+            if let end = MetricFamily.value(MetricName.certificateEndTimeSeconds, label, in: figures.families) {
                 json.member("certificateEndsAt", time: UInt64(exactly: end * 1_000) ?? 0)
             }
             guard let disk = vitals.disk else { return }
@@ -77,11 +77,11 @@ struct LiveDocument {
         json.member("readsPerMinute", figures.cacheReads)
         json.member("replicas", view.snapshot.roster.replicas)
         for (name, family) in [
-            ("entries", "tribe_cache_entries"), ("memoryUsed", "tribe_cache_memory_used_bytes"),
-            ("memoryBudget", "tribe_cache_memory_budget_bytes"), ("hits", "tribe_cache_hits_total"),
-            ("misses", "tribe_cache_misses_total"), ("evictions", "tribe_cache_evictions_total"),
-            ("expirations", "tribe_cache_expirations_total"), ("invalidations", "tribe_cache_invalidations_total"),
-            ("keptMax", "tribe_cache_kept_max_bytes"),
+            ("entries", MetricName.cacheEntries), ("memoryUsed", MetricName.cacheMemoryUsedBytes),
+            ("memoryBudget", MetricName.cacheMemoryBudgetBytes), ("hits", MetricName.cacheHits),
+            ("misses", MetricName.cacheMisses), ("evictions", MetricName.cacheEvictions),
+            ("expirations", MetricName.cacheExpirations), ("invalidations", MetricName.cacheInvalidations),
+            ("keptMax", MetricName.cacheKeptMaxBytes),
         ] {
             let values = figures.families.samples(of: family).map(\.value.number)
             json.member(name, Int(values.reduce(0, +)))
@@ -94,9 +94,9 @@ struct LiveDocument {
         func value(_ name: String) -> Int {
             Int(MetricFamily.value(name, ("database", number), in: figures.families) ?? 0)
         }
-        let reports = figures.families.samples(of: "tribe_group_primary").filter { $0.firstLabel == number }
-        let isDurable = !reports.isEmpty || value("tribe_group_down") > 0 || value("tribe_group_keys") > 0
-        guard isDurable || value("tribe_database_entries") > 0 else { return }
+        let reports = figures.families.samples(of: MetricName.groupPrimary).filter { $0.firstLabel == number }
+        let isDurable = !reports.isEmpty || value(MetricName.groupDown) > 0 || value(MetricName.groupKeys) > 0
+        guard isDurable || value(MetricName.databaseEntries) > 0 else { return }
         json.object { json in
             json.member("number", database.index)
             json.member("durable", isDurable)
@@ -104,22 +104,22 @@ struct LiveDocument {
             let primary = reports.first { $0.value.number > 0 }?.labels.last?.1
             json.member("primary", orNull: primary)
             // A primary of 0.2.0 reports only the keys.
-            guard primary != nil || value("tribe_group_keys") > 0 else { return json.member("served", false) }
+            guard primary != nil || value(MetricName.groupKeys) > 0 else { return json.member("served", false) }
             json.member("served", true)
-            json.member("keys", value("tribe_group_keys"))
-            json.member("bytes", value("tribe_group_bytes"))
+            json.member("keys", value(MetricName.groupKeys))
+            json.member("bytes", value(MetricName.groupBytes))
         }
     }
 
     private func writeQueues(to json: inout JSONWriter) {
         var table = FigureTable()
-        for sample in figures.families.samples(of: "tribe_jobs") where sample.labels.count == 2 {
+        for sample in figures.families.samples(of: MetricName.jobs) where sample.labels.count == 2 {
             table.set(sample.labels[1].1, of: sample.labels[0].1, to: sample.value)
         }
         for (name, family) in [
-            ("oldestSeconds", "tribe_jobs_oldest_ready_seconds"), ("deadRecently", "tribe_jobs_dead_recently"),
-            ("enqueuedTotal", "tribe_jobs_enqueued_total"), ("completedTotal", "tribe_jobs_completed_total"),
-            ("failedTotal", "tribe_jobs_failed_total"), ("waitingWorkers", "tribe_jobs_waiting_workers"),
+            ("oldestSeconds", MetricName.jobsOldestReadySeconds), ("deadRecently", MetricName.jobsDeadRecently),
+            ("enqueuedTotal", MetricName.jobsEnqueued), ("completedTotal", MetricName.jobsCompleted),
+            ("failedTotal", MetricName.jobsFailed), ("waitingWorkers", MetricName.jobsWaitingWorkers),
         ] {
             table.add(figures.families.samples(of: family), as: name)
         }
@@ -128,12 +128,12 @@ struct LiveDocument {
 
     private func writeBreakers(to json: inout JSONWriter) {
         var table = FigureTable()
-        for sample in figures.families.samples(of: "tribe_breaker_state") where sample.labels.count == 2 {
+        for sample in figures.families.samples(of: MetricName.breakerState) where sample.labels.count == 2 {
             table.set(word: sample.labels[1].1, of: sample.labels[0].1, as: "state")
         }
         for (name, family) in [
-            ("callsTotal", "tribe_breaker_calls_total"), ("failuresTotal", "tribe_breaker_failures_total"),
-            ("deniedTotal", "tribe_breaker_denied_total"), ("openedTotal", "tribe_breaker_opened_total"),
+            ("callsTotal", MetricName.breakerCalls), ("failuresTotal", MetricName.breakerFailures),
+            ("deniedTotal", MetricName.breakerDenied), ("openedTotal", MetricName.breakerOpened),
         ] {
             table.add(figures.families.samples(of: family), as: name)
         }

@@ -60,13 +60,13 @@ enum PlainPage {
             let wanted = samples.filter { state == nil || $0.labels.last?.1 == state }
             return Int(wanted.reduce(0) { $0 + $1.value.number })
         }
-        func jobs(_ state: String) -> String { figures.hasAllQueues ? "\(sum("tribe_jobs", state))" : "unknown" }
+        func jobs(_ state: String) -> String { figures.hasAllQueues ? "\(sum(MetricName.jobs, state))" : "unknown" }
         return [
             ("Requests", "\(application.requests.count), of which \(application.requests.errors) failed"),
             ("Average response time", DurationText.measured(milliseconds: application.requests.average / 1_000)),
             ("Active users", "\(Int(application.users.estimate.rounded()))"),
             ("Cache hits", percent(figures.cacheHitRate)),
-            ("Cache entries", "\(sum("tribe_cache_entries"))"),
+            ("Cache entries", "\(sum(MetricName.cacheEntries))"),
             ("Ready jobs", jobs("ready")),
             ("Dead jobs", jobs("dead")),
         ]

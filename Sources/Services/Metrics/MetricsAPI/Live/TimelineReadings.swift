@@ -46,13 +46,13 @@ struct TimelineReadings {
 
     private static func ofServices(_ figures: ClusterFigures) -> [Timeline.Reading] {
         func sum(_ samples: [MetricFamily.Sample]) -> Double { samples.reduce(0) { $0 + $1.value.number } }
-        let jobs = figures.families.samples(of: "tribe_jobs")
+        let jobs = figures.families.samples(of: MetricName.jobs)
         let ready = jobs.filter { $0.labels.last?.1 == "ready" }
         let dead = jobs.filter { $0.labels.last?.1 == "dead" }
         var readings = [
             Timeline.Reading("cacheReads", Double(figures.cacheReads)),
-            Timeline.Reading("cacheEntries", sum(figures.families.samples(of: "tribe_cache_entries"))),
-            Timeline.Reading("cacheMemory", sum(figures.families.samples(of: "tribe_cache_memory_used_bytes"))),
+            Timeline.Reading("cacheEntries", sum(figures.families.samples(of: MetricName.cacheEntries))),
+            Timeline.Reading("cacheMemory", sum(figures.families.samples(of: MetricName.cacheMemoryUsedBytes))),
         ]
         // A gap in the plot, rather than a drop that looks like relief.
         if figures.hasAllQueues {
@@ -68,7 +68,7 @@ struct TimelineReadings {
         for sample in jobs.filter({ $0.labels.last?.1 == "retrying" }).prefix(queuesMax) {
             readings.append(Timeline.Reading("retrying:\(sample.labels[0].1)", sample.value.number))
         }
-        for sample in figures.families.samples(of: "tribe_breaker_state").prefix(breakersMax)
+        for sample in figures.families.samples(of: MetricName.breakerState).prefix(breakersMax)
         where sample.labels.count == 2 {
             let severity = severity(ofBreakerState: sample.labels[1].1)
             readings.append(Timeline.Reading("breaker:\(sample.labels[0].1)", severity, .highest))
@@ -92,8 +92,8 @@ struct TimelineReadings {
         }
         let totals = Totals(
             nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported, time: monotonic,
-            enqueued: total("tribe_jobs_enqueued_total"),
-            completed: total("tribe_jobs_completed_total"), failed: total("tribe_jobs_failed_total"))
+            enqueued: total(MetricName.jobsEnqueued),
+            completed: total(MetricName.jobsCompleted), failed: total(MetricName.jobsFailed))
         defer { former = totals }
         guard figures.hasAllQueues else { return [] }
         guard let former, former.nodes == totals.nodes, former.partitions == totals.partitions,
