@@ -117,8 +117,8 @@ extension CacheShard {
     }
 }
 
-/// The question of either round: kind 1 | time 8 | tags 8 each. In the first round the time is an expiry, and the answer
-/// is a `ClockAnswer`. In the second it is the final stamp, and the answer is one byte.
+/// The question of either round: kind 1 | time 8 | tags 8 each. In the first round the time is an expiry, and the
+/// answer is a `ClockAnswer`. In the second it is the final stamp, and the answer is one byte.
 struct TagQuestion: Equatable {
     let time: UInt64
     let tags: [UInt64]

@@ -71,8 +71,8 @@ final class SnapshotIntake: @unchecked Sendable {
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
     }
 
-    /// If the saved state block was damaged, assume the oldest saved state: other nodes may have forgotten any tombstone
-    /// since.
+    /// If the saved state block was damaged, assume the oldest saved state: other nodes may have forgotten any
+    /// tombstone since.
     private func noteSavedState(of partition: PartitionID) {
         if savedStates[partition] == nil {
             savedStates[partition] = SavedReplicaState(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)

@@ -224,7 +224,8 @@ extension JobSchema {
         }
     }
 
-    /// The bytes of each definition are sorted and lack white space, since SQLite rewrites the text of an altered table.
+    /// The bytes of each definition are sorted and lack white space, since SQLite rewrites the text of an altered
+    /// table.
     private static func definitions(in database: Database) throws(DatabaseFault) -> [String: [UInt8]] {
         let rows = try database.prepare("SELECT name, sql FROM sqlite_schema").all { row in
             (row.text(0), row.blob(1).filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\n") }.sorted())

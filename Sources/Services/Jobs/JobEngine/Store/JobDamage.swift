@@ -1,7 +1,7 @@
 import Reactor
 
-/// The one definition of a sound job file. Snapshots, backups, restores and salvages all check here, so that damage does
-/// not spread from one disk to others.
+/// The one definition of a sound job file. Snapshots, backups, restores and salvages all check here, so that damage
+/// does not spread from one disk to others.
 ///
 /// A file is sound if SQLite finds its pages and indexes intact, all its rows can be decoded, and all its checksums
 /// hold. This value lists the contents that fail the last test; the other two need a `JobSalvage`.

@@ -20,7 +20,8 @@ extension RESPConnection {
             return false
         }
         guard !hasPaid, !command.roles.contains(.open) else { return true }
-        // Refusing MULTI, EXEC, DISCARD or UNWATCH would leave the connection in a state that its client does not expect.
+        // Refusing MULTI, EXEC, DISCARD or UNWATCH would leave the connection in a state that its client does not
+        // expect.
         guard command.group != .transactions || command.name == "watch" else { return true }
         if let wait = session.caller.take(now: EventLoop.nanoseconds) {
             if command.name == "watch" { session.watched.isIncomplete = true }
