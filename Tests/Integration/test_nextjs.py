@@ -36,6 +36,44 @@ await serve({
 }, Number(process.env.PORT), '127.0.0.1')
 console.log('ready')
 """
+# Runs the compiled component with stand-ins for React, the router and `listen`.
+DRIVE_LIVE = """
+import assert from 'node:assert/strict'
+import { mock } from 'node:test'
+const { pass, timers } = (await import(process.argv[1])).useVirtualTime(mock)
+const router = { refresh: mock.fn() }
+const listeners = new Set()
+let effect
+const modules = {
+  useRouter: () => router,
+  useEffect(run, inputs) {
+    if (effect?.inputs.every((input, index) => input === inputs[index])) return
+    effect?.cleanUp?.()
+    effect = { inputs, cleanUp: run() }
+  },
+  listen(_, options) {
+    listeners.add(options)
+    return () => listeners.delete(options)
+  },
+}
+const component = {}
+new Function('require', 'exports', 'window', process.argv[2])(() => modules, component, globalThis)
+
+component.Live({})
+assert.equal(listeners.size, 0)
+component.Live({ userId: 'ada' })
+const [ada] = listeners
+for (let count = 0; count < 100; count++) {
+  ada.onEvent()
+  await pass(10)
+}
+assert.equal(router.refresh.mock.calls.length, 3)
+component.Live({ userId: 'bob' })
+assert.deepEqual([listeners.has(ada), listeners.size, timers.size], [false, 1, 0])
+component.Live({})
+assert.equal(listeners.size, 0)
+"""
+LIVE_IMPORTS = "declare module 'react'\ndeclare module 'next/navigation'\ndeclare module '*/tribe-browser'\n"
 # The declarations of Debian's TypeScript are older than this function.
 RESPONSE_JSON = "declare const Response: typeof globalThis.Response & { json(x: unknown, i?: object): Response }\n"
 
@@ -80,6 +118,17 @@ def app():
 def test_the_page_quotes_the_example():
     quoted = re.findall(r"`([\w/]+\.ts)`:\n\n```ts\n(.*?)```", (REPOSITORY / "docs/nextjs.md").read_text(), re.DOTALL)
     assert len(quoted) == 4 and all((EXAMPLE / name).read_text() == code for name, code in quoted)
+
+
+def test_the_live_component_follows_the_user_and_gathers_refreshes(tmp_path):
+    (code,) = re.findall(r"```tsx\n(.*?)```", (REPOSITORY / "docs/nextjs.md").read_text(), re.DOTALL)
+    (tmp_path / "live.ts").write_text(code)
+    (tmp_path / "imports.d.ts").write_text(LIVE_IMPORTS)
+    subprocess.run(["tsc", "--strict", "--skipLibCheck", "live.ts", "imports.d.ts"], cwd=tmp_path, check=True)
+
+    clock = REPOSITORY / "clients/typescript/test/virtual-time.js"
+    compiled = (tmp_path / "live.js").read_text()
+    subprocess.run(["node", "--input-type=module", "--eval", DRIVE_LIVE, clock, compiled], check=True, timeout=60)
 
 
 def test_a_booking_gets_its_mails_and_the_report_is_scheduled(app):
