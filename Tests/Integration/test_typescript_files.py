@@ -1,4 +1,5 @@
 """The client for web applications as it is built, packed and served."""
+import os
 import re
 import subprocess
 import tarfile
@@ -8,7 +9,7 @@ import pytest
 import tokens
 from application import CLIENT
 from http_client import Connection
-from servers import REPOSITORY
+from servers import REPOSITORY, Tribe
 
 SOURCE = REPOSITORY / "clients/typescript/dist/tribe.ts"
 BROWSER = REPOSITORY / "clients/typescript/dist/tribe-browser.js"
@@ -77,6 +78,15 @@ def test_the_package_can_be_imported_and_required(project, name, code):
     assert (result.stdout, result.stderr) == ("null\n", "")
 
 
+def test_the_first_program_of_the_readme_runs(project):
+    code = re.search(r"```js\n(.*?)```", (SOURCE.parents[1] / "README.md").read_text(), re.DOTALL)[1]
+    (project / "hello.mjs").write_text(code)
+    with Tribe() as node:
+        variables = os.environ | {"TRIBE_URL": f"127.0.0.1:{node.port}"}
+        output = subprocess.check_output(["node", "hello.mjs"], cwd=project, env=variables, text=True, timeout=60)
+    assert output == "Hello Ada\n"
+
+
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
@@ -103,6 +113,7 @@ export async function use() {
 }
 
 export const stop: () => void = listen<Mail>('/api/live', { onEvent: (mail, channel) => mail.to + channel })
+listen(() => fetch('/api/live', { method: 'POST' }), { onEvent() {}, onReset: findCaregivers })
 
 export const GET = withMetrics(
   async (request: Request, context: { id: string }) => new Response(request.url + context.id))

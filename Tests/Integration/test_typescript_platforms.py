@@ -138,9 +138,10 @@ def test_waiters_go_to_the_next_node_when_theirs_is_given_up(offline: Applicatio
 def test_the_number_of_waiters_and_their_wait_are_limited(offline: Application) -> None:
     assert offline.run(BY_HAND + """
         const results = setMany(64 + 50_001)
+        const wakeLastWaiter = Array.from(timers).at(-1)
         const beyond = await results.pop()
         now = 30_010
-        Array.from(timers).at(-1)()
+        wakeLastWaiter()
         return [beyond, await results.pop(), sent.length]""") == [False, False, 128]
 
 

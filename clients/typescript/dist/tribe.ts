@@ -273,13 +273,16 @@ export interface Tribe {
   cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>
   /** The cached value; `null` if there is none. */
   get<Value = unknown>(key: string): Promise<Value | null>
-  /** Caches a value. False: no node has it. */
+  /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
   set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>
-  /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
+  /**
+   * Deletes a cached value. False: no node confirmed it. After silence or a 5xx, the client goes on trying in the
+   * background for 15 seconds. If that fails too, others may get the old value until its `ttl` ends.
+   */
   del(key: string): Promise<boolean>
   /**
    * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. With a list of tags, one of
-   * them is enough. False: no node could be told, of one tag at least.
+   * them is enough. False: no node could be told, of one tag at least. It is then tried again like `del`.
    *
    * @example await invalidate({ tag: 'products' })
    */
@@ -588,9 +591,15 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
   return { text, hasTypes }
 }
 
-/** Gives the warnings of `encode` for a value that is sent as plain JSON. */
+/** For a value that is sent as plain JSON: gives the warnings of `encode`, and warns of each Map and Set too. */
 function warnOfLosses(value: unknown, warn: (text: string) => void) {
-  encode(value, false, warn)
+  if (!encode(value, false, warn).hasTypes) return
+  JSON.stringify(value, (_, each) => {
+    if (each instanceof Map || each instanceof Set) {
+      warn(`a ${each.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)
+    }
+    return typeof each === 'bigint' ? null : each
+  })
 }
 
 function decode(text: string): unknown {
@@ -955,13 +964,14 @@ interface Places<Target> {
   dismiss(target: Target, reason: string): void
 }
 
-function makePlaces<Target>(): Places<Target> {
+/** Makes `count` places, each of which is held for at most `holdTime` milliseconds. */
+function makePlaces<Target>(count = placesMax, holdTime = placeTime): Places<Target> {
   const held = new Set<{ until: number }>()
   /** In the order of arrival. */
   const waiters = new Set<Waiter<Target>>()
 
   function occupy(): Leave {
-    const place = { until: clock() + placeTime }
+    const place = { until: clock() + holdTime }
     held.add(place)
     return () => {
       held.delete(place)
@@ -973,7 +983,7 @@ function makePlaces<Target>(): Places<Target> {
     const now = clock()
     for (const place of held) if (place.until <= now) held.delete(place)
     for (const waiter of waiters) {
-      if (held.size >= placesMax) break
+      if (held.size >= count) break
       remove(waiter).resolve(occupy())
     }
   }
@@ -996,7 +1006,7 @@ function makePlaces<Target>(): Places<Target> {
   return {
     take(target) {
       admit()
-      if (held.size < placesMax) return occupy()
+      if (held.size < count) return occupy()
       return new Promise((resolve, reject) => {
         if (waiters.size >= waitersMax) throw new TribeError(`${waitersMax} requests already wait in this process`)
         const waiter = { target, resolve, reject }
@@ -1070,6 +1080,9 @@ function checkServes({ status, headers, text }: Answer) {
     throw new Error(`a proxy answered with status ${status}`)
   }
 }
+
+/** A miss and a conflict are ordinary answers. */
+const isRefused = ({ status }: Answer): boolean => status >= 400 && ![404, 409].includes(status)
 
 function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
@@ -1255,20 +1268,28 @@ function connect(settings: Settings) {
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 
-  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
-  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+  /** Undefined after silence or a 5xx, when another try may succeed. A refusal is logged and returned. */
+  async function askForVerdict(method: string, path: string, question?: Question): Promise<Answer | undefined> {
     const answer = await ask(method, path, question).catch(error => {
       if (isSignal(error) || isNotImitated(error)) throw error
       return undefined
     })
-    if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
-    const { status, code, message } = problemOf(answer)
-    if (status < 500) warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
-    return undefined
+    if (!answer || answer.status >= 500) return undefined
+    if (isRefused(answer)) {
+      const { status, code, message } = problemOf(answer)
+      warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
+    }
+    return answer
+  }
+
+  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
+  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+    const answer = await askForVerdict(method, path, question)
+    return answer && isRefused(answer) ? undefined : answer
   }
 
   const hasNodes = () => platform.standIn() !== undefined || allNodes().length > 0
-  return { ...platform, ask, tryToAsk, browserUrls, hasNodes }
+  return { ...platform, ask, askForVerdict, tryToAsk, browserUrls, hasNodes }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */
@@ -1493,6 +1514,172 @@ function readsOver({ ask, onReset }: Connection) {
   }
 }
 
+// ---- Changing the cache, and making up for changes that failed ----
+//
+// A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
+// background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
+// Each repair has its own timers, because platforms drop those of a response that has ended.
+
+/** Milliseconds that a node has to store a value, to delete a key, and to delete by tag or prefix. */
+const storeTime = 1000
+const deleteTime = 2000
+const invalidateTime = 5000
+/** Long enough for a cluster to replace a silent node. */
+const repairTime = 15_000
+/** The pause before each request of a repair doubles between these two. */
+const repairPauseMin = 250
+const repairPauseMax = 2000
+const repairsMax = 1000
+const repairRequestsMax = 8
+
+/** The application's calls that are under way for one path. Calls are numbered in the order in which they begin. */
+interface RunningChanges {
+  count: number
+  /** `sets <= count` */
+  sets: number
+  /** The highest number that has succeeded. Earlier calls need no repair. */
+  succeeded: number
+}
+
+interface Repair {
+  path: string
+  /** The highest number of a call that has failed. */
+  failed: number
+  dueAt: number
+  until: number
+  request?: AbortController
+  endPause?(): void
+}
+
+function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, standIn, warn }: Connection) {
+  const running = new Map<string, RunningChanges>()
+  /** By path, in the order of `until`. */
+  const repairs = new Map<string, Repair>()
+  const places = makePlaces<Repair>(repairRequestsMax, repairTime)
+  let callCount = 0
+  onReset(() => {
+    running.clear()
+    repairs.forEach(end)
+  })
+
+  const isPending = (repair: Repair): boolean => repairs.get(repair.path) === repair
+
+  const sendDelete = (path: string, signal?: AbortSignal) =>
+    askForVerdict('DELETE', path, { patience: path.includes('?') ? invalidateTime : deleteTime, insist: true, signal })
+
+  /** True if a node has made the change. */
+  async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
+    const number = ++callCount
+    const calls = running.get(path) ?? { count: 0, sets: 0, succeeded: 0 }
+    running.set(path, calls)
+    calls.count++
+    if (isSet) {
+      calls.sets++
+      // Otherwise that request could move on to the next node, and arrive after the new value.
+      repairs.get(path)?.request?.abort()
+    }
+
+    try {
+      const answer = await send()
+      const wasReset = running.get(path) !== calls
+      if (!answer && !wasReset && number > calls.succeeded) maybeRepair(path, number)
+      if (!answer || answer.status >= 300) return false
+
+      calls.succeeded = Math.max(calls.succeeded, number)
+      const repair = repairs.get(path)
+      if (repair && repair.failed < number) end(repair)
+      return true
+    } finally {
+      calls.count--
+      if (isSet) calls.sets--
+      if (!calls.count && running.get(path) === calls) running.delete(path)
+    }
+  }
+
+  function maybeRepair(path: string, failed: number): void {
+    if (standIn() || !hasNodes()) return
+    const now = clock()
+    const repair = { path, failed, dueAt: now + repairPauseMin, until: now + repairTime }
+
+    const earlier = repairs.get(path)
+    if (earlier) {
+      repair.failed = Math.max(failed, earlier.failed)
+      repair.dueAt = Math.min(repair.dueAt, earlier.dueAt)
+      end(earlier)
+    }
+
+    // A repair whose timers were dropped must not take up room for ever.
+    const [oldest] = repairs.values()
+    if (oldest && oldest.until <= now) giveUp(oldest)
+    if (repairs.size >= repairsMax) {
+      return warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
+    }
+
+    repairs.set(path, repair)
+    inBackground(run(repair))
+  }
+
+  async function run(repair: Repair): Promise<void> {
+    const deadline = after(repairTime, () => giveUp(repair))
+    try {
+      for (let pause = repairPauseMin * 2; isPending(repair); pause = Math.min(pause * 2, repairPauseMax)) {
+        await waitUntilDue(repair)
+        if (isPending(repair)) await tryOnce(repair)
+        repair.dueAt = clock() + pause
+      }
+    } finally {
+      clearTimeout(deadline)
+      end(repair)
+    }
+  }
+
+  function waitUntilDue(repair: Repair): Promise<void> {
+    return new Promise(resolve => {
+      const timer = after(repair.dueAt - clock(), resolve)
+      repair.endPause = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+
+  async function tryOnce(repair: Repair): Promise<void> {
+    const leave = await Promise.resolve(places.take(repair)).catch(() => undefined)
+    if (!leave) return
+
+    try {
+      // In a process that was frozen, the pause ends before the deadline's timer fires.
+      if (clock() >= repair.until) giveUp(repair)
+      if (!isPending(repair) || running.get(repair.path)?.sets) return
+      repair.request = new AbortController()
+      if (await sendDelete(repair.path, repair.request.signal)) end(repair)
+    } finally {
+      leave()
+    }
+  }
+
+  function giveUp(repair: Repair): void {
+    if (!isPending(repair)) return
+    warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    end(repair)
+  }
+
+  function end(repair: Repair): void {
+    if (!isPending(repair)) return
+    repairs.delete(repair.path)
+    repair.request?.abort()
+    repair.endPause?.()
+    places.dismiss(repair, 'the repair has ended')
+  }
+
+  return {
+    put: (path: string, query: string, body: string) =>
+      change(path, true, () => askForVerdict('PUT', `${path}?${query}`, { body, patience: storeTime })),
+    /** `path` names a key, or has a tag or prefix in its query. */
+    remove: (path: string) => change(path, false, () => sendDelete(path)),
+  }
+}
+
 // ---- The cache ----
 
 const leaseField = 'X-Tribe-Refresh'
@@ -1518,6 +1705,7 @@ type Found = Promise<() => unknown>
 function cacheOver(connection: Connection, hidden: HiddenWork) {
   const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
+  const cacheChanges = cacheChangesOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
   const loading = new Map<string, { found: Found; until: number }>()
@@ -1585,13 +1773,12 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   const giveBack = (key: string, lease: string) =>
     tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease }, insist: true })
 
-  async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
+  async function store(key: string, text: string, { query }: Storing, lease: string): Promise<void> {
     const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
-      body: text, patience: 1000, ...lease && { headers: { [leaseField]: lease } },
+      body: text, patience: storeTime, headers: { [leaseField]: lease },
     })
     // Others would wait for a value that does not come.
-    if (lease && !answer) await giveBack(key, lease)
-    return answer !== undefined && answer.status < 300
+    if (!answer) await giveBack(key, lease)
   }
 
   async function loadAndStore(key: string, load: () => unknown, storing: Storing, lease?: string | null): Found {
@@ -1702,9 +1889,9 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 
   async function remove(path: string, key?: string): Promise<boolean> {
-    const answer = await tryToAsk('DELETE', path, { patience: key === undefined ? 5000 : 2000, insist: true })
+    const isRemoved = await cacheChanges.remove(path)
     hasChanged(key)
-    return answer ? answer.status < 300 : !hasNodes()
+    return isRemoved || !hasNodes()
   }
 
   return {
@@ -1725,7 +1912,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
       const storing = readOptions('set', options)
       const text = textOf(value)
       if (!storing || text === undefined) return false
-      const isStored = await store(key, text, storing)
+      const isStored = await cacheChanges.put(`/v1/cache/${segment(key)}`, storing.query, text)
       hasChanged(key)
       remember(key, text, storing.ttl)
       return isStored || !hasNodes()

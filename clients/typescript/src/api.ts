@@ -273,13 +273,16 @@ export interface Tribe {
   cacheWithRefresh<Value>(key: string, load: () => Value | Promise<Value>, options?: CacheOptions): Promise<Value>
   /** The cached value; `null` if there is none. */
   get<Value = unknown>(key: string): Promise<Value | null>
-  /** Caches a value. False: no node has it. */
+  /** Caches a value. False: no node confirmed it. In an outage, the key is then deleted as by `del`. */
   set(key: string, value: unknown, options?: CacheOptions): Promise<boolean>
-  /** Deletes a cached value. False: no node could be told, so others may get the old value until its `ttl` ends. */
+  /**
+   * Deletes a cached value. False: no node confirmed it. After silence or a 5xx, the client goes on trying in the
+   * background for 15 seconds. If that fails too, others may get the old value until its `ttl` ends.
+   */
   del(key: string): Promise<boolean>
   /**
    * Deletes every cached value with a tag, or whose key has a prefix, on all nodes. With a list of tags, one of
-   * them is enough. False: no node could be told, of one tag at least.
+   * them is enough. False: no node could be told, of one tag at least. It is then tried again like `del`.
    *
    * @example await invalidate({ tag: 'products' })
    */

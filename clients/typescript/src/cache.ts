@@ -1,4 +1,5 @@
 import type { CacheOptions } from './api.js'
+import { cacheChangesOver, storeTime } from './cache-changes.js'
 import type { Connection } from './connection.js'
 import { describe, isNotFound, isSignal, returnedError, statusOf } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
@@ -32,6 +33,7 @@ type Found = Promise<() => unknown>
 export function cacheOver(connection: Connection, hidden: HiddenWork) {
   const { tryToAsk, inBackground, handOverOrFinish, hasNodes, warn, checkOptions } = connection
   const readTogether = readsOver(connection)
+  const cacheChanges = cacheChangesOver(connection)
   const memory = new Map<string, { text: string; until: number }>()
   let memorySize = 0
   const loading = new Map<string, { found: Found; until: number }>()
@@ -99,13 +101,12 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
   const giveBack = (key: string, lease: string) =>
     tryToAsk('DELETE', `/v1/cache/${segment(key)}/refresh`, { headers: { [leaseField]: lease }, insist: true })
 
-  async function store(key: string, text: string, { query }: Storing, lease?: string): Promise<boolean> {
+  async function store(key: string, text: string, { query }: Storing, lease: string): Promise<void> {
     const answer = await tryToAsk('PUT', `/v1/cache/${segment(key)}?${query}`, {
-      body: text, patience: 1000, ...lease && { headers: { [leaseField]: lease } },
+      body: text, patience: storeTime, headers: { [leaseField]: lease },
     })
     // Others would wait for a value that does not come.
-    if (lease && !answer) await giveBack(key, lease)
-    return answer !== undefined && answer.status < 300
+    if (!answer) await giveBack(key, lease)
   }
 
   async function loadAndStore(key: string, load: () => unknown, storing: Storing, lease?: string | null): Found {
@@ -216,9 +217,9 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 
   async function remove(path: string, key?: string): Promise<boolean> {
-    const answer = await tryToAsk('DELETE', path, { patience: key === undefined ? 5000 : 2000, insist: true })
+    const isRemoved = await cacheChanges.remove(path)
     hasChanged(key)
-    return answer ? answer.status < 300 : !hasNodes()
+    return isRemoved || !hasNodes()
   }
 
   return {
@@ -239,7 +240,7 @@ export function cacheOver(connection: Connection, hidden: HiddenWork) {
       const storing = readOptions('set', options)
       const text = textOf(value)
       if (!storing || text === undefined) return false
-      const isStored = await store(key, text, storing)
+      const isStored = await cacheChanges.put(`/v1/cache/${segment(key)}`, storing.query, text)
       hasChanged(key)
       remember(key, text, storing.ttl)
       return isStored || !hasNodes()

@@ -64,6 +64,9 @@ function checkServes({ status, headers, text }: Answer) {
   }
 }
 
+/** A miss and a conflict are ordinary answers. */
+const isRefused = ({ status }: Answer): boolean => status >= 400 && ![404, 409].includes(status)
+
 function lateAnswer(sent: Promise<Response>, abort: () => void): Promise<Answer | undefined> {
   const timer = after(lateTime, abort)
   return sent.then(readAnswer).catch(() => undefined).finally(() => clearTimeout(timer))
@@ -248,20 +251,28 @@ export function connect(settings: Settings) {
     throw new TribeError(`No Tribe node answers (${reason})`)
   }
 
-  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
-  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+  /** Undefined after silence or a 5xx, when another try may succeed. A refusal is logged and returned. */
+  async function askForVerdict(method: string, path: string, question?: Question): Promise<Answer | undefined> {
     const answer = await ask(method, path, question).catch(error => {
       if (isSignal(error) || isNotImitated(error)) throw error
       return undefined
     })
-    if (!answer || answer.status < 400 || [404, 409].includes(answer.status)) return answer
-    const { status, code, message } = problemOf(answer)
-    if (status < 500) warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
-    return undefined
+    if (!answer || answer.status >= 500) return undefined
+    if (isRefused(answer)) {
+      const { status, code, message } = problemOf(answer)
+      warn(`a node refuses ${method} ${path.replace(/\?.*/, '')}: ${message}`, code + status)
+    }
+    return answer
+  }
+
+  /** For what must never fail because of Tribe: undefined if no node answers, or if it refuses. */
+  async function tryToAsk(method: string, path: string, question?: Question): Promise<Answer | undefined> {
+    const answer = await askForVerdict(method, path, question)
+    return answer && isRefused(answer) ? undefined : answer
   }
 
   const hasNodes = () => platform.standIn() !== undefined || allNodes().length > 0
-  return { ...platform, ask, tryToAsk, browserUrls, hasNodes }
+  return { ...platform, ask, askForVerdict, tryToAsk, browserUrls, hasNodes }
 }
 
 /** As RFC 9457 has it, in one line: `422 Invalid body: /priority expected 0 to 9, got 11`. */

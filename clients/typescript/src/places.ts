@@ -33,13 +33,14 @@ export interface Places<Target> {
   dismiss(target: Target, reason: string): void
 }
 
-export function makePlaces<Target>(): Places<Target> {
+/** Makes `count` places, each of which is held for at most `holdTime` milliseconds. */
+export function makePlaces<Target>(count = placesMax, holdTime = placeTime): Places<Target> {
   const held = new Set<{ until: number }>()
   /** In the order of arrival. */
   const waiters = new Set<Waiter<Target>>()
 
   function occupy(): Leave {
-    const place = { until: clock() + placeTime }
+    const place = { until: clock() + holdTime }
     held.add(place)
     return () => {
       held.delete(place)
@@ -51,7 +52,7 @@ export function makePlaces<Target>(): Places<Target> {
     const now = clock()
     for (const place of held) if (place.until <= now) held.delete(place)
     for (const waiter of waiters) {
-      if (held.size >= placesMax) break
+      if (held.size >= count) break
       remove(waiter).resolve(occupy())
     }
   }
@@ -74,7 +75,7 @@ export function makePlaces<Target>(): Places<Target> {
   return {
     take(target) {
       admit()
-      if (held.size < placesMax) return occupy()
+      if (held.size < count) return occupy()
       return new Promise((resolve, reject) => {
         if (waiters.size >= waitersMax) throw new TribeError(`${waitersMax} requests already wait in this process`)
         const waiter = { target, resolve, reject }

@@ -54,9 +54,15 @@ export function encode(value: unknown, isCached: boolean, warn: (text: string) =
   return { text, hasTypes }
 }
 
-/** Gives the warnings of `encode` for a value that is sent as plain JSON. */
+/** For a value that is sent as plain JSON: gives the warnings of `encode`, and warns of each Map and Set too. */
 export function warnOfLosses(value: unknown, warn: (text: string) => void) {
-  encode(value, false, warn)
+  if (!encode(value, false, warn).hasTypes) return
+  JSON.stringify(value, (_, each) => {
+    if (each instanceof Map || each instanceof Set) {
+      warn(`a ${each.constructor.name} becomes {} in an event, a job's result or a follow-up job; pass an array`)
+    }
+    return typeof each === 'bigint' ? null : each
+  })
 }
 
 export function decode(text: string): unknown {

@@ -1,0 +1,170 @@
+import type { Connection } from './connection.js'
+import { makePlaces } from './places.js'
+import type { Answer } from './platform.js'
+import { after, clock } from './time.js'
+
+// ---- Changing the cache, and making up for changes that failed ----
+//
+// A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
+// background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
+// Each repair has its own timers, because platforms drop those of a response that has ended.
+
+/** Milliseconds that a node has to store a value, to delete a key, and to delete by tag or prefix. */
+export const storeTime = 1000
+const deleteTime = 2000
+const invalidateTime = 5000
+/** Long enough for a cluster to replace a silent node. */
+const repairTime = 15_000
+/** The pause before each request of a repair doubles between these two. */
+const repairPauseMin = 250
+const repairPauseMax = 2000
+const repairsMax = 1000
+const repairRequestsMax = 8
+
+/** The application's calls that are under way for one path. Calls are numbered in the order in which they begin. */
+interface RunningChanges {
+  count: number
+  /** `sets <= count` */
+  sets: number
+  /** The highest number that has succeeded. Earlier calls need no repair. */
+  succeeded: number
+}
+
+interface Repair {
+  path: string
+  /** The highest number of a call that has failed. */
+  failed: number
+  dueAt: number
+  until: number
+  request?: AbortController
+  endPause?(): void
+}
+
+export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onReset, standIn, warn }: Connection) {
+  const running = new Map<string, RunningChanges>()
+  /** By path, in the order of `until`. */
+  const repairs = new Map<string, Repair>()
+  const places = makePlaces<Repair>(repairRequestsMax, repairTime)
+  let callCount = 0
+  onReset(() => {
+    running.clear()
+    repairs.forEach(end)
+  })
+
+  const isPending = (repair: Repair): boolean => repairs.get(repair.path) === repair
+
+  const sendDelete = (path: string, signal?: AbortSignal) =>
+    askForVerdict('DELETE', path, { patience: path.includes('?') ? invalidateTime : deleteTime, insist: true, signal })
+
+  /** True if a node has made the change. */
+  async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
+    const number = ++callCount
+    const calls = running.get(path) ?? { count: 0, sets: 0, succeeded: 0 }
+    running.set(path, calls)
+    calls.count++
+    if (isSet) {
+      calls.sets++
+      // Otherwise that request could move on to the next node, and arrive after the new value.
+      repairs.get(path)?.request?.abort()
+    }
+
+    try {
+      const answer = await send()
+      const wasReset = running.get(path) !== calls
+      if (!answer && !wasReset && number > calls.succeeded) maybeRepair(path, number)
+      if (!answer || answer.status >= 300) return false
+
+      calls.succeeded = Math.max(calls.succeeded, number)
+      const repair = repairs.get(path)
+      if (repair && repair.failed < number) end(repair)
+      return true
+    } finally {
+      calls.count--
+      if (isSet) calls.sets--
+      if (!calls.count && running.get(path) === calls) running.delete(path)
+    }
+  }
+
+  function maybeRepair(path: string, failed: number): void {
+    if (standIn() || !hasNodes()) return
+    const now = clock()
+    const repair = { path, failed, dueAt: now + repairPauseMin, until: now + repairTime }
+
+    const earlier = repairs.get(path)
+    if (earlier) {
+      repair.failed = Math.max(failed, earlier.failed)
+      repair.dueAt = Math.min(repair.dueAt, earlier.dueAt)
+      end(earlier)
+    }
+
+    // A repair whose timers were dropped must not take up room for ever.
+    const [oldest] = repairs.values()
+    if (oldest && oldest.until <= now) giveUp(oldest)
+    if (repairs.size >= repairsMax) {
+      return warn(`${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)
+    }
+
+    repairs.set(path, repair)
+    inBackground(run(repair))
+  }
+
+  async function run(repair: Repair): Promise<void> {
+    const deadline = after(repairTime, () => giveUp(repair))
+    try {
+      for (let pause = repairPauseMin * 2; isPending(repair); pause = Math.min(pause * 2, repairPauseMax)) {
+        await waitUntilDue(repair)
+        if (isPending(repair)) await tryOnce(repair)
+        repair.dueAt = clock() + pause
+      }
+    } finally {
+      clearTimeout(deadline)
+      end(repair)
+    }
+  }
+
+  function waitUntilDue(repair: Repair): Promise<void> {
+    return new Promise(resolve => {
+      const timer = after(repair.dueAt - clock(), resolve)
+      repair.endPause = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+
+  async function tryOnce(repair: Repair): Promise<void> {
+    const leave = await Promise.resolve(places.take(repair)).catch(() => undefined)
+    if (!leave) return
+
+    try {
+      // In a process that was frozen, the pause ends before the deadline's timer fires.
+      if (clock() >= repair.until) giveUp(repair)
+      if (!isPending(repair) || running.get(repair.path)?.sets) return
+      repair.request = new AbortController()
+      if (await sendDelete(repair.path, repair.request.signal)) end(repair)
+    } finally {
+      leave()
+    }
+  }
+
+  function giveUp(repair: Repair): void {
+    if (!isPending(repair)) return
+    warn(`gave up on DELETE ${repair.path} after ${repairTime / 1000} s; old values may stay in the cache`, 'repair')
+    end(repair)
+  }
+
+  function end(repair: Repair): void {
+    if (!isPending(repair)) return
+    repairs.delete(repair.path)
+    repair.request?.abort()
+    repair.endPause?.()
+    places.dismiss(repair, 'the repair has ended')
+  }
+
+  return {
+    put: (path: string, query: string, body: string) =>
+      change(path, true, () => askForVerdict('PUT', `${path}?${query}`, { body, patience: storeTime })),
+    /** `path` names a key, or has a tag or prefix in its query. */
+    remove: (path: string) => change(path, false, () => sendDelete(path)),
+  }
+}
