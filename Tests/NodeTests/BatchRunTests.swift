@@ -24,6 +24,15 @@ struct BatchRunTests {
         #expect(try answered(isChange: true, areReads: true, bytes: 20_000) == [1])
     }
 
+    @Test func aPartEndsBeforeItsRecordGrowsLarge() {
+        var run = BatchRun(isChange: true)
+        let hasRoom = (1...4).map { _ in
+            run.bytesToLog += 1 << 20
+            return run.add(.ok, isRead: false, nanoseconds: 0)
+        }
+        #expect(hasRoom == [true, true, true, false])
+    }
+
     @Test func anOutcomeWithoutAllItsDurationsIsMalformed() {
         for outcome in [Reply.ok, .array([]), .array([.ok]), .array([.ok, .bytes([0, 0, 0])])] {
             #expect(BatchRun.replies(in: outcome, areTimed: true) == nil)

@@ -141,7 +141,9 @@ struct CommandWork: CoordinatedWork {
         var startedAt = EventLoop.nanoseconds
         for queued in commands {
             if queued.command.isScript { scripts.carried.note(queued) }
+            let changeCount = executor.keyspace.changeCount
             let reply = reply(to: queued, keys)
+            run.bytesToLog += executor.keyspace.bytesToLog(from: changeCount)
             let nanoseconds = EventLoop.nanoseconds - startedAt
             startedAt += nanoseconds
 

@@ -25,10 +25,13 @@ struct BatchRun {
     private var durations = WireWriter()
     private var byteCount = 0
     private var bytesRead = 0
+    /// The values that the commands have changed. They are encoded after the last one, as a single record.
+    var bytesToLog = 0
 
-    static let bytesMax = 256 << 10
+    private static let bytesMax = 256 << 10
+    private static let bytesToLogMax = 4 << 20
     /// The most bytes that reads add to a receipt.
-    static let bytesReadMax = 16 << 10
+    private static let bytesReadMax = 16 << 10
     /// A read that is longer cannot share a message with the replies before it, and their durations.
     private static let sharedReplyMax = ForwardCodec.bodyMax - 2 * bytesMax
 
@@ -47,7 +50,7 @@ struct BatchRun {
         // The array and the string of durations each have a head of five bytes.
         let fits = byteCount + durations.bytes.count + 10 <= ForwardCodec.bodyMax
         replies.append(fits ? reply : .error(.replyExceedsMessage))
-        return byteCount < Self.bytesMax
+        return byteCount < Self.bytesMax && bytesToLog < Self.bytesToLogMax
     }
 
     var outcome: Reply { .array(replies + [.bytes(durations.bytes)]) }

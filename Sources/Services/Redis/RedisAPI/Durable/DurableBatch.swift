@@ -26,11 +26,15 @@ final class DurableBatch: @unchecked Sendable {
     private var byteCount = 0
     private var answeredCount = 0
     private var isInFlight = false
+    private var plainInARow = 0
+    /// Bounds the commands that are sent in vain. It falls when the primary stops early.
+    private var partLimit = partSizes.upperBound
 
     private static let scriptsMaxForOlderPeers = 64
     private static let bytesMax = 1 << 20
-    /// Bounds the commands that are sent in vain when the primary stops early.
-    private static let partMax = 1_024
+    private static let partSizes = 16...1_024
+    /// Plain commands share a sync by themselves. In a batch, each long GET between two writes would cost another.
+    private static let plainInARowMax = 16
 
     /// Nil unless the database is durable.
     init?(in database: DatabaseID, executor: CommandExecutor) {
@@ -43,16 +47,18 @@ final class DurableBatch: @unchecked Sendable {
     var isDone: Bool { answeredCount == commands.count }
     /// Whether `sendPart` or `refuseRest` may be called.
     var isReady: Bool { !isInFlight && !isDone }
-    var hasWritesLeft: Bool { commands[answeredCount...].contains(where: \.command.mayWrite) }
 
-    var hasRoom: Bool {
-        !isInFlight && answeredCount == 0 && byteCount < Self.bytesMax
+    /// - Parameter isPlain: the command could also be pipelined by itself, as GET and SET are.
+    func hasRoom(forBytes bytes: Int, isPlain: Bool) -> Bool {
+        !isInFlight && answeredCount == 0 && byteCount + bytes <= Self.bytesMax
+            && (!isPlain || plainInARow < Self.plainInARowMax)
             && commands.count < (takesAllCommands ? executor.node.live.pipelineMax : Self.scriptsMaxForOlderPeers)
     }
 
-    func append(_ bound: QueuedCommand) {
+    func append(_ bound: QueuedCommand, isPlain: Bool) {
         let list = bound.list
         byteCount += list.arguments.byteCount
+        plainInARow = isPlain ? plainInARow + 1 : 0
         commands.append(bound)
     }
 
@@ -86,6 +92,8 @@ final class DurableBatch: @unchecked Sendable {
             guard let replies = BatchRun.replies(in: outcome, areTimed: takesAllCommands),
                 (1...part.count).contains(replies.count)
             else { return refuseRest(.peerUnreadable, completion: completion) }
+            let wanted = 2 * (replies.count < part.count ? replies.count : partLimit)
+            partLimit = min(max(wanted, Self.partSizes.lowerBound), Self.partSizes.upperBound)
             deliver(replies, to: completion)
         }
     }
@@ -95,7 +103,7 @@ final class DurableBatch: @unchecked Sendable {
     private var nextPart: [QueuedCommand] {
         let first = commands[answeredCount].command
         let isReadOnly = first.flags.contains(.readonly)
-        let part = commands[answeredCount...].prefix(Self.partMax).prefix {
+        let part = commands[answeredCount...].prefix(partLimit).prefix {
             $0.command.isHeavy == first.isHeavy && (!isReadOnly || $0.command.flags.contains(.readonly))
                 && !executor.owesTooMuch(for: $0.command)
         }

@@ -26,14 +26,15 @@ extension RESPConnection {
     }
 
     /// Adds the command to the open batch, or begins one. Returns false if it has to wait, or to run by itself.
-    func joinBatch(_ call: CommandCall, _ arguments: Arguments) -> Bool {
-        guard database.isDurable, isPlain, !server.isSpecial, durableBatch?.hasRoom ?? !hasOrder,
+    func joinBatch(_ call: CommandCall, _ arguments: Arguments, isPlainCommand: Bool = false) -> Bool {
+        guard database.isDurable, isPlain, !server.isSpecial,
+            durableBatch?.hasRoom(forBytes: arguments.byteCount, isPlain: isPlainCommand) ?? !hasOrder,
             executor.mayBatch(call.command, arguments),
             let batch = durableBatch ?? DurableBatch(in: database, executor: executor)
         else { return false }
         let sent = ArgumentList(arguments)
-        batch.append(
-            executor.bind(QueuedCommand(command: call.command, list: sent, database: database), session.caller))
+        let queued = QueuedCommand(command: call.command, list: sent, database: database)
+        batch.append(executor.bind(queued, session.caller), isPlain: isPlainCommand)
         batchedCalls.append(BatchedCall(call: call, sent: sent, number: order.appendWaiting()))
         durableBatch = batch
         hasOrder = true
@@ -41,9 +42,10 @@ extension RESPConnection {
         return true
     }
 
-    /// Sends the next part, unless the client has too much to read. Writes also run after their client has left.
+    /// Sends the next part, unless the client has too much to read. After a close the rest is dropped, like
+    /// undecoded input: late writes would overwrite those that the client has made since, on a new connection.
     func continueBatch() {
-        guard let batch = durableBatch, batch.isReady, connection.isOpen ? !connection.isCongested : batch.hasWritesLeft
+        guard let batch = durableBatch, batch.isReady, connection.isOpen, !connection.isCongested
         else { return }
         batch.sendPart { [self] in answerBatch(from: $0, $1) }
     }

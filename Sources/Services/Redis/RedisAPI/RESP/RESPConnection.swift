@@ -252,7 +252,6 @@ extension RESPConnection {
         pushes?.end()
         pushes = nil
         endBlocking()
-        continueBatch()
         server.didClose(self)
     }
 }
@@ -322,7 +321,9 @@ extension RESPConnection {
             guard runInPipeline(plan, place, arguments) else { return false }
         } else {
             let call = begin(command, place)
-            guard joinBatch(call, arguments) || runAlone(call, arguments) else { return false }
+            guard joinBatch(call, arguments, isPlainCommand: !plan.isMeasured) || runAlone(call, arguments) else {
+                return false
+            }
         }
         count(place)
         return true

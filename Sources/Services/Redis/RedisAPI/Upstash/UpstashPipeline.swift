@@ -76,7 +76,8 @@ final class UpstashPipeline: @unchecked Sendable {
 
     /// Decides which other commands may be in flight together with a command.
     private enum Way {
-        case alone, oneKey, batch
+        case alone, oneKey
+        case batch(bytes: Int, isPlain: Bool)
         /// It can only reach the keys of this hash tag.
         case script(tag: [UInt8])
     }
@@ -86,10 +87,11 @@ final class UpstashPipeline: @unchecked Sendable {
         let table = front.executor.table
         guard arguments.count > 1, CommandExecutor.isShort(arguments), let place = table.place(of: arguments[0])
         else { return .alone }
-        if database.isDurable, table.plans[place].takes(arguments.count),
-            executor.mayBatch(table.commands[place], arguments)
-        {
-            return .batch
+        if database.isDurable, case let plan = table.plans[place], plan.takes(arguments.count) {
+            let isPlain = plan.hasOneKey && !plan.isMeasured
+            if !isPlain || durableBatch != nil, executor.mayBatch(table.commands[place], arguments) {
+                return .batch(bytes: arguments.byteCount, isPlain: isPlain)
+            }
         }
         if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey }
         guard table.commands[place].isScript, arguments.count > 2 else { return .alone }
@@ -107,8 +109,9 @@ final class UpstashPipeline: @unchecked Sendable {
         case .alone: false
         case .oneKey: !isBarred && underWay < UpstashLimits.commandsUnderWayMax
         // A primary of 0.5.0 runs all scripts of a batch, however slow they are.
-        case .batch:
-            durableBatch?.hasRoom == true && (front.executor.coordinator.mayUseProtocolNine || underWay < window.size)
+        case .batch(let bytes, let isPlain):
+            durableBatch?.hasRoom(forBytes: bytes, isPlain: isPlain) == true
+                && (front.executor.coordinator.mayUseProtocolNine || underWay < window.size)
         case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag) && scriptTags.count < window.size
         }
     }
@@ -146,11 +149,11 @@ final class UpstashPipeline: @unchecked Sendable {
                 window.began(at: EventLoop.nanoseconds, weight: weight)
             }
             front.executor.run(command, list, requester, completion: completion)
-        case .batch:
+        case .batch(_, let isPlain):
             isBarred = true
             window.began(at: EventLoop.nanoseconds, weight: weight)
             durableBatch = durableBatch ?? DurableBatch(in: database, executor: front.executor)
-            durableBatch?.append(front.executor.bind(queued, requester.caller))
+            durableBatch?.append(front.executor.bind(queued, requester.caller), isPlain: isPlain)
             batched.append((command, number))
         case .oneKey:
             let isRead = command.flags.contains(.readonly)
