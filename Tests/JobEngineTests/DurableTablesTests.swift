@@ -88,4 +88,13 @@ struct DurableTablesTests {
         let page = DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 1))
         #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
     }
+
+    @Test func aRowOfNoDatabaseIsDamageOnlyIfALogLacksIt() throws {
+        let epoch = try claim()
+        try call(append(epoch, 1, tail: [1]))
+        try jobs.machine.database.execute("INSERT INTO chunks VALUES (-1, 0, 0, x''), (1 << 60, 0, 0, x'')")
+        #expect(try call(.page(epoch: epoch, lane: .tail, from: 0))?.chunks.count == 1)
+        try jobs.machine.database.execute("UPDATE chunks SET id = id + (1 << 58) WHERE epoch > 0")
+        #expect(throws: DatabaseFault.self) { try call(.page(epoch: epoch, lane: .tail, from: 0)) }
+    }
 }

@@ -110,6 +110,26 @@ final class JobDamageTests {
         try use()
     }
 
+    @Test(arguments: [
+        "UPDATE queues SET ready = 1", "UPDATE limits SET bounds = x'ff'", "DELETE FROM keyed",
+        "PRAGMA user_version = 3",
+    ])
+    func aContradictionIsDamageThatASalvageMends(harm: String) throws {
+        try Database(file.path).execute(harm)
+        #expect(isDamage { _ = try damage() })
+        let salvage = try salvage()
+        #expect(salvage.jobs == 10 && salvage.lost == 0 && salvage.notes == [])
+        #expect(try RaisedMachine(file.path).rows(in: "chunks") == 3)
+    }
+
+    @Test func aPageThatHidesItsRulesPausesTheQueue() throws {
+        let page = try Database(file.path).prepare("SELECT rootpage FROM sqlite_schema WHERE name = 'rules'").first {
+            $0.int(0)
+        }
+        try HostFile.overwrite(file.path, at: (try #require(page) - 1) * 4_096 + 3, with: [0, 0])
+        #expect(try salvage().pausedQueues == ["q"])
+    }
+
     @Test func aMissingPayloadCountsAndAFinishedJobCountsApart() throws {
         try Database(file.path).execute("DELETE FROM bodies WHERE id IN (SELECT id FROM jobs WHERE state IN (4, 5))")
         #expect(try damage().payloads.count == 1 && damage().finished.count == 1)
@@ -130,7 +150,12 @@ final class JobDamageTests {
                 1 << Int.random(in: 0..<8, using: &random)
             file.remove()
             try HostFile.replace(file.path, with: bytes)
-            guard isDamage(use), (try? salvage()) != nil else { continue }
+            guard isDamage(use) || isDamage({ _ = try damage() }) else { continue }
+            // SQLite reads nothing of a file whose schema is malformed.
+            guard (try? Database(file.path).prepare("SELECT * FROM sqlite_schema").all { _ in }) != nil else {
+                continue
+            }
+            #expect(throws: Never.self, "seed \(seed)") { try salvage() }
             salvagedCount += 1
             #expect(throws: Never.self, "seed \(seed)") { try use() }
         }

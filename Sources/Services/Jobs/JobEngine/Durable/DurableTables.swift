@@ -17,6 +17,8 @@ final class DurableTables {
 
     /// The durable databases whose rows in the table are out of date.
     private var unsaved: Set<UInt8> = []
+    /// Chunks that belong to no database, and that no log lacks.
+    private var strayIDs: Set<UInt64> = []
 
     struct Row {
         var state = DurableLogState()
@@ -146,7 +148,7 @@ final class DurableTables {
         let firstID = Self.id(group, lane, first)
         let lastID = Self.id(group, lane, last)
         var checks = try selectChunkBefore.bind(firstID).all { ChunkCheck($0, bytes: $0.blob(3)) }
-        var isInOrder = checks.allSatisfy { $0.id < firstID }
+        var isInOrder = checks.allSatisfy { Int(truncatingIfNeeded: $0.id) < firstID }
         var nextID = firstID
         var bytes = 0
         var count = 0
@@ -163,7 +165,13 @@ final class DurableTables {
         }
 
         guard isInOrder else { throw Self.damaged(group) }
-        for check in checks where !check.fits(try row(of: check.group)) { throw Self.damaged(group) }
+        for check in checks where !check.fits(try row(of: check.group)) {
+            // A salvage by 0.5.0 may have left a row of no database. Only the counts tell whether a log lacks it.
+            guard rows[check.group] == nil, try strayIDs.contains(check.id) || damagedGroups().isEmpty else {
+                throw Self.damaged(group)
+            }
+            strayIDs.insert(check.id)
+        }
         return chunks
     }
 
@@ -238,7 +246,7 @@ extension DurableTables {
         }
     }
 
-    /// Also deletes rows whose damaged ids belong to no database, since a page beside them would fail.
+    /// Also deletes rows whose damaged ids belong to no database.
     func empty(_ groups: [UInt8]) throws(DatabaseFault) {
         let known = DatabaseID.allDurable.map { "\($0.shown.number)" }.joined(separator: ", ")
         try database.execute(

@@ -76,17 +76,18 @@ final class JobKeys {
         try insert.bind(answer).run()
     }
 
-    /// Returns whether there were any.
-    func deleteUnreadableAnswers(in database: Database) throws(DatabaseFault) -> Bool {
-        let kind = Kind.idempotency.rawValue
-        var unreadable: [(queue: Int, key: String)] = []
-        let _: [Void] = try database.prepare("SELECT queue, key, answer FROM keys WHERE kind = ?").bind(kind).all {
-            row in
+    /// Returns the keys as bytes, because damage may have left no valid text.
+    static func unreadableAnswers(in database: Database) throws(DatabaseFault) -> [(queue: QueueID, key: [UInt8])] {
+        let select = try database.prepare(
+            "SELECT queue, key, answer FROM keys WHERE kind = \(Kind.idempotency.rawValue)")
+        var unreadable: [(queue: QueueID, key: [UInt8])] = []
+        let _: [Void] = try select.all { row in
             let answer = row.blob(2)
-            if (try? JobAnswer(reading: answer.span)) == nil { unreadable.append((row.int(0), row.text(1))) }
+            if (try? JobAnswer(reading: answer.span)) == nil {
+                unreadable.append((QueueID(rawValue: row.int(0)), row.blob(1)))
+            }
         }
-        for (queue, key) in unreadable { try delete.bind(queue).bind(kind).bind(key).run() }
-        return !unreadable.isEmpty
+        return unreadable
     }
 
     // MARK: Both

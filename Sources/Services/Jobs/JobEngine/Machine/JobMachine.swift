@@ -82,7 +82,7 @@ extension JobMachine.LastEntry {
     /// Nil if the row is missing or impossible.
     init?(in database: Database) throws(DatabaseFault) {
         let row = try database.prepare("SELECT entry, time, last_job FROM meta").first { row -> Self? in
-            guard row.hasCount(0), row.hasTime(1) else { return nil }
+            guard row.hasCount(0), row.hasTime(1), row.int(2) >= 0 else { return nil }
             return Self(number: row.uint(0), time: row.uint(1), job: JobID(rawValue: row.uint(2)))
         }
         guard case let last?? = row else { return nil }

@@ -94,7 +94,7 @@ enum JobSchema {
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
     /// version, so the next step waits for the entry `raise` (Job rule 46).
-    private static let openingVersion = 2
+    static let openingVersion = 2
 
     /// `hasCheckpoint`: the file has a `RedoCheckpoint`.
     typealias Version = (tables: Int, hasCheckpoint: Bool)
@@ -130,7 +130,7 @@ enum JobSchema {
         try upgrade(database, to: openingVersion + 1)
     }
 
-    private static let groupsVersion = 4
+    static let groupsVersion = 4
 
     static func hasGroups(_ database: Database) throws(DatabaseFault) -> Bool {
         try version(of: database).tables >= groupsVersion
@@ -141,7 +141,7 @@ enum JobSchema {
         try upgrade(database, to: groupsVersion)
     }
 
-    private static let stepsVersion = 5
+    static let stepsVersion = 5
 
     static func hasSteps(_ database: Database) throws(DatabaseFault) -> Bool {
         try version(of: database).tables >= stepsVersion
@@ -162,7 +162,7 @@ enum JobSchema {
         try upgrade(database, to: stepsVersion + 1)
     }
 
-    private static let turnsVersion = 7
+    static let turnsVersion = 7
 
     static func hasStrictTurns(_ database: Database) throws(DatabaseFault) -> Bool {
         try version(of: database).tables >= turnsVersion
@@ -218,10 +218,19 @@ extension JobSchema {
     private static func checkDefinitions(in database: Database, version: Int) throws(DatabaseFault) {
         guard version >= 0 else { throw StoredNumber.impossible(in: "the header") }
         guard expectedDefinitions.indices.contains(version - 1) else { return }
+        guard try evidentVersion(of: database) == version else { throw StoredNumber.impossible(in: "the header") }
         let found = try definitions(in: database)
         if let name = expectedDefinitions[version - 1].filter({ found[$0] != $1 }).keys.min() {
             throw DatabaseFault(.corrupt, "the definition of \(name) is damaged")
         }
+    }
+
+    /// The header's version, or a higher one if the file has that version's tables.
+    static func evidentVersion(of database: Database) throws(DatabaseFault) -> Int {
+        let introductions = try definitions(in: database).compactMap { name, definition in
+            expectedDefinitions.firstIndex { $0[name] == definition }.map { $0 + 1 }
+        }
+        return max(try version(of: database).tables, introductions.max() ?? 0)
     }
 
     /// The bytes of each definition are sorted and lack white space, since SQLite rewrites the text of an altered

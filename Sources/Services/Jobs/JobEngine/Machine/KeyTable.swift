@@ -106,6 +106,21 @@ extension KeyTable {
         }
     }
 
+    /// Whether every limit can be decoded, and `keyed` has the queue and state of each job with a limit.
+    static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
+        let unreadable = try database.ids(of: "SELECT queue, bounds FROM limits") { row in
+            let bounds = row.blob(1)
+            var reader = WireReader(bounds.span)
+            return (try? JobLimit(reading: &reader)) != nil
+        }
+        let unlisted = try database.prepare(
+            """
+            SELECT 1 FROM jobs LEFT JOIN keyed USING (id, queue, state)
+            WHERE extras & \(JobRow.Extras.limit.rawValue) AND keyed.key IS NULL
+            """)
+        return try unreadable.isEmpty && unlisted.first { _ in true } == nil
+    }
+
     /// Call it after changing `limits` with a statement from outside this class.
     func forgetWake() { knownWake = .none }
 

@@ -65,6 +65,17 @@ struct QueueTable {
         try database.ids(of: selectAll) { QueueRow($0) != nil }.map { QueueID(rawValue: Int(truncatingIfNeeded: $0)) }
     }
 
+    /// Whether each queue counts exactly the jobs that it has.
+    static func countsAgree(in database: Database) throws(DatabaseFault) -> Bool {
+        let differences = JobState.allCases.map { "\($0) != \(countOfJobs(in: $0))" }.joined(separator: " OR ")
+        return try database.prepare("SELECT 1 FROM queues WHERE \(differences)").first { _ in true } == nil
+    }
+
+    /// An SQL expression for a row of `queues`.
+    static func countOfJobs(in state: JobState) -> String {
+        "(SELECT count(*) FROM jobs WHERE queue = queues.id AND state = \(state.rawValue))"
+    }
+
     /// Returns the queue's index in `rows`, or nil if it does not exist.
     func place(of name: String) -> Int? { places[name] }
 

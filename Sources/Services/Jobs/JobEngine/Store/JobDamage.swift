@@ -3,8 +3,8 @@ import Reactor
 /// The one definition of a sound job file. Snapshots, backups, restores and salvages all check here, so that damage
 /// does not spread from one disk to others.
 ///
-/// A file is sound if SQLite finds its pages and indexes intact, all its rows can be decoded, and all its checksums
-/// hold. This value lists the contents that fail the last test; the other two need a `JobSalvage`.
+/// A file is sound if SQLite finds its pages and indexes intact, all its rows can be decoded and agree, and all its
+/// checksums hold. This value lists the contents that fail the last test; the other two need a `JobSalvage`.
 package struct JobDamage: Sendable, CustomStringConvertible {
     /// Unfinished jobs whose payloads are damaged or missing. A payload that is marked as lost is sound.
     package private(set) var payloads: [JobID] = []
@@ -24,6 +24,11 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         try database.verify()
         if let table = try UnreadableRows(in: database).tables.first {
             throw DatabaseFault(.corrupt, "a row of the table \(table) can't be read")
+        }
+        guard try QueueTable.countsAgree(in: database),
+            try !JobSchema.isRaised(database) || KeyTable.isSound(in: database)
+        else {
+            throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
 
         let tables = try JobTables(database)
@@ -76,6 +81,7 @@ struct UnreadableRows {
     private(set) var hasMeta = false
     private(set) var queues: [QueueID] = []
     private(set) var jobs: [JobID] = []
+    private(set) var answers: [(queue: QueueID, key: [UInt8])] = []
     private(set) var rules: [QueueID] = []
     private(set) var schedules: [UInt64] = []
     private(set) var plans: [JobID] = []
@@ -84,6 +90,7 @@ struct UnreadableRows {
         hasMeta = try JobMachine.LastEntry(in: database) == nil
         queues = try QueueTable.unreadable(in: database)
         jobs = try JobTables.unreadable(in: database)
+        answers = try JobKeys.unreadableAnswers(in: database)
         guard try JobSchema.isRaised(database) else { return }
         rules = try RuleTable.unreadable(in: database)
         schedules = try ScheduleTable.unreadable(in: database)
@@ -94,7 +101,7 @@ struct UnreadableRows {
     var tables: [String] {
         let counts = [
             ("meta", hasMeta ? 1 : 0), ("queues", queues.count), ("jobs", jobs.count), ("rules", rules.count),
-            ("schedules", schedules.count), ("plans", plans.count),
+            ("schedules", schedules.count), ("plans", plans.count), ("keys", answers.count),
         ]
         return counts.filter { $0.1 > 0 }.map(\.0)
     }

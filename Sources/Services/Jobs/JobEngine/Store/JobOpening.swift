@@ -57,7 +57,7 @@ package struct JobOpening: Sendable {
             guard try JobLogState(in: try Database(file.restored.path)).logID == logID else { return }
         } catch {
             // Going on would found an empty log in place of the restored one.
-            throw .file(path: file.restored.path, reason: "\(error)")
+            throw .file(path: file.restored.path, reason: "\(error); remove it, unless a restore has just ended")
         }
         if file.exists {
             _ = retire(file, wasUsed: (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true)

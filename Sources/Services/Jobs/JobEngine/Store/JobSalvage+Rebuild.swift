@@ -7,8 +7,14 @@ extension JobSalvage {
         let new = copy.database
         try new.execute("BEGIN IMMEDIATE")
         try copyTables(from: old, to: copy.machine)
-        let isRulesTablePartial = partialTables.contains("rules")
+        // Text in the place of a number would be read as 0, and compare as something else.
+        try new.execute("DELETE FROM jobs WHERE typeof(state) != 'integer' OR id < 0")
         try addRescueQueues(to: new)
+        if copy.machine.automation != nil {
+            try new.execute("DELETE FROM rules WHERE id NOT IN (SELECT id FROM queues)")
+            if try Self.number("changes()", in: new) > 0 { partialTables.insert("rules") }
+        }
+        let isRulesTablePartial = partialTables.contains("rules")
         let unreadable = try UnreadableRows(in: new)
         partialTables.formUnion(unreadable.tables)
         let copied = try Self.number("count(*) FROM jobs", in: new)
@@ -21,7 +27,7 @@ extension JobSalvage {
         let states = JobState.allCases.map { "\($0)" }.joined(separator: " + ")
         let counted = max(copied, try Self.number("min(total(\(states)), 1e12) FROM queues", in: new))
         try new.execute(Self.repairs)
-        try Self.repairSteps(of: copy.machine)
+        try repairSteps(of: copy.machine)
         damage = try JobDamage(in: new)
         try damage.remove(from: new)
         jobs = try Self.number("count(*) FROM bodies WHERE NOT (\(JobTables.isLost))", in: new)
@@ -41,20 +47,21 @@ extension JobSalvage {
     /// Upgrades before it copies, so that steps keep their checksums.
     private mutating func copyTables(from old: Database, to machine: JobMachine) throws(DatabaseFault) {
         var tables = ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
-        if try JobSchema.isRaised(old) {
+        let version = try JobSchema.evidentVersion(of: old)
+        if version > JobSchema.openingVersion {
             try machine.raise()
             tables += ["rules", "plans", "suspension", "schedules"]
         }
-        if try JobSchema.hasGroups(old) {
+        if version >= JobSchema.groupsVersion {
             try JobSchema.addGroups(machine.database)
             tables += ["groups", "chunks"]
         }
-        if try JobSchema.hasSteps(old) {
+        if version >= JobSchema.stepsVersion {
             _ = try machine.stepsForWriting()
             tables.append("steps")
         }
-        if try JobSchema.areStepsRaised(old) { try machine.raiseSteps() }
-        if try JobSchema.hasStrictTurns(old) { try machine.raiseTurns() }
+        if version > JobSchema.stepsVersion { try machine.raiseSteps() }
+        if version >= JobSchema.turnsVersion { try machine.raiseTurns() }
 
         let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
         for table in tables
@@ -84,19 +91,25 @@ extension JobSalvage {
         }
     }
 
-    private mutating func remove(_ rows: UnreadableRows, from machine: JobMachine) throws(DatabaseFault) {
+    private func remove(_ rows: UnreadableRows, from machine: JobMachine) throws(DatabaseFault) {
         let new = machine.database
         try new.execute("DELETE FROM meta WHERE id != 1")
-        if rows.hasMeta { try new.execute("UPDATE meta SET entry = 0, time = 0") }
+        if rows.hasMeta { try new.execute("UPDATE meta SET entry = 1, time = 0, last_job = 0") }
         for queue in rows.queues {
-            let reset =
-                "INSERT OR REPLACE INTO queues (id, name, paused) SELECT id, name, paused FROM queues WHERE id = ?"
+            let reset = """
+                INSERT OR REPLACE INTO queues (id, name, paused, keep_count, keep_age, keep_bytes)
+                SELECT id, name, paused, iif(keep_count | keep_bytes >= 0, keep_count, NULL), keep_age,
+                    iif(keep_count | keep_bytes >= 0, keep_bytes, NULL) FROM queues WHERE id = ?
+                """
             try new.prepare(reset).bind(queue.rawValue).run()
         }
         for id in rows.jobs { try machine.tables.delete(id) }
         for queue in rows.rules { try new.prepare("DELETE FROM rules WHERE id = ?").bind(queue.rawValue).run() }
         for number in rows.schedules { try machine.automation?.schedules.delete(number) }
-        if try machine.keys.deleteUnreadableAnswers(in: new) { partialTables.insert("keys") }
+        for (queue, key) in rows.answers {
+            let delete = "DELETE FROM keys WHERE CAST(queue AS INTEGER) = ? AND CAST(key AS BLOB) = ? AND kind != 0"
+            try new.prepare(delete).bind(queue.rawValue).bind(key).run()
+        }
     }
 
     /// A queue without its rules would ignore its limits and its order.
@@ -112,7 +125,7 @@ extension JobSalvage {
     }
 
     /// A job that has lost a step loses its payload too: it must die rather than repeat that step.
-    private static func repairSteps(of machine: JobMachine) throws(DatabaseFault) {
+    private mutating func repairSteps(of machine: JobMachine) throws(DatabaseFault) {
         guard let steps = machine.steps else { return }
         try machine.database.execute(
             """
@@ -122,7 +135,10 @@ extension JobSalvage {
             """)
         // `JobDamage` judges only steps that have checksums.
         guard !steps.isRaised else { return }
-        for id in try steps.damagedJobs() { try machine.tables.markPayloadLost(of: id) }
+        for id in try steps.damagedJobs() {
+            try machine.tables.markPayloadLost(of: id)
+            partialTables.insert("steps")
+        }
     }
 
     /// Fills the tables of keys anew from the plans. A job whose plan is lost goes on as a plain one.
@@ -155,7 +171,7 @@ extension JobSalvage {
 
     private static var repairs: String {
         let counts = JobState.allCases.map {
-            "\($0) = (SELECT count(*) FROM jobs WHERE queue = queues.id AND state = \($0.rawValue))"
+            "\($0) = \(QueueTable.countOfJobs(in: $0))"
         }
         return """
             UPDATE queues SET \(counts.joined(separator: ", ")), settled_bytes = (

@@ -8,6 +8,8 @@ struct SalvagedRows {
 
     /// How often a range of rows with damage at both ends is halved, in search of sound pages in between.
     private static let splitsMax = 12
+    /// Other tables show whether these lack rows. SQLite's check would also blame them for their indexes.
+    private static let countedElsewhere = ["jobs", "steps"]
 
     init(_ table: String, key: String, from old: Database, to new: Database) throws(DatabaseFault) {
         let select = "SELECT * FROM \(table) WHERE \(key) BETWEEN ? AND ? ORDER BY \(key)"
@@ -22,7 +24,10 @@ struct SalvagedRows {
             let select = try old.prepare("SELECT * FROM \(table) NOT INDEXED")
             var last = 0
             if let count = try scan(select, into: try insert(into: table, of: new, like: select), reached: &last) {
-                return try new.prepare("SELECT count(*) FROM \(table)").first { $0.int(0) } == count
+                let copied = try new.prepare("SELECT count(*) FROM \(table)").first { $0.int(0) }
+                // A page that counts too few cells hides rows without an error.
+                let check = { try? old.prepare("PRAGMA quick_check(\(table))").first { $0.text(0) } }
+                return copied == count && (countedElsewhere.contains(table) || check() == "ok")
             }
             try SalvagedRows(table, key: key, from: old, to: new).copy(.min)
         } catch {
