@@ -4,6 +4,7 @@ import sys
 
 import bench_channels
 import bench_cluster
+import bench_commands
 import bench_connections
 import bench_count
 import bench_forwarding
@@ -29,9 +30,10 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "connections": bench_connections, "tls": bench_tls, "cluster": bench_cluster, "jobs": bench_jobs,
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
-           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits}
+           "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
+           "commands": bench_commands}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits"}
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands"}
 
 
 def page(name: str) -> str:
