@@ -6,6 +6,7 @@
     scripts.py      random scripts in Lua
     words.py        what stands for a key, an offset, a time
     blocks.py       calls put together: pipelines, transactions, watched keys, subscriptions
+    durable.py      the blocks for a durable database, with long pipelines
     replies.py      when two replies are the same
     differences.py  where Tribe differs, each with its reason
     runner.py       two servers, a stream of blocks, and what is found

@@ -2,13 +2,15 @@
 import time
 from dataclasses import dataclass, field
 
+from cluster_node import ClusterNode
 from differential.blocks import Block, BlockWriter, Call, Step, out_of_script
 from differential.commands import CONTAINERS, FORMS, IN_BLOCKS, KNOWN_NAMES
 from differential.differences import has_one_representation, is_known, repeats_what_is_no_text
+from differential.durable import DURABLE_DATABASE, DurableBlockWriter, may_change_database
 from differential.families import COMPARISONS, PROBES
 from differential.replies import Closed, Leeway, are_identical, are_same, name_of, outline, sets_in_the_past
 from differential.watching import Witness
-from resp_client import QUEUED, BrokenReply, Error, RESPConnection, encode
+from resp_client import OK, QUEUED, BrokenReply, Error, RESPConnection, encode
 from servers import Redis, Server, Tribe
 
 MARK = b"the end of a step"
@@ -30,6 +32,22 @@ def tested_server(loops: int) -> Tribe:
     return Tribe(loops=loops, memory="1GiB", settings=TRIBE_SETTINGS)
 
 
+class DurableServer(ClusterNode):
+    """A single node whose databases 8 to 15 are on disk."""
+
+    def __init__(self, loops: int) -> None:
+        members = {"loops": loops, "cache": {"memory": "1GiB"}, "dataDir": "data", "groups": {"durable": True}}
+        super().__init__(members, settings=TRIBE_SETTINGS)
+        self.loops = loops
+
+    def is_ready(self) -> bool:
+        if not super().is_ready():
+            return False
+        with RESPConnection(self.resp_port) as connection:
+            _, size, info = connection.pipeline([("SELECT", DURABLE_DATABASE), ("DBSIZE",), ("INFO", "persistence")])
+        return size == 0 and b"aof_enabled:1" in info
+
+
 @dataclass
 class Difference:
     call: Call
@@ -49,7 +67,8 @@ class Difference:
 class Side:
     """One of the two servers, with its connections by number."""
 
-    def __init__(self, server: Server, protocol: int):
+    def __init__(self, server: Server, protocol: int, database: int = 0):
+        self.database = database
         self.port = server.resp_port
         self.protocol = protocol
         self.connections: dict[int, RESPConnection] = {}
@@ -69,7 +88,18 @@ class Side:
     def connection(self, number: int) -> RESPConnection:
         if number not in self.connections:
             self.connections[number] = RESPConnection(self.port, protocol=self.protocol)
+            if self.database:
+                self.select(self.connections[number])
         return self.connections[number]
+
+    def select(self, connection: RESPConnection) -> None:
+        reply = connection.call("SELECT", self.database)
+        if reply != OK:
+            raise BrokenReply(f"SELECT {self.database}: {reply}")
+
+    def return_to_database(self) -> None:
+        for connection in self.connections.values():
+            self.select(connection)
 
     def run(self, step: Step) -> list:
         """The replies to a step; up to a mark behind it, since some commands have no reply and others several."""
@@ -110,8 +140,10 @@ def is_mark(reply) -> bool:
 
 class Pair:
     def __init__(self, tribe: Server, redis: Server, protocol: int):
-        self.ours = Side(tribe, protocol)
-        self.theirs = Side(redis, protocol)
+        self.is_durable = isinstance(tribe, DurableServer)
+        database = DURABLE_DATABASE if self.is_durable else 0
+        self.ours = Side(tribe, protocol, database)
+        self.theirs = Side(redis, protocol, database)
         self.leeway = Leeway()
         self.valid = 0
         self.invalid = 0
@@ -141,6 +173,9 @@ class Pair:
             found = self._compare(step, ours, theirs)
             if found:
                 return found
+        if self.is_durable and may_change_database(block):
+            self.ours.return_to_database()
+            self.theirs.return_to_database()
         return []
 
     @staticmethod
@@ -228,7 +263,8 @@ def compare(tribe: Tribe, redis: Redis, protocol: int, seed: int, calls: int, fi
             names: set[str] | None = None) -> Result:
     """So many calls on both; ends early after as many different differences. `names`: of what commands, else all."""
     pair = Pair(tribe, redis, protocol)
-    writer = BlockWriter(seed, names or names_of(tribe), protocol, int(time.time()))
+    make_writer = DurableBlockWriter if pair.is_durable else BlockWriter
+    writer = make_writer(seed, names or names_of(tribe), protocol, int(time.time()))
     result = Result()
     by_signature: dict[tuple[str, str, str], Finding] = {}
     history: list[Block] = []

@@ -12,15 +12,17 @@ def add_arguments(parser: argparse.ArgumentParser):
     parser.add_argument("--calls", type=int, default=100_000, help="commands of each run (100000)")
     parser.add_argument("--seed", type=int, nargs="+", help="to repeat runs: one for all, or one for each (random)")
     parser.add_argument("--findings", type=int, default=20, help="different differences that end a run (20)")
+    parser.add_argument("--durable", action="store_true", help="in durable database 8, with longer pipelines")
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
     rows = []
     findings = []
     seeds = itertools.cycle(arguments.seed or [])
+    make_server = runner.DurableServer if arguments.durable else runner.tested_server
     with runner.reference_server() as redis:
         for loops in (1, 4):
-            with runner.tested_server(loops) as tribe:
+            with make_server(loops) as tribe:
                 for protocol in (2, 3):
                     seed = next(seeds) if arguments.seed else random.randrange(2**32)
                     print(f"RESP{protocol}, {loops} loops: seed {seed}", file=sys.stderr)
