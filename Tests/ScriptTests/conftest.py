@@ -4,3 +4,4 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib"))
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib/harness"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts/lib/soak"))

@@ -1,6 +1,8 @@
 """Harms one file of a stopped node, and says whether Tribe has any means to notice."""
 import random
 import re
+import sqlite3
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,6 +13,8 @@ WAL_HEADER = 32
 WAL_FRAME = 24 + BLOCK
 # Job files hold most of the data, so each of their kinds is drawn this much more often than another.
 JOB_FILE_WEIGHT = 4
+PAGES = "SQLite's pages"
+FILE_HEADER = 100
 
 
 @dataclass(frozen=True)
@@ -51,10 +55,44 @@ def harm_one_file(folder: Path, rng: random.Random, is_alone: bool) -> Harm:
     return Harm(file, way, start, blind_spot(kind, way, content, end, is_alone))
 
 
+def flip_in_used_page(folder: Path, rng: random.Random) -> Harm:
+    """Draws a table or index first, so that the small ones are hit as often as the log."""
+    file = rng.choice(sorted(folder.glob("jobs-*.sqlite")))
+    pages = used_pages(file)
+    table = rng.choice(sorted(pages))
+    content = bytearray(file.read_bytes())
+    start = rng.choice(used_offsets(content, rng.choice(pages[table])))
+    bit = rng.randrange(8)
+
+    content[start] ^= 1 << bit
+    file.write_bytes(content)
+    return Harm(file, f"bit {bit} in {table}", start, PAGES)
+
+
+def used_pages(file: Path) -> dict[str, list[int]]:
+    """The numbers of the pages that have cells, by table or index. `immutable` leaves the -wal file alone."""
+    pages: dict[str, list[int]] = {}
+    with closing(sqlite3.connect(f"{file.as_uri()}?immutable=1", uri=True)) as database:
+        for name, number in database.execute("SELECT name, pageno FROM dbstat WHERE ncell > 0"):
+            pages.setdefault(name, []).append(number)
+    return pages
+
+
+def used_offsets(content: bytearray, page: int) -> list[int]:
+    """A page without the gap between its pointers and its cells (sqlite.org/fileformat.html, section 1.6)."""
+    start = (page - 1) * BLOCK
+    header = start or FILE_HEADER
+    is_leaf = content[header] & 8
+    cell_count = int.from_bytes(content[header + 3:header + 5])
+    pointers_end = header + (8 if is_leaf else 12) + 2 * cell_count
+    cells_start = start + int.from_bytes(content[header + 5:header + 7])
+    return [*range(start, pointers_end), *range(cells_start, start + BLOCK)]
+
+
 def blind_spot(kind: str, way: str, content: bytes, end: int, is_alone: bool) -> str | None:
     is_shortened = way in ("cut", "deletion")
     if kind == "jobs-NN.sqlite" and way != "deletion":
-        return "SQLite's pages"
+        return PAGES
     if is_alone and kind == "jobs-NN.sqlite-wal":
         if is_shortened:
             return "a cut or deleted -wal"
