@@ -175,27 +175,28 @@ return s}return async function readTogether(e){const t=keyInBatch(e);if(t===unde
 const n=currentRequest();const s=c.get(n);const{keys:r,results:a}=s&&s.keys.length<batchKeysMax?s:begin(n);
 const i=r.push(t)-1;try{const o=(await a)[i];return o?.status===200&&!o.contentEncoding?answerOfHit(o):undefined}catch{
 return undefined}}}const storeTime=1e3;const deleteTime=2e3;const invalidateTime=5e3;const repairTime=15e3;
-const repairPauseMin=250;const repairPauseMax=2e3;const repairsMax=1e3;const repairRequestsMax=8;
+const repairPauseMin=250;const repairPauseMax=2e3;const setTimeMax=6e4;const repairsMax=1e3;const repairRequestsMax=8;
 function cacheChangesOver({askForVerdict:s,hasNodes:i,inBackground:o,onReset:e,standIn:c,warn:u}){const l=new Map;
-const d=new Map;const n=makePlaces(repairRequestsMax,repairTime);let f=0;e(()=>{l.clear();d.forEach(end)});
-const r=e=>d.get(e.path)===e;const a=(e,t)=>s("DELETE",e,{patience:e.includes("?")?invalidateTime:deleteTime,
-insist:true,signal:t});async function change(e,t,n){const s=++f;const r=l.get(e)??{count:0,sets:0,succeeded:0};l.set(e,r
-);r.count++;if(t){r.sets++;d.get(e)?.request?.abort()}try{const a=await n();const i=l.get(e)!==r;if(
-!a&&!i&&s>r.succeeded)maybeRepair(e,s);if(!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);
-const o=d.get(e);if(o&&o.failed<s)end(o);return true}finally{r.count--;if(t)r.sets--;if(!r.count&&l.get(e)===r)l.delete(
-e)}}function maybeRepair(e,t){if(c()||!i())return;const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,
-until:n+repairTime};const r=d.get(e);if(r){s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}const[
-a]=d.values();if(a&&a.until<=n)giveUp(a);if(d.size>=repairsMax){return u(
+const d=new Map;const r=makePlaces(repairRequestsMax,repairTime);let f=0;e(()=>{l.clear();d.forEach(end)});
+const a=e=>d.get(e.path)===e;const h=e=>[...l.get(e)?.sets.values()??[]].some(e=>clock()<e+setTimeMax);const p=(e,t)=>s(
+"DELETE",e,{patience:e.includes("?")?invalidateTime:deleteTime,insist:true,signal:t});async function change(e,t,n){
+const s=++f;const r=l.get(e)??{count:0,sets:new Map,succeeded:0};l.set(e,r);r.count++;if(t){r.sets.set(s,clock());d.get(
+e)?.endRequest?.()}try{const a=await n();const i=l.get(e)!==r;if(!a&&!i&&s>r.succeeded)maybeRepair(e,s);if(
+!a||a.status>=300)return false;r.succeeded=Math.max(r.succeeded,s);const o=d.get(e);if(o&&o.failed<s)end(o);return true
+}finally{r.count--;r.sets.delete(s);if(!r.count&&l.get(e)===r)l.delete(e)}}function maybeRepair(e,t){if(c()||!i())return
+const n=clock();const s={path:e,failed:t,dueAt:n+repairPauseMin,until:n+repairTime};const r=d.get(e);if(r){
+s.failed=Math.max(t,r.failed);s.dueAt=Math.min(s.dueAt,r.dueAt);end(r)}const[a]=d.values();if(a&&a.until<=n)giveUp(a);
+if(d.size>=repairsMax){return u(
 `${repairsMax} cache deletions are pending, so further ones are dropped; old values may stay`)}d.set(e,s);o(run(s))}
-async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;r(t);e=Math.min(e*2,
-repairPauseMax)){await waitUntilDue(t);if(r(t))await tryOnce(t);t.dueAt=clock()+e}}finally{clearTimeout(e);end(t)}}
-function waitUntilDue(n){return new Promise(e=>{const t=after(n.dueAt-clock(),e);n.endPause=()=>{clearTimeout(t);e()}})}
-async function tryOnce(e){const t=await Promise.resolve(n.take(e)).catch(()=>undefined);if(!t)return;try{if(clock(
-)>=e.until)giveUp(e);if(!r(e)||l.get(e.path)?.sets)return;e.request=new AbortController;if(await a(e.path,
-e.request.signal))end(e)}finally{t()}}function giveUp(e){if(!r(e))return;u(
+async function run(t){const e=after(repairTime,()=>giveUp(t));try{for(let e=repairPauseMin*2;a(t);e=Math.min(e*2,
+repairPauseMax)){await waitUntilDue(t);if(a(t))await tryOnce(t);t.dueAt=clock()+e}}finally{clearTimeout(e);end(t)}}
+function waitUntilDue(t){const e=new Promise(e=>{t.endPause=e});return within(t.dueAt-clock(),e,()=>undefined)}
+async function tryOnce(t){const e=await Promise.resolve(r.take(t)).catch(()=>undefined);if(!e)return;try{if(clock(
+)>=t.until)giveUp(t);if(!a(t)||h(t.path))return;const n=new AbortController;void new Promise(e=>{t.endRequest=e}).then((
+)=>n.abort());if(await p(t.path,n.signal))end(t)}finally{e()}}function giveUp(e){if(!a(e))return;u(
 `gave up on DELETE ${e.path} after ${repairTime/1e3} s; old values may stay in the cache`,"repair");end(e)}function end(
-e){if(!r(e))return;d.delete(e.path);e.request?.abort();e.endPause?.();n.dismiss(e,"the repair has ended")}return{put:(e,
-t,n)=>change(e,true,()=>s("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>a(e))}}
+e){if(!a(e))return;d.delete(e.path);e.endRequest?.();e.endPause?.();r.dismiss(e,"the repair has ended")}return{put:(e,t,
+n)=>change(e,true,()=>s("PUT",`${e}?${t}`,{body:n,patience:storeTime})),remove:e=>change(e,false,()=>p(e))}}
 const leaseField="X-Tribe-Refresh";const loadTime=2e4;const memoryMax=8e6;const memoryTime=6e4;const batchValueMax=16e3;
 let loadCount=0;function cacheOver(e,a){const{tryToAsk:u,inBackground:l,handOverOrFinish:o,hasNodes:i,warn:c,
 checkOptions:d}=e;const t=readsOver(e);const f=cacheChangesOver(e);const r=new Map;let h=0;const p=new Map;let m=0;

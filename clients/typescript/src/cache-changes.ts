@@ -1,13 +1,14 @@
 import type { Connection } from './connection.js'
 import { makePlaces } from './places.js'
 import type { Answer } from './platform.js'
-import { after, clock } from './time.js'
+import { after, clock, within } from './time.js'
 
 // ---- Changing the cache, and making up for changes that failed ----
 //
 // A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
 // background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
-// Each repair has its own timers, because platforms drop those of a response that has ended.
+// Each repair has its own timers, because platforms drop those of a response that has ended. Other calls stop
+// it only by resolving a promise, because Cloudflare Workers throw if one request uses another's AbortController.
 
 /** Milliseconds that a node has to store a value, to delete a key, and to delete by tag or prefix. */
 export const storeTime = 1000
@@ -18,14 +19,16 @@ const repairTime = 15_000
 /** The pause before each request of a repair doubles between these two. */
 const repairPauseMin = 250
 const repairPauseMax = 2000
+/** A `set` that has not ended after this time was dropped by the platform. */
+const setTimeMax = 60_000
 const repairsMax = 1000
 const repairRequestsMax = 8
 
 /** The application's calls that are under way for one path. Calls are numbered in the order in which they begin. */
 interface RunningChanges {
   count: number
-  /** `sets <= count` */
-  sets: number
+  /** When each `set` among them began, by its number. */
+  sets: Map<number, number>
   /** The highest number that has succeeded. Earlier calls need no repair. */
   succeeded: number
 }
@@ -36,7 +39,7 @@ interface Repair {
   failed: number
   dueAt: number
   until: number
-  request?: AbortController
+  endRequest?(): void
   endPause?(): void
 }
 
@@ -53,19 +56,22 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
 
   const isPending = (repair: Repair): boolean => repairs.get(repair.path) === repair
 
+  const isBeingSet = (path: string): boolean =>
+    [...running.get(path)?.sets.values() ?? []].some(began => clock() < began + setTimeMax)
+
   const sendDelete = (path: string, signal?: AbortSignal) =>
     askForVerdict('DELETE', path, { patience: path.includes('?') ? invalidateTime : deleteTime, insist: true, signal })
 
   /** True if a node has made the change. */
   async function change(path: string, isSet: boolean, send: () => Promise<Answer | undefined>): Promise<boolean> {
     const number = ++callCount
-    const calls = running.get(path) ?? { count: 0, sets: 0, succeeded: 0 }
+    const calls = running.get(path) ?? { count: 0, sets: new Map(), succeeded: 0 }
     running.set(path, calls)
     calls.count++
     if (isSet) {
-      calls.sets++
+      calls.sets.set(number, clock())
       // Otherwise that request could move on to the next node, and arrive after the new value.
-      repairs.get(path)?.request?.abort()
+      repairs.get(path)?.endRequest?.()
     }
 
     try {
@@ -80,7 +86,7 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
       return true
     } finally {
       calls.count--
-      if (isSet) calls.sets--
+      calls.sets.delete(number)
       if (!calls.count && running.get(path) === calls) running.delete(path)
     }
   }
@@ -123,13 +129,8 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
   }
 
   function waitUntilDue(repair: Repair): Promise<void> {
-    return new Promise(resolve => {
-      const timer = after(repair.dueAt - clock(), resolve)
-      repair.endPause = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-    })
+    const ended = new Promise<void>(resolve => { repair.endPause = resolve })
+    return within(repair.dueAt - clock(), ended, () => undefined)
   }
 
   async function tryOnce(repair: Repair): Promise<void> {
@@ -139,9 +140,10 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
     try {
       // In a process that was frozen, the pause ends before the deadline's timer fires.
       if (clock() >= repair.until) giveUp(repair)
-      if (!isPending(repair) || running.get(repair.path)?.sets) return
-      repair.request = new AbortController()
-      if (await sendDelete(repair.path, repair.request.signal)) end(repair)
+      if (!isPending(repair) || isBeingSet(repair.path)) return
+      const request = new AbortController()
+      void new Promise<void>(resolve => { repair.endRequest = resolve }).then(() => request.abort())
+      if (await sendDelete(repair.path, request.signal)) end(repair)
     } finally {
       leave()
     }
@@ -156,7 +158,7 @@ export function cacheChangesOver({ askForVerdict, hasNodes, inBackground, onRese
   function end(repair: Repair): void {
     if (!isPending(repair)) return
     repairs.delete(repair.path)
-    repair.request?.abort()
+    repair.endRequest?.()
     repair.endPause?.()
     places.dismiss(repair, 'the repair has ended')
   }

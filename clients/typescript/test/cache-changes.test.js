@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { test } from 'node:test'
 import { del, useTestTribe } from '../dist/tribe.js'
 import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
@@ -127,6 +128,45 @@ for (const [order, later] of [[['del', 'set'], []], [['set', 'del'], ['DELETE']]
     assert.deepEqual(scene.sent(), later)
   })
 }
+
+test('a set that the platform has dropped does not hold back later repairs of its key', async test => {
+  const scene = failingScene(test)
+  scene.answer = gate()
+  void scene.tribe.set('key', 1)
+  scene.timers.clear()
+  await scene.pass(60_000)
+
+  scene.answer = unavailable
+  await scene.tribe.set('key', 2)
+  scene.answer = {}
+  await scene.pass(20_000)
+  assert.deepEqual(scene.sent(), ['PUT', 'PUT', 'DELETE'])
+})
+
+test('a set stops a repair even where only the maker of an AbortController may use it', async test => {
+  const visitor = new AsyncLocalStorage()
+  const Original = AbortController
+  let aborts = 0
+  test.after(() => { globalThis.AbortController = Original })
+  globalThis.AbortController = class extends Original {
+    maker = visitor.getStore()
+
+    abort(reason) {
+      assert.equal(visitor.getStore(), this.maker)
+      aborts++
+      super.abort(reason)
+    }
+  }
+
+  const scene = failingScene(test)
+  await visitor.run('ada', () => scene.tribe.del('key'))
+  scene.answer = gate()
+  await scene.pass(300)
+  scene.answer = {}
+  assert.equal(await visitor.run('bob', () => scene.tribe.set('key', 1)), true)
+  await scene.pass(0)
+  assert.deepEqual([scene.sent(), aborts > 0, scene.timers.size], [['DELETE', 'DELETE', 'PUT'], true, 0])
+})
 
 test('a repair leaves the memory of the process alone', async test => {
   const scene = failingScene(test)
