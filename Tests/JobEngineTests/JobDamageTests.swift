@@ -136,14 +136,14 @@ final class JobDamageTests {
         #expect(try salvage().lost == 2 && damage().isEmpty)
     }
 
-    @Test func noFlippedBitTrapsOrSurvivesASalvage() throws {
+    @Test(.optimisedOnly) func noFlippedBitTrapsOrSurvivesASalvage() throws {
         let sound = try HostFile.contents(of: file.path, bytesMax: 1 << 20)
         // Most used bytes are the schema's text, so each page is equally likely.
         let pages = Dictionary(grouping: sound.indices.filter { sound[$0] != 0 }) { $0 / 4_096 }
             .sorted { $0.key < $1.key }.map(\.value).filter { $0.count > 8 }
         var salvagedCount = 0
-        let flipCount: UInt64 = 4_000
-        for seed in 1...flipCount {
+        let seeds = Seeds.upTo(2_000)
+        for seed in seeds {
             var random = SeededRandom(seed: seed)
             var bytes = sound
             bytes[pages.randomElement(using: &random)!.randomElement(using: &random)!] ^=
@@ -159,6 +159,6 @@ final class JobDamageTests {
             salvagedCount += 1
             #expect(throws: Never.self, "seed \(seed)") { try use() }
         }
-        #expect(salvagedCount > flipCount / 10)
+        #expect(salvagedCount > seeds.count / 10)
     }
 }

@@ -35,7 +35,8 @@ struct ApplicationFamilies {
                 "Failed requests or reported errors in the last minute, whichever are more.",
                 Double(figures.errorsPerMinute)),
             gauge(
-                "tribe_app_error_ratio", "Share of requests that failed in the last minute, 0 to 1.", figures.errorRate),
+                "tribe_app_error_ratio", "Share of requests that failed in the last minute, 0 to 1.",
+                figures.errorRate),
             gauge(
                 MetricName.appResponseAverageSeconds, "Average response time of the last minute.",
                 figures.requests.average / 1e6),

@@ -167,9 +167,8 @@ final class DurableTables {
         guard isInOrder else { throw Self.damaged(group) }
         for check in checks where !check.fits(try row(of: check.group)) {
             // A salvage by 0.5.0 may have left a row of no database. Only the counts tell whether a log lacks it.
-            guard rows[check.group] == nil, try strayIDs.contains(check.id) || damagedGroups().isEmpty else {
-                throw Self.damaged(group)
-            }
+            if strayIDs.contains(check.id) { continue }
+            guard rows[check.group] == nil, try damagedGroups().isEmpty else { throw Self.damaged(group) }
             strayIDs.insert(check.id)
         }
         return chunks

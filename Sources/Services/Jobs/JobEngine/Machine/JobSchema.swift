@@ -205,7 +205,7 @@ enum JobSchema {
 
 extension JobSchema {
     /// The definitions of each version's tables and indexes. Empty if there was no memory to work them out.
-    private static let expectedDefinitions: [[String: [UInt8]]] = {
+    private static let expectedDefinitions: [[String: Int]] = {
         guard let database = try? Database(nil) else { return [] }
         let all = try? migrations.map { step in
             try database.execute(step)
@@ -233,11 +233,15 @@ extension JobSchema {
         return max(try version(of: database).tables, introductions.max() ?? 0)
     }
 
-    /// The bytes of each definition are sorted and lack white space, since SQLite rewrites the text of an altered
-    /// table.
-    private static func definitions(in database: Database) throws(DatabaseFault) -> [String: [UInt8]] {
+    /// A sum of each definition's bytes, which any flipped bit changes. It ignores order and white space, since SQLite
+    /// rewrites the text of an altered table.
+    private static func definitions(in database: Database) throws(DatabaseFault) -> [String: Int] {
         let rows = try database.prepare("SELECT name, sql FROM sqlite_schema").all { row in
-            (row.text(0), row.blob(1).filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\n") }.sorted())
+            var sum = 0
+            for byte in row.blob(1) where byte != UInt8(ascii: " ") && byte != UInt8(ascii: "\n") {
+                sum += Int(byte) * Int(byte)
+            }
+            return (row.text(0), sum)
         }
         return Dictionary(rows) { $1 }
     }

@@ -108,6 +108,7 @@ extension KeyTable {
 
     /// Whether every limit can be decoded, and `keyed` has the queue and state of each job with a limit.
     static func isSound(in database: Database) throws(DatabaseFault) -> Bool {
+        guard try JobSchema.isRaised(database) else { return true }
         let unreadable = try database.ids(of: "SELECT queue, bounds FROM limits") { row in
             let bounds = row.blob(1)
             var reader = WireReader(bounds.span)
@@ -118,7 +119,7 @@ extension KeyTable {
             SELECT 1 FROM jobs LEFT JOIN keyed USING (id, queue, state)
             WHERE extras & \(JobRow.Extras.limit.rawValue) AND keyed.key IS NULL
             """)
-        return try unreadable.isEmpty && unlisted.first { _ in true } == nil
+        return try unlisted.first { _ in true } == nil && unreadable.isEmpty
     }
 
     /// Call it after changing `limits` with a statement from outside this class.

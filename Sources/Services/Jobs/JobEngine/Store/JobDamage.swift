@@ -26,7 +26,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
             throw DatabaseFault(.corrupt, "a row of the table \(table) can't be read")
         }
         guard try QueueTable.countsAgree(in: database),
-            try !JobSchema.isRaised(database) || KeyTable.isSound(in: database)
+            try KeyTable.isSound(in: database)
         else {
             throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
