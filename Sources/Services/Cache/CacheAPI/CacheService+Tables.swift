@@ -4,7 +4,7 @@ import Reactor
 package import Settings
 import Web
 
-// Its rows of the tables of the node.
+// The routes and settings that the cache adds to the node.
 extension CacheService {
     package static let routes: [APIRoute] = keyedRoutes.map(\.route) + otherRoutes
 

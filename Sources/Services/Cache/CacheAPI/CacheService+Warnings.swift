@@ -4,7 +4,7 @@ import Reactor
 import Settings
 import Web
 
-// Data that is missing or at risk, although the node serves.
+// Warnings about data that is missing or at risk while the node keeps serving.
 extension CacheService {
     /// Seconds after a start for which an incomplete snapshot is reported.
     private static let lossNoticeTime = 3_600

@@ -6,17 +6,17 @@ import Replication
 package import Settings
 import Synchronization
 
-/// The cache as a service of its node: what it holds on every loop, and its copy on disk.
+/// The node's cache service. It owns the shards of all loops and the snapshot on disk.
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
     package nonisolated let groups = DurableReports()
     let kept: SnapshotKeeper.Kept
     let begin: ServiceStart
-    /// Nil: the node has no data directory.
+    /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
-    /// Nil: the node has no peer port.
+    /// Nil if the node has no peer port.
     private(set) var groupSwitch: DurableSwitchKeeper?
-    /// The registry's note of the last restore into this cluster. Nil: there was none.
+    /// The registry version of the last restore into this cluster, or nil if there was none.
     private(set) var lastRestore: RegistryVersion?
 
     /// Set once. Outside the isolation, so that forwarded requests don't enter the actor.
@@ -72,7 +72,7 @@ package actor CacheService: NodeService {
         }
     }
 
-    /// A value from CONFIG SET stays, unless the same setting has changed now.
+    /// Applies reloaded settings. A value from CONFIG SET stays, unless the reload changes the same setting.
     package func adopt(_ settings: NodeSettings) {
         if settings.memory != self.settings.memory { directory.account.budget = settings.memory }
         if settings.valueMax != self.settings.valueMax { directory.account.valueMax = settings.valueMax }
@@ -104,7 +104,7 @@ package actor CacheService: NodeService {
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {
-            // A node of 0.5.0 names no tags.
+            // A node running 0.5.0 sends no tags.
             let asked = (try? TagQuestion(decoding: payload.span)) ?? TagQuestion(time: 0, tags: [])
             loop.run { [node = cluster.node] in
                 completion(ClockAnswer.encode(await node.readClocks(voiding: asked.tags, until: asked.time)))
@@ -112,7 +112,8 @@ package actor CacheService: NodeService {
         }
     }
 
-    /// An empty answer: the time is too far ahead to be taken (Cache rule 15).
+    /// Applies a peer's tag invalidation. The answer is empty if the question is malformed or its time is too far ahead
+    /// (Cache rule 15: clocks that run ahead are refused).
     private func invalidate(_ payload: [UInt8], completion: @escaping @Sendable ([UInt8]) -> Void) {
         guard let question = try? TagQuestion(decoding: payload.span),
             question.time >> 16 <= loop.now + HybridClock.aheadMax
@@ -166,7 +167,7 @@ extension CacheTable.Policy {
 
 extension NodeSettings {
     /// A hash of the node id that distinguishes this node's clock stamps from those of others. If two nodes have the
-    /// same hash, the values break the tie (Cache rule 13).
+    /// same hash, the values break the tie (Cache rule 13: every copy keeps the newest version).
     fileprivate var clockNode: UInt16 {
         guard let own = ownNode else { return 0 }
         let name = own.id.text

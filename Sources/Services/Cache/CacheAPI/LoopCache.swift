@@ -4,7 +4,8 @@ package import Host
 package import Reactor
 import Web
 
-/// The cache on one loop: its shard, its replicas, and the way of an HTTP request about one key. Used on its loop.
+/// One loop's part of the cache: its shard, its replicas and the routing of single-key HTTP requests. Used on that
+/// loop.
 package final class LoopCache: LoopPart {
     let api: APIService
     let node: NodeContext

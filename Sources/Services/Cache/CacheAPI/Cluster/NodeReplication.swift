@@ -8,17 +8,17 @@ import Synchronization
 /// Connects a node's cache to the cluster. Each loop has the replicas of its partitions and a request coordinator. The
 /// first loop also relays between all loops and the links.
 final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
-    // Used on the first loop only, but for `connect`; other threads at most carry the reference back to it.
+    // Used on the first loop only, except for `connect`; other threads at most carry the reference back to it.
 
     private let node: NodeContext
     private let own: CopyID
     private let hub: ReplicationHub
     private let port: ForwardPort
     private let kept: SnapshotKeeper.Kept
-    /// In the order of the loops. Complete before `start`.
+    /// One host per loop, in loop order. All are added before `start`.
     private var hosts: [ReplicaHost] = []
 
-    /// On the first loop. `cluster`: on the other side.
+    /// Call on the first loop. Messages to peers go through `cluster`.
     init(_ node: NodeContext, _ cluster: NodeCluster, _ kept: SnapshotKeeper.Kept) {
         self.kept = kept
         self.node = node
@@ -29,7 +29,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         port = ForwardPort(group: node.group) { [unowned cluster] in cluster.send($0) }
     }
 
-    /// The replicas of a loop, and the coordinator of requests for them. On each loop in turn, before any serves.
+    /// Creates a loop's replica host and request coordinator. Call on each loop in turn, before any of them serves.
     func connect(_ loop: EventLoop) -> (ReplicaHost, Coordinator) {
         let shard = node.cache.shards[loop.index].lendKeyspace()
         var settings = ReplicationSettings()
@@ -41,10 +41,10 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
     }
 
-    /// On the first loop, once every loop is connected.
+    /// Call on the first loop, once every loop is connected.
     func start() { hub.start(hosts) }
 
-    /// Once, when the whole cluster has switched to durable groups.
+    /// Starts serving the durable databases. Call once, when the whole cluster has switched to them.
     func serveGroups() {
         guard let log = node.services.all.lazy.compactMap({ $0 as? any DurableLog }).first else { return }
         let cache = CacheService.of(node)
@@ -67,7 +67,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     /// The nodes that hold each partition. Nil if not known yet.
     var partitions: PartitionStates? { hub.partitions }
 
-    /// Rises whenever `partitions` may say something else.
+    /// Increases whenever `partitions` may have changed.
     var revision: UInt64 { hub.revision }
 
     // MARK: From the cluster
@@ -84,12 +84,12 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func lost(_ node: NodeID) { port.lost(node) }
 
-    /// This node is to own nothing, or no longer so.
+    /// Starts or stops draining. A draining node owns no partitions.
     func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }
 
     func beginStopping() { hub.beginStopping() }
 
-    /// Somebody else can take what this node has.
+    /// Whether another node can take over this node's partitions.
     var hasHeirs: Bool { hub.hasHeirs }
 
     func close() { hub.close() }

@@ -1,6 +1,6 @@
 import Cluster
 
-/// Invalidates tags on all nodes, in two rounds (Cache rule 24):
+/// Invalidates tags on all nodes. Every loop must learn of an invalidation, which takes two rounds (Cache rule 24):
 ///
 /// 1. Each loop of each member voids the tags at a fresh stamp of its own, and reports that stamp. If it only read its
 ///    clock, a change between the rounds could lift an old value's version above the final stamp.
@@ -10,11 +10,13 @@ import Cluster
 /// stamps may be older than writes that they must void.
 struct TagInvalidations {
     enum Directive: Equatable {
-        /// To be answered with `clocksRead`.
+        /// Run the first round, then call `clocksRead`.
         case readClocks(voiding: [UInt64])
-        /// To be answered with `told`. `silent`: who has not answered yet. They are told too, and not waited for.
+        /// Run the second round, then call `told`. The `silent` members gave no usable answer in the first round. Tell
+        /// them too, but don't wait for them.
         case tell([UInt64], at: UInt64, silent: [NodeID])
-        /// `pending`: members that may still have entries with these tags, until they are heard again.
+        /// These invalidations are done. The `pending` members may keep the tagged entries until they are reachable
+        /// again.
         case finish([UInt64], pending: [NodeID])
     }
 
@@ -29,20 +31,22 @@ struct TagInvalidations {
 
     /// The most invalidations that may wait for a round.
     static let waitingMax = 65_536
-    /// Tags in one round: they fit a frame.
+    /// The most tags in one round, so that they fit in a frame.
     static let tagsMax = 4_096
 
-    /// Nil: as many wait as may.
+    /// Queues an invalidation, and starts a round if none is running. Returns nil if the queue is full.
     mutating func begin(_ number: UInt64, tag: UInt64) -> [Directive]? {
         guard waiting.count < Self.waitingMax else { return nil }
         waiting.append(Item(number: number, tag: tag))
         return underWay.isEmpty ? next() : []
     }
 
+    /// Ends the first round.
+    ///
     /// - Parameters:
     ///   - own: the highest hybrid time of this node.
-    ///   - members: those of the others; nil: no answer.
-    ///   - now: milliseconds since 1970. Clocks too far ahead of it do not count (rule 15).
+    ///   - members: the highest hybrid time of each other member, or nil if it did not answer.
+    ///   - now: milliseconds since 1970. Cache rule 15 refuses clocks that are too far ahead of it.
     mutating func clocksRead(own: UInt64, members: [NodeID: UInt64?], now: UInt64) -> [Directive] {
         var highest = own
         for (id, time) in members {
@@ -55,7 +59,7 @@ struct TagInvalidations {
         return [.tell(tags, at: highest + 1, silent: silent.sorted())]
     }
 
-    /// `missed`: who has not confirmed.
+    /// Ends the second round. `missed` lists the members that did not confirm it.
     mutating func told(missed: [NodeID]) -> [Directive] {
         let finished = Directive.finish(underWay.map(\.number), pending: silent.union(missed).sorted())
         underWay = []

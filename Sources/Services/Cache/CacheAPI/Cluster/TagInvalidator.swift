@@ -4,7 +4,7 @@ import Host
 import Reactor
 import Replication
 
-/// Performs what `TagInvalidations` directs. On the first loop, where the links are.
+/// Performs the directives of `TagInvalidations`. Runs on the first loop, which owns the links.
 final class TagInvalidator: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -23,7 +23,7 @@ final class TagInvalidator: @unchecked Sendable {
 
     private var loop: EventLoop { node.group.loops[0] }
 
-    /// `others`: members that may hold entries.
+    /// `others` returns the other members that may hold entries.
     init(_ node: NodeContext, others: @escaping () -> [NodeID], ask: @escaping Asker) {
         self.node = node
         self.others = others
@@ -31,7 +31,7 @@ final class TagInvalidator: @unchecked Sendable {
     }
 
     /// Voids all entries with this tag that were written before this call, and calls `completion` with the members that
-    /// could not be told. False: too many wait already.
+    /// could not be told. Returns false if too many invalidations are already waiting.
     func invalidate(_ tag: UInt64, completion: @escaping @Sendable (_ pending: [NodeID]) -> Void) -> Bool {
         loop.assertInLoop()
         latest += 1
@@ -63,7 +63,7 @@ final class TagInvalidator: @unchecked Sendable {
         }
     }
 
-    /// This node first: who comes to be linked from now on finds it here.
+    /// Runs the second round. This node goes first, so that a peer that connects meanwhile can read the stamps from it.
     private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
         loop.run { [self] in
             await node.invalidate(question)
@@ -76,7 +76,7 @@ final class TagInvalidator: @unchecked Sendable {
         }
     }
 
-    /// Calls `completion` with what each of these members has answered in time.
+    /// Asks all `members`, and calls `completion` with their answers. A late or unreadable answer is nil.
     private func ask<Answer: Sendable>(
         _ members: [NodeID], _ payload: [UInt8], read: @escaping ([UInt8]) -> Answer?,
         completion: @escaping @Sendable ([NodeID: Answer?]) -> Void
@@ -102,7 +102,7 @@ extension NodeContext {
             ?? 0
     }
 
-    /// Returns when it is in force on every loop.
+    /// Applies the invalidation, and returns once it is in force on every loop.
     func invalidate(_ question: TagQuestion) async {
         _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].learn(excerpt) }
     }
@@ -125,7 +125,7 @@ struct TagQuestion: Equatable {
 
     static let done: UInt8 = 1
 
-    /// Nil: it is not.
+    /// Returns true if the answer is a confirmation. Otherwise returns nil, which counts as no answer.
     static func isDone(_ answer: [UInt8]) -> Bool? { answer.first == done ? true : nil }
 
     func payload(as kind: PeerQuestion) -> [UInt8] {

@@ -5,7 +5,7 @@ import Reactor
 import Replication
 import Web
 
-/// Operations of a batch on keys of one partition. The outcome is the result of each, as JSON.
+/// The operations of a batch that belong to one partition. The outcome holds each operation's result as JSON.
 struct BatchWork: CoordinatedWork {
     private let operations: [BatchOperation]
     private let requestID: String
@@ -39,7 +39,7 @@ struct BatchWork: CoordinatedWork {
         return writer.bytes
     }
 
-    /// The results of so many operations.
+    /// Splits an outcome into the results of its `count` operations.
     static func results(_ outcome: [UInt8], count: Int) throws(WireFault) -> [[UInt8]] {
         var reader = WireReader(outcome.span)
         var results: [[UInt8]] = []
@@ -69,7 +69,7 @@ extension BatchWork {
     }
 }
 
-// MARK: - Operations as they are written
+// MARK: - Wire format of operations
 
 extension BatchOperation {
     private enum Tag: UInt8 {

@@ -6,10 +6,10 @@ package import Replication
 /// A value that describes work for the primary of a partition. Requests about a single key, where speed counts most,
 /// implement `Work` themselves.
 package protocol CoordinatedWork: Sendable {
-    /// It may change entries, so that its answer waits for copies and has to be remembered.
+    /// Whether the work may change entries. If so, its answer waits for the copies and is remembered for retries.
     var isChange: Bool { get }
 
-    /// The hash of its only key, if its client does not wait for each answer: see `Forwarder`.
+    /// The hash of the work's only key, if the client pipelines its requests. See `Forwarder`.
     var orderedKey: UInt64? { get }
 
     /// See `WorkTraits.init`.
@@ -18,12 +18,12 @@ package protocol CoordinatedWork: Sendable {
     /// See `Work.isHeavy`.
     var isHeavy: Bool { get }
 
-    /// Bytes that it holds on to, about.
+    /// Roughly how many bytes the work holds in memory.
     var byteCount: Int { get }
 
     var forwarded: ForwardedWork { get }
 
-    /// Whether all its keys are so.
+    /// Whether every key of the work satisfies `isMet`.
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool
 
     /// See `Work.needsContents`.
@@ -32,7 +32,7 @@ package protocol CoordinatedWork: Sendable {
     /// Runs on the loop of its partition, and returns the outcome.
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
 
-    /// Runs on that loop and reports to the coordinator's forwarder.
+    /// Runs on the partition's loop, and reports the outcome to the coordinator's forwarder.
     func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator)
 }
 

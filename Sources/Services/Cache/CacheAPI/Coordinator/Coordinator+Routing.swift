@@ -3,7 +3,7 @@ package import Cluster
 import Host
 import Replication
 
-// The way of a request depends on the number of nodes and on the kind of its database. Only this file combines the two.
+// A request's route depends on the number of nodes and the kind of database. Only this file combines the two.
 extension Coordinator {
     /// Whether other nodes hold a part of the keys.
     package var hasOthers: Bool { !replicas.isAlone }

@@ -4,7 +4,7 @@ package import Host
 package import Reactor
 package import Replication
 
-/// The host of one loop's `Forwarder`: its clock, its shard, and its way to the links.
+/// Hosts one loop's `Forwarder`, and gives it the clock, the shard and access to the links.
 ///
 /// Fronts bring a request to the loop of its partition. They run it themselves if `mayRun` allows that, and
 /// otherwise submit it to the forwarder as `Work`.
@@ -61,7 +61,8 @@ package final class Coordinator: @unchecked Sendable {
         mayRunAtOnce(partition) ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
-    /// Calls `completion` on this loop, now or later, once. `time`: milliseconds that the client waits.
+    /// Submits `work`, and calls `completion` once on this loop, now or later. `time` is the client's timeout in
+    /// milliseconds.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
@@ -118,7 +119,7 @@ extension Coordinator: ForwarderHost {
         case .walk: work = try WalkWork(&reader, of: head.partition)
         }
         try reader.finish()
-        // The shard of this loop has no place for keys of others, and only this partition is known to be this node's.
+        // Reject keys of other partitions, which may belong to another loop or node.
         guard work.allKeys(satisfy: { shard.partition(of: $0) == head.partition }) else { throw .invalid }
         return PlainWork(work, in: head.partition, on: self)
     }

@@ -29,7 +29,7 @@ final class ExchangeWork: Work, AnswerReceiver {
     func needsContents(hasBase: Bool) -> Bool { request.action == .increment }
 
     func run(as number: ForwardNumber) {
-        // Nobody has asked for the effect alone: a client that is gone may have asked another node by now.
+        // Skip the request if its client has left, because the client may have retried it at another node.
         guard exchange.isAnswerable else { return coordinator.forwarder.ran(number, []) }
         self.number = number
         if request.action.isChange { exchange.capture(for: self) }
@@ -63,7 +63,7 @@ final class ExchangeWork: Work, AnswerReceiver {
             if exchange.isAnswerable { exchange.respond(Problem(ending)) }
             return
         }
-        // The exchange is on its way home with its answer, and is no longer this loop's, or will be answered.
+        // With an empty outcome the handler answers the client itself, and the exchange may have left this loop.
         guard !outcome.bytes.isEmpty else { return }
         guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
         let answer = CapturedAnswer(outcome.bytes)
@@ -102,7 +102,7 @@ final class ExchangeWork: Work, AnswerReceiver {
         }
     }
 
-    /// The client left while it waited for this lease at another node, so the lease goes to the next one.
+    /// Gives up a lease that another node granted after the client had left, so that the next waiter gets it.
     private func giveBackLease(_ token: [UInt8]) {
         var head = Array("DELETE ".utf8)
         let asked = exchange.head
@@ -236,7 +236,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     func finish(_ ending: Forwarder.Ending) {}
 }
 
-/// How much longer a request waits that goes from node to node: its clocks differ, so the time travels that is left.
+/// Carries a long poll's timeout between nodes. Their clocks differ, so it sends the time left instead of a deadline.
 enum LongPoll {
     static let unsaid = UInt32.max
 
@@ -252,20 +252,20 @@ enum LongPoll {
     }
 }
 
-/// The head of a request as it goes to another node: of its fields those that the handlers of keys read. Who asks was
-/// looked at already, and no credentials leave the node.
+/// The head of a forwarded request, with only the headers that the key handlers read. Access is already checked, so no
+/// credentials leave the node.
 enum ForwardedHead {
     private static let fields: [(name: HTTPFieldName, start: String)] = [
         HTTPFieldName.contentType, .contentEncoding, .ifMatch, .ifNoneMatch, .xTribeRefresh,
     ].map { ($0, "\r\n\($0.spelling): ") }
 
-    /// HEAD is asked as GET: whoever has the client leaves out the body.
+    /// HEAD is forwarded as GET. The client's node leaves out the body.
     static func write(of exchange: HTTPExchange, on loop: EventLoop, to writer: inout WireWriter) {
         let head = exchange.head
         let output = loop.takeOutput()
         defer { loop.giveBack(output) }
         output.append(method(head.method))
-        // Never an absolute target: it names the host that the client has asked.
+        // Send only the path, because an absolute target would name the host that the client called.
         output.append(head.path)
         if !head.query.isEmpty {
             output.append("?")

@@ -3,14 +3,14 @@ import Reactor
 import Replication
 
 /// Connects the forwarders of all loops with the links, which are on the first loop. It hands each incoming message to
-/// its loop, and sends answers again that found no room.
+/// its loop, and resends answers that did not fit in a link's queue.
 final class ForwardPort: @unchecked Sendable {
-    // Used on the first loop only, but for `send` and `isCongested`.
+    // Used on the first loop only, except for `send` and `isCongested`.
 
     private let group: LoopGroup
     private let write: ([PeerMessage]) -> Void
     private var late = LateAnswers()
-    /// `late.crowded`, for all loops.
+    /// A copy of `late.crowded` that any loop can read.
     private let crowded = Locked<Set<NodeID>>([])
     private var timer: LoopTimer?
 
@@ -22,7 +22,7 @@ final class ForwardPort: @unchecked Sendable {
 
     private var first: EventLoop { group.loops[0] }
 
-    /// The peer reads its answers more slowly than it asks. On any loop.
+    /// Whether the peer sends requests faster than it reads the answers. Safe to call on any loop.
     func isCongested(_ peer: NodeID) -> Bool { crowded.withLock { $0.contains(peer) } }
 
     private func tellCrowded() {
@@ -32,7 +32,7 @@ final class ForwardPort: @unchecked Sendable {
 
     func send(_ frames: [PeerMessage]) { first.executeHereOrThere { [self] in write(frames) } }
 
-    /// A frame of type `exchange` has come. Throws what makes it none.
+    /// Hands the messages of an `exchange` frame to their loops. Throws if the frame is malformed.
     func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
         first.assertInLoop()
         late.heard(peer)
@@ -47,8 +47,8 @@ final class ForwardPort: @unchecked Sendable {
 
     private static func forwarder(of loop: EventLoop) -> Forwarder { LoopCache.of(loop).coordinator.forwarder }
 
-    /// A frame was not sent, for want of a link or of room: its requests are routed again, its answers are sent again
-    /// soon.
+    /// Handles a frame that was not sent because the link is down or full. Reroutes its requests, and retries its
+    /// answers soon.
     func unsent(_ payload: [UInt8], to peer: NodeID) {
         first.assertInLoop()
         guard let messages = try? ForwardCodec.decode(payload.span) else { return }
@@ -86,7 +86,7 @@ final class ForwardPort: @unchecked Sendable {
         timer.start(after: LateAnswers.interval)
     }
 
-    /// A link to `peer` has broken: what is in flight to it is routed again.
+    /// Reroutes the requests in flight to `peer` after a link to it has broken.
     func lost(_ peer: NodeID) {
         late.lost(peer)
         tellCrowded()

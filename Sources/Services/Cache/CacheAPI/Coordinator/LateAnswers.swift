@@ -1,18 +1,18 @@
 import Cluster
 import Replication
 
-/// Answers to other nodes for which there was no room on the way: more had come to one peer at once than its link
-/// keeps. They go a few at a time until they are through, or nobody waits for them any more. A pure core.
+/// Queues answers that did not fit in a peer's link. They are retried a few at a time, until they are sent or time out.
+/// A pure core.
 struct LateAnswers {
-    /// Between two tries, milliseconds.
+    /// Milliseconds between retries.
     static let interval: UInt64 = 5
-    /// Bytes for one peer in one try, unless a single answer is longer: half of what a link has room for.
+    /// The most bytes for one peer per retry, unless a single answer is longer. This is half of a link's capacity.
     static let bytesPerTry = OutboundQueue.bytesMax(.request) / 2
-    /// An answer is given up after so long, milliseconds: its link has no room, or there is none.
+    /// An answer is dropped once its link has been full or down for this many milliseconds.
     static let timeMax: UInt64 = 10_000
-    /// Bytes for all peers. Past it the newest are given up, and whoever waits for them is told at its deadline.
+    /// The most bytes queued for all peers. Further answers are dropped, and their requests time out.
     static let bytesMax = 256 << 20
-    /// With more for one peer, what it wants to read waits.
+    /// A peer's reads have to wait while more than this many bytes are queued for it.
     static let crowdedMin = 32 << 20
 
     private struct Item {
@@ -27,7 +27,7 @@ struct LateAnswers {
     }
 
     private var queues: [NodeID: Queue] = [:]
-    /// When those that were tried last had first found no room.
+    /// When each answer of the latest retry was first queued.
     private var tried: [NodeID: [ForwardNumber: UInt64]] = [:]
     var bytes: Int { queues.values.reduce(0) { $0 + $1.bytes } }
     /// Peers whose link has broken, and that have sent nothing since.
@@ -36,7 +36,7 @@ struct LateAnswers {
     var isEmpty: Bool { queues.isEmpty }
     var crowded: Set<NodeID> { Set(queues.lazy.filter { $0.value.bytes > Self.crowdedMin }.map(\.key)) }
 
-    /// `now`: monotonic milliseconds.
+    /// Queues an answer, unless its peer is gone or a limit is reached. `now` is in monotonic milliseconds.
     mutating func append(_ message: [UInt8], _ number: ForwardNumber, to peer: NodeID, now: UInt64) {
         guard !gone.contains(peer) else { return }
         let since = tried[peer]?[number] ?? now
@@ -45,7 +45,7 @@ struct LateAnswers {
         queues[peer]?.bytes += message.count
     }
 
-    /// Some for each peer, to be tried now.
+    /// Takes the next few answers to retry for each peer.
     mutating func take() -> [(peer: NodeID, messages: [[UInt8]])] {
         tried = [:]
         var taken: [(peer: NodeID, messages: [[UInt8]])] = []
@@ -64,7 +64,7 @@ struct LateAnswers {
         return taken
     }
 
-    /// The link to it has broken: who waited there has sent its requests elsewhere.
+    /// Drops the answers for a peer whose link has broken. That peer reroutes its requests.
     mutating func lost(_ peer: NodeID) {
         gone.insert(peer)
         queues[peer] = nil

@@ -10,13 +10,13 @@ import Web
 struct PlainPut {
     private let ttl: UInt64?
     private let stale: UInt64?
-    /// Places in the bytes of the whole request.
+    /// Byte ranges within the whole request.
     private let contentType: Range<Int>
     private let value: Range<Int>
 
     private static let otherFields: [HTTPFieldName] = [.contentEncoding, .ifMatch, .ifNoneMatch, .xTribeRefresh]
 
-    /// False, with nothing written, if the PUT asks for more or has a fault.
+    /// Encodes the PUT. Returns false and writes nothing if the request is invalid or uses other options.
     static func write(_ exchange: HTTPExchange, to writer: inout WireWriter) -> Bool {
         let head = exchange.head
         let contentType = head.valueOrEmpty(of: .contentType)
@@ -38,7 +38,7 @@ struct PlainPut {
         return true
     }
 
-    /// `count`: the bytes of the whole request.
+    /// Decodes the bytes after the key. `reader` must span the whole request.
     init(_ reader: inout WireReader) throws(WireFault) {
         let ttl = try reader.number(UInt64.self)
         let stale = try reader.number(UInt64.self)
@@ -82,7 +82,7 @@ extension PlainPut {
         return writer.bytes
     }
 
-    /// Throws before it answers.
+    /// Responds with the outcome in `bytes`. If that is malformed, throws without responding.
     static func answer(_ exchange: HTTPExchange, _ bytes: Span<UInt8>, extra: (borrowing HTTPResponse) -> Void)
         throws(WireFault)
     {

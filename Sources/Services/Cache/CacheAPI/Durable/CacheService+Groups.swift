@@ -62,7 +62,7 @@ extension CacheService {
         return family
     }
 
-    /// Only the troubles that do not pass by themselves get a line. On any loop.
+    /// Logs a trouble only if it won't clear up by itself. Safe to call on any loop.
     nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
         begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
@@ -72,7 +72,7 @@ extension CacheService {
 
     private var troubled: Troubled {
         guard groupSwitch?.isComplete == true else { return [] }
-        // The job plane warns of the wait for a restore, in which it refuses all claims.
+        // While the job plane waits for a restore, it refuses all claims and gives its own warning.
         return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }

@@ -10,7 +10,7 @@ final class DurableSwitchKeeper {
     private unowned let cluster: NodeCluster
     private let directory: DataDirectory?
     private let logger: Logger
-    /// Nil once it was called.
+    /// Called when the switch is complete, and then set to nil.
     private var whenComplete: (() -> Void)?
     private var timer: LoopTimer?
     /// The mode that each peer was told in this interval.
@@ -18,7 +18,7 @@ final class DurableSwitchKeeper {
     private var isSaving = false
     private var saveFailure: String?
 
-    /// Milliseconds.
+    /// Milliseconds between reviews of the switch.
     private static let interval: UInt64 = 1_000
 
     init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {
@@ -46,7 +46,7 @@ final class DurableSwitchKeeper {
 
     var isComplete: Bool { whenComplete == nil }
 
-    /// Why databases 8 to 15 are not durable yet, although they should be. Follows the node's id.
+    /// Why databases 8 to 15 are not durable yet, although they should be. The text is shown after the node's id.
     var warning: String? {
         guard !isComplete, core.reported(at: now) != .off else { return nil }
         let state = core.meansDurable ? "does not serve databases 8 to 15" : "keeps databases 8 to 15 only in memory"
@@ -61,13 +61,13 @@ final class DurableSwitchKeeper {
         review()
     }
 
-    /// The question has the mode of the node that asks.
+    /// Notes the peer's mode, which `question` carries, and returns this node's mode.
     func answer(_ question: [UInt8], from peer: NodeID) -> [UInt8] {
         heard(question, from: peer)
         return [core.reported(at: now).rawValue]
     }
 
-    /// It may come back with other settings, or as another release.
+    /// Forgets a peer's mode, because the peer may come back with other settings or another release.
     func lost(_ peer: NodeID) {
         core.peers[peer] = nil
         told[peer] = nil
@@ -106,7 +106,7 @@ final class DurableSwitchKeeper {
         }
     }
 
-    /// A node of 0.1.0 answers with no bytes.
+    /// Records a peer's mode. A node running 0.1.0 sends an empty answer.
     private func heard(_ bytes: [UInt8], from peer: NodeID) {
         core.peers[peer] = bytes.first.flatMap(DurableMode.init)
         review()

@@ -4,9 +4,9 @@ import Synchronization
 /// Limits the size of a batch's answer across the loops that build its parts, and charges the parts to the budget until
 /// the answer is handed over. Without it, a small request could ask for a large value a thousand times.
 final class BatchAllowance: Sendable {
-    /// Bytes of a batch's answer.
+    /// The size limit of a batch's answer, in bytes.
     static let answerMax = 16 << 20
-    /// Bytes of a result beside its value, at most: its members, or its problem.
+    /// The most bytes that a result needs besides its value, for its other JSON members or its problem.
     static let resultMax = 1_024
 
     enum Refusal: Equatable {
@@ -18,7 +18,7 @@ final class BatchAllowance: Sendable {
     private let left: Atomic<Int>
     private let charged: Atomic<Int>
 
-    /// Nil: there is no memory for so many results.
+    /// Returns nil if there is not enough memory for this many results.
     init?(results: Int, account: MemoryAccount) {
         let bytes = results * Self.resultMax
         guard account.reserve(bytes) else { return nil }
@@ -29,7 +29,7 @@ final class BatchAllowance: Sendable {
 
     deinit { account.release(charged.load(ordering: .relaxed)) }
 
-    /// Room for a value that takes `bytes` in the answer; nil: it is granted.
+    /// Reserves `bytes` of the answer for a value. Returns nil on success, or the reason for refusing.
     func take(_ bytes: Int) -> Refusal? {
         var seen = left.load(ordering: .relaxed)
         while true {

@@ -59,7 +59,7 @@ struct BatchOperation: Sendable {
         return BatchOperation(key: key, action: action)
     }
 
-    /// `key` or `key64`, exactly one of them.
+    /// Reads the key from `key` or `key64`. Exactly one of them must be present.
     private static func readKey(_ fields: inout JSONFields) -> [UInt8]? {
         let phrase = "a key of 1 to \(HTTPExchange.keyMax) bytes"
         let text: [UInt8]? = fields.optional(
@@ -110,7 +110,7 @@ struct BatchOperation: Sendable {
 }
 
 extension JSONShape where Output == [UInt8] {
-    /// Text that may stand in a header field.
+    /// Text that is valid as a header value.
     static func fieldValue(max: Int) -> JSONShape {
         .text("at most \(max) visible ASCII characters") { text in
             let bytes = Array(text.utf8)
@@ -146,7 +146,7 @@ extension Problem {
 // MARK: - Running
 
 extension BatchOperation {
-    /// Does it and renders its result. On the loop that owns the key.
+    /// Runs the operation and returns its result as JSON. Call on the loop that owns the key.
     func run(
         on shard: isolated CacheShard, within allowance: BatchAllowance, requestID: String
     ) -> [UInt8] {
@@ -207,7 +207,7 @@ extension BatchOperation {
             writer.null()
         } else {
             let left = deadlines.expiresAt > now ? deadlines.expiresAt - now : 0
-            // More than any client may ask for, if this loop's clock lags behind the one that set it.
+            // The time left can exceed `ttlMax` if this loop's clock lags behind the one that set the deadline.
             writer.member("ttl", DurationText.render(.milliseconds(Int64(min(left, CacheQuery.ttlMax)))))
         }
     }
@@ -238,7 +238,7 @@ extension BatchOperation {
         }
     }
 
-    /// The result of an operation that came to nothing.
+    /// The JSON result of a failed operation.
     static func result(_ problem: Problem, _ requestID: String) -> [UInt8] {
         var writer = JSONWriter()
         writer.object { write(problem, to: &$0, requestID) }

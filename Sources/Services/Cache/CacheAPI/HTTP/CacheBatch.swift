@@ -25,8 +25,8 @@ enum CacheBatch {
         runAtPrimaries(operations, exchange, service, allowance)
     }
 
-    /// Whether the caller has the role of every operation; false after having answered that not. Nothing of a batch is
-    /// done then: it would have failed in the same way for any keys.
+    /// Checks that the caller has the role for every operation. If not, responds with 403 and returns false. The whole
+    /// batch is refused, because roles don't depend on keys.
     private static func permits(
         _ operations: [BatchOperation], _ exchange: HTTPExchange, _ service: APIService
     ) -> Bool {

@@ -5,7 +5,7 @@ import Reactor
 import Web
 
 extension CacheHandlers {
-    /// `DELETE /v1/cache?tag=` / `?prefix=` / `?all=true`: answered when all is done.
+    /// `DELETE /v1/cache?tag=` / `?prefix=` / `?all=true`: responds once the deletion has finished.
     static let deleteMany: @Sendable (APIService, HTTPExchange, Span<UInt8>) -> Void = {
         service, exchange, _ in
         let head = exchange.head
@@ -32,7 +32,8 @@ extension CacheHandlers {
         }
     }
 
-    /// Whether all that would go is the caller's own. Any key may have a tag.
+    /// Whether the token covers every key that the query would delete. A tag never qualifies, since any key may have
+    /// it.
     private static func mayDelete(_ query: CacheQuery, _ token: Token) -> Bool {
         guard query.tag == nil, !query.all, let prefix = query.prefix, let keys = token.keys else { return false }
         return keys.containAll(beginningWith: prefix.span)
@@ -58,7 +59,7 @@ extension APIService {
 }
 
 extension HTTPExchange {
-    /// `pending`: members that will do it when they are heard again.
+    /// Reports success. The `pending` members will apply the deletion once they are reachable again.
     fileprivate func respond(pending: [NodeID]) {
         answer { $0.member("pending", texts: pending.map(\.text)) }
     }

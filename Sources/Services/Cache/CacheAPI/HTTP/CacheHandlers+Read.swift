@@ -3,7 +3,7 @@ import Cluster
 import Reactor
 import Web
 
-/// How the cache routes are answered, on the loop that owns the key.
+/// The handlers of the cache routes. A request about one key runs on the loop that owns the key.
 enum CacheHandlers {}
 
 extension CacheHandlers {
@@ -21,7 +21,7 @@ extension CacheHandlers {
         CacheHandlers.refresh(shard, exchange, key, lease: lease, wait: wait)
     }
 
-    /// A fresh value, or a miss. On the shard's loop.
+    /// Responds with the fresh value, or with a miss. Call on the shard's loop.
     static func answerFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
         let now = keyspace.now
         let isHit = keyspace.show(key) { entry in
@@ -30,7 +30,8 @@ extension CacheHandlers {
         if !isHit { answerMiss(exchange, token: nil) }
     }
 
-    /// The answer to `?refresh=` if the value is fresh, which needs no lease. Otherwise nothing is answered or counted.
+    /// Answers `?refresh=` if the value is fresh and so needs no lease. Otherwise returns false, without responding or
+    /// counting a miss.
     static func answerIfFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) -> Bool {
         let now = keyspace.now
         return keyspace.show(key, countsMiss: false) { entry in
@@ -38,13 +39,13 @@ extension CacheHandlers {
         }
     }
 
-    /// Writes an entry as the answer, or 304 if the client has it. `token`: the refresh lease that goes with it.
+    /// Responds with the entry, or with 304 if the client already has it. `token` is a refresh lease to send along.
     static func answer(_ exchange: HTTPExchange, _ entry: borrowing ServedEntry, isShared: Bool, token: LeaseToken?) {
         guard !entry.isStructure else { return exchange.respond(CacheFault.wrongKind) }
         let head = exchange.head
         let version = entry.version
         let now = entry.now
-        // RFC 9110 §13.2.2: the one condition comes before the other.
+        // `If-Match` is evaluated before `If-None-Match` (RFC 9110 §13.2.2).
         if token == nil, head[.ifMatch] != nil, !meetsIfMatch(exchange, version) { return }
         if token == nil, let list = head[.ifNoneMatch], matches(list, version) {
             let response = exchange.respond(.notModified)
@@ -90,7 +91,7 @@ extension CacheHandlers {
         output.append(decimal: abs(seconds))
     }
 
-    /// Whole seconds, rounded towards the past: a stale value's are below zero from its first millisecond on.
+    /// The whole seconds left, rounded down. The result is negative as soon as the value is stale.
     static func secondsLeft(until expiresAt: UInt64, now: UInt64) -> Int {
         guard now >= expiresAt else { return Int((expiresAt - now) / 1_000) }
         return -max(Int((now - expiresAt + 999) / 1_000), 1)
@@ -100,7 +101,7 @@ extension CacheHandlers {
         output.append(version.entityTag.span)
     }
 
-    /// False after having answered that the client wants another version, or that `If-Match` cannot be read.
+    /// Checks `If-Match`. If the header is malformed or does not match, responds with an error and returns false.
     private static func meetsIfMatch(_ exchange: HTTPExchange, _ version: Version) -> Bool {
         var faults: [Problem.Fault] = []
         let wanted = readIfMatch(exchange.head, &faults)

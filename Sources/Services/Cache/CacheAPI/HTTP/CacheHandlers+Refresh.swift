@@ -50,7 +50,7 @@ extension CacheHandlers {
         }
     }
 
-    /// Another node has the key now: whoever has the client asks there, for as long as is left to wait.
+    /// Reroutes a request whose key has moved. The client's node asks the new primary, with the remaining wait time.
     private static func askElsewhere(_ shard: isolated CacheShard, _ exchange: HTTPExchange) {
         if exchange.isCaptured { return exchange.respond(.misdirected).finish() }
         guard let partition = exchange.withKey({ shard.partition(of: $0) }) else { return }
@@ -67,7 +67,7 @@ extension CacheHandlers {
             return exchange.respond(
                 invalid: [Problem.Fault(header: "X-Tribe-Refresh", "Missing: the token of the lease to give up.")])
         }
-        // A lease that is over already is given up all the same.
+        // Giving up a lease that has already ended is not an error.
         if let token = LeaseToken(text: text) {
             // Nodes send `unused` for a client that has left. No load has failed then, so the others wait on.
             if head.query.isEqual(to: "unused") { _ = shard.giveUp(token, key) } else { shard.failLoad(token, key) }

@@ -89,8 +89,9 @@ extension CacheHandlers {
         }
     }
 
-    /// Explicit acks beyond what this cluster can give are refused before anything is written (Cache rule 14). Whether
-    /// enough nodes live the coordinator has seen to, where there is one.
+    /// Checks that the cluster can provide the requested `acks`, before anything is written. If not, responds with an
+    /// error and returns false (Cache rule 14: a client never gets fewer copies than it asked for). For a captured
+    /// exchange, the forwarder has already checked that enough nodes are alive.
     static func checkAcks(_ acks: Int?, _ node: NodeContext, _ exchange: HTTPExchange) -> Bool {
         guard let acks, acks > 0 else { return true }
         guard acks < node.live.replicas else {
@@ -175,8 +176,8 @@ extension CacheHandlers {
         }
     }
 
-    /// False after having answered that the present entry is not as `If-Match` or `If-None-Match` demand, or that they
-    /// cannot be read.
+    /// Checks `If-Match` and `If-None-Match` against the current entry. If one is malformed or not met, responds with
+    /// an error and returns false.
     private static func checkCondition(
         _ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>
     ) -> Bool {
@@ -191,7 +192,7 @@ extension CacheHandlers {
         return false
     }
 
-    /// A field that only its first line would be read of is a fault: what the others say must not be passed over.
+    /// Adds a fault for each of these headers that is repeated. Otherwise all but its first line would be ignored.
     private static func refuseRepeated(
         _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ faults: inout [Problem.Fault]
     ) {
@@ -225,7 +226,7 @@ extension CacheHandlers {
         }
     }
 
-    /// Nil: there is none, or it is at fault.
+    /// Parses `If-Match`. Returns nil if the header is missing or malformed.
     static func readIfMatch(_ head: HTTPRequestHead, _ faults: inout [Problem.Fault]) -> EntityTags? {
         refuseRepeated([(.ifMatch, "If-Match")], head, &faults)
         guard let list = head[.ifMatch] else { return nil }
@@ -246,7 +247,7 @@ extension CacheHandlers {
 }
 
 extension Deadlines {
-    /// From durations in milliseconds; no ttl: for ever.
+    /// Converts durations in milliseconds to deadlines. Without a `ttl`, the entry never expires.
     init(now: UInt64, ttl: UInt64?, stale: UInt64?) {
         guard let ttl else {
             self = .none
@@ -261,7 +262,7 @@ extension JSONShape where Output == UInt64 {
     /// A duration in milliseconds.
     static var ttl: JSONShape {
         JSONShape { value, faults in
-            // A number is seconds.
+            // A bare number means seconds.
             let text = value.kind == .number ? value.sourceText : value.string ?? ""
             let time = (try? DurationText.parse(text.utf8.span).milliseconds) ?? 0
             if time > 0, UInt64(time) <= CacheQuery.ttlMax { return UInt64(time) }

@@ -6,8 +6,8 @@ import Web
 
 /// `GET /v1/cache?prefix=&limit=&cursor=`: a page of keys, gathered in steps.
 ///
-/// A page may be short or empty before the end: a step looks at a bounded number of entries, so that a prefix which
-/// matches little stalls nobody.
+/// A page may be short or empty before the end: a step looks at a bounded number of entries, so that a rare prefix
+/// cannot stall other requests.
 enum CacheListing {
     private static let stepsMax = 64
 
@@ -27,7 +27,7 @@ enum CacheListing {
         }
         var filter = KeyFilter()
         filter.prefix = query.prefix ?? []
-        // Keys that the caller may not have are passed over.
+        // Skip the keys that the caller may not access.
         filter.permitted = service.boundToken(of: exchange)?.keys
         filter.wantsFacts = true
         exchange.perform { [filter, position, node = service.node, limit = query.limit] in
@@ -60,7 +60,7 @@ enum CacheListing {
         }
     }
 
-    /// As text if it is text and survives in a URL, else in base64.
+    /// Writes the key as text if it is valid UTF-8 and usable in a URL, and otherwise in base64.
     static func writeKey(_ key: [UInt8], to writer: inout JSONWriter) {
         if key != Array(".".utf8), key != Array("..".utf8), let text = String(validating: key, as: UTF8.self) {
             writer.member("key", text)
@@ -72,7 +72,7 @@ enum CacheListing {
 }
 
 extension KeyspacePosition {
-    /// Opaque text: 16 hexadecimal digits of place and 16 of a keyed check, so that no other text is one.
+    /// An opaque cursor: 16 hexadecimal digits for the position, and 16 for a keyed checksum that prevents forgery.
     func text(secret: HashSecret) -> String {
         let place = place
         return Hex.padded(place) + Hex.padded(Self.check(place, secret))

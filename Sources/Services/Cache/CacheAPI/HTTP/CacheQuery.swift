@@ -2,13 +2,13 @@ import CacheEngine
 import Reactor
 import Web
 
-/// The query parameters of the cache routes, each read and each fault kept.
+/// Parses the query parameters of the cache routes, and collects all their faults.
 struct CacheQuery {
     enum Name: String, CaseIterable {
         case ttl, stale, tags, acks, refresh, wait, consistency, prefix, limit, cursor, tag, all
     }
 
-    /// Milliseconds.
+    /// This and the next three durations are in milliseconds.
     private(set) var ttl: UInt64?
     private(set) var stale: UInt64?
     private(set) var refresh: UInt64?
@@ -30,8 +30,8 @@ struct CacheQuery {
     static let refreshMax: UInt64 = 600_000
     static let tagLengthMax = 256
 
-    /// Reads `query`, the raw text after the `?`. A parameter that the route does not know is a fault: a misspelt `ttl`
-    /// would else store for ever.
+    /// Reads `query`, the raw text after the `?`. A parameter that the route does not know is a fault. Otherwise a
+    /// misspelt `ttl` would store the value forever.
     init(_ query: Span<UInt8>, allowed: [Name]) {
         guard !query.isEmpty else { return }
         var fields = QueryFields(query)
@@ -114,7 +114,7 @@ struct CacheQuery {
         return nil
     }
 
-    /// Splits before it decodes, so that `%2C` is a comma of a tag. `raw` is known to have no broken escape.
+    /// Splits at commas before decoding, so that a tag can contain `%2C`. The escapes in `raw` are already validated.
     private mutating func readTags(_ raw: Span<UInt8>) {
         var start = 0
         for end in 0...raw.count where end == raw.count || raw[end] == UInt8(ascii: ",") {

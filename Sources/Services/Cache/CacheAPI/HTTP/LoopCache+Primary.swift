@@ -13,8 +13,8 @@ extension LoopCache {
         case primary(PartitionID)
     }
 
-    /// Handles a request whose first path parameter is a key: here if this loop may run it at once, else by
-    /// way of the coordinator of the loop that the key belongs to.
+    /// Handles a request whose first path parameter is a key. Runs it at once if this loop may, and otherwise passes it
+    /// to the coordinator of the key's loop.
     func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction) {
         let head = exchange.head
         let isProbe = action == .get && CacheQuery.isOnlyRefresh(head.query)
@@ -79,7 +79,7 @@ extension LoopCache {
         }
     }
 
-    /// The copies that a PUT asks for, as far as that can be: what cannot be the handler refuses.
+    /// The `acks` that a PUT asks for. Returns nil if the parameter is missing or invalid; the handler reports errors.
     private func acks(of head: HTTPRequestHead) -> UInt8? {
         guard CacheQuery.mayHave("acks", in: head.query) else { return nil }
         let query = CacheQuery(head.query, allowed: [.ttl, .stale, .tags, .acks])
@@ -88,25 +88,25 @@ extension LoopCache {
     }
 }
 
-/// A request about one key, by the loop of its partition to whoever is primary.
+/// A request about one key, which the loop of its partition routes to the primary.
 struct PrimaryRequest: Sendable {
     let partition: PartitionID
     let action: KeyedAction
     let isRead: Bool
     var isLocal = false
     var acks: UInt8?
-    /// Only the key goes to another node.
+    /// Whether this is a GET for which only the key has to be forwarded.
     var isPlainGet = false
     /// A `?refresh=` that is tried as a plain read first, because a fresh value needs no lease. If there is none, the
     /// whole request goes to the primary, which alone grants leases and counts the miss.
     var isProbe = false
-    /// Milliseconds.
+    /// The request's timeout in milliseconds.
     let time: UInt64
 
     /// The request that follows a probe which found no fresh value.
     var whole: PrimaryRequest { PrimaryRequest(partition: partition, action: action, isRead: false, time: time) }
 
-    /// On the loop of the partition, which holds the exchange.
+    /// Runs the request here if it may, or submits it. Call on the partition's loop, which must hold the exchange.
     func ask(_ exchange: HTTPExchange, by coordinator: Coordinator) {
         guard coordinator.mayRun(partition, isRead: isRead, isLocal: isLocal) else {
             return submit(exchange, to: coordinator)

@@ -47,7 +47,7 @@ enum PrefixSurvey {
         return max(Double(cursor.hash), 1) / Double(UInt32.max)
     }
 
-    /// `share`: of all keys, the part that was looked at; nil: all.
+    /// `share` is the fraction of all keys that the sample covers, or nil if it covers them all.
     private static func answer(_ exchange: HTTPExchange, _ groups: PrefixGroups, bytes: Int, share: Double?) {
         func estimate(_ number: Int) -> Int { Int(min(Double(number) / (share ?? 1), 0x1p62).rounded()) }
         exchange.answer { json in

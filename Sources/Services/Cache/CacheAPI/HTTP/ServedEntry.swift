@@ -6,7 +6,7 @@ import Reactor
 struct ServedEntry: ~Escapable {
     let version: Version
     let expiresAt: UInt64
-    /// By the primary's clock, like `expiresAt`.
+    /// The current time on the primary's clock, which `expiresAt` also uses.
     let now: UInt64
     let contentType: Span<UInt8>
     let contentEncoding: Span<UInt8>

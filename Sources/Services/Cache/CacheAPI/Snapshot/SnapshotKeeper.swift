@@ -24,7 +24,7 @@ final class SnapshotKeeper: @unchecked Sendable {
 
     private var loop: EventLoop { node.group.loops[0] }
 
-    /// On the first loop. `isDue`: the first is to be written at once.
+    /// Call on the first loop. With `isDue`, the first snapshot is written at once.
     init(_ node: NodeContext, _ dataDirectory: DataDirectory, isDue: Bool, logger: Logger) {
         self.node = node
         self.logger = logger
@@ -33,7 +33,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         startTimer(isDue: isDue)
     }
 
-    /// The setting has changed. Without it there is nothing on the disk that a later start could take for recent.
+    /// Applies a new interval. Turning snapshots off sets the file aside, so that a later start cannot load old data.
     func adopt(_ interval: UInt64?) {
         loop.assertInLoop()
         guard interval != self.interval else { return }
@@ -52,8 +52,8 @@ final class SnapshotKeeper: @unchecked Sendable {
         }
     }
 
-    /// The node has received its partitions. The first call saves them, since the file may be empty or old (Cache rule
-    /// 35). A run that began earlier may have missed some, so it starts over.
+    /// Call when the node has received its partitions. Cache rule 35 demands one snapshot at that point, since the file
+    /// may be empty or old. A run that began earlier may have missed some partitions, so it starts over.
     func noteFilled() {
         loop.assertInLoop()
         guard !isFilled else { return }
@@ -63,7 +63,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         whenIdle { [self] in write(isLast: false) {} }
     }
 
-    /// Writes the last snapshot, if there are to be any, and calls `completion`. Nothing changes any more.
+    /// Writes the final snapshot, if snapshots are on, and calls `completion`. The cache must no longer change.
     func finish(completion: @escaping () -> Void) {
         loop.assertInLoop()
         timer?.close()
@@ -83,7 +83,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         self.timer = timer
     }
 
-    /// Ends what is being written, and calls `next`.
+    /// Cancels any snapshot in progress, then calls `next`.
     private func whenIdle(_ next: @escaping () -> Void) {
         guard let run else { return next() }
         afterRun = next
@@ -133,18 +133,18 @@ final class SnapshotKeeper: @unchecked Sendable {
 
 /// Statistics on the snapshots that this process has written.
 package struct SnapshotStatistics: Sendable {
-    /// When the last one was begun, milliseconds since 1970; 0: there was none.
+    /// When the last successful snapshot began, in milliseconds since 1970, or 0 if there was none.
     package var time: UInt64 = 0
     package var nanoseconds: UInt64 = 0
     var bytes = 0
     var failures = 0
-    /// The last one that was tried.
+    /// Whether the latest attempt failed.
     package var isFailing = false
-    /// When the one that is being written was begun.
+    /// When the snapshot in progress began, or nil if none is running.
     package var runningSince: UInt64?
 }
 
-// MARK: - The start
+// MARK: - Loading at startup
 
 extension SnapshotKeeper {
     /// The state restored at startup.
@@ -156,8 +156,8 @@ extension SnapshotKeeper {
         var loss: String?
     }
 
-    /// Reads the last snapshot into a cache that has served nobody. Whatever is wrong with it is no reason not to
-    /// start. Blocking; on no loop.
+    /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
+    /// This call blocks, so never make it on a loop.
     static func load(
         _ settings: NodeSettings, _ dataDirectory: DataDirectory?, into cache: CacheDirectory, _ logger: Logger
     ) -> Kept {
@@ -185,7 +185,7 @@ extension SnapshotKeeper {
                 loss: loss(in: loading))
         } catch SnapshotLoading.Fault.ofAnotherCluster {
             setAside(path, "foreign", logger)
-            // No warning: giving a newly installed node its cluster's name leads here.
+            // Don't report a loss: this is normal when a newly installed node is given its cluster's name.
             return Kept()
         } catch SnapshotLoading.Fault.ofLaterVersion {
             setAside(path, "later", logger)
@@ -223,7 +223,7 @@ extension SnapshotKeeper {
             metadata: ["damagedBytes": "\(loading.damagedBytes)"])
     }
 
-    /// Gives a snapshot that is not to be read again a name of its own. It is never deleted.
+    /// Renames a snapshot so that it is not loaded again. The file is never deleted.
     private static func setAside(_ path: String, _ reason: String, _ logger: Logger) {
         guard HostFile.status(of: path) != nil else { return }
         let other = "\(path).\(reason)-\(HostProcess.wallMilliseconds / 1_000)"

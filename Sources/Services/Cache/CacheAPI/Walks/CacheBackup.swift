@@ -7,8 +7,8 @@ import Replication
 import Settings
 package import Web
 
-/// Reads the fresh entries of one cache partition after the other at its primary. An entry that is there from the first
-/// step to the last is read exactly once.
+/// Reads the cache for a backup, one partition at a time, at each primary. An entry that exists throughout the backup
+/// is read exactly once.
 package final class CacheBackup: BackupSource {
     private let node: NodeContext
     private var position: (partition: Int, hash: UInt32) = (0, 0)
@@ -56,8 +56,8 @@ package final class CacheBackup: BackupSource {
 /// Stores the cache entries of a backup at their primaries.
 package final class CacheRestore: RestoreSink {
     private let node: NodeContext
-    /// Entries know their tags by a hash that depends on the cluster's name. Under another name they could never be
-    /// invalidated, so they are left out.
+    /// Whether tagged entries are restored. Tag ids depend on the cluster's name, so under another name these entries
+    /// could never be invalidated.
     private var keepsTagged = true
     private var seen = 0
     /// The key of the last entry seen. The parts of a structure are adjacent, even if the backup had to start it over.
@@ -65,13 +65,14 @@ package final class CacheRestore: RestoreSink {
     private var stored = 0
     /// Never-evicted entries that were seen and not stored.
     private var keptSkipped = 0
-    /// Entries of groups in a backup from before `groups.durable`. They wait for the end, which replaces all logs.
+    /// Entries for durable databases, from a backup made before `groups.durable`. They are stored last, because the end
+    /// of the restore replaces all logs.
     private var deferred: Deque<Shares> = []
     private var deferredBytes = 0
 
     private typealias Shares = [PartitionID: [[UInt8]]]
 
-    /// An entry that expires within so many milliseconds may do so on its way to its primary, which is no loss.
+    /// An entry with at most this many milliseconds left may expire on its way to the primary, and is not a loss.
     private static let travelTime: UInt64 = 15_000
 
     package init(_ node: NodeContext) { self.node = node }
@@ -102,7 +103,7 @@ package final class CacheRestore: RestoreSink {
             }
         }
         if !later.isEmpty { deferred.append(later) }
-        // A primary answers with one count, so the two kinds go apart.
+        // A primary returns only one count, so never-evicted entries are sent separately from the others.
         load(kept, areKept: true) { [self] problem in
             if let problem { completion(problem) } else { load(others, areKept: false, completion: completion) }
         }
@@ -136,8 +137,8 @@ package final class CacheRestore: RestoreSink {
 }
 
 extension NodeContext {
-    /// On the first loop. Asks again after a failure, because a primary may just be changing. `completion` is never
-    /// called within the call.
+    /// Asks the primaries, and retries after a failure, because a primary may be changing. Call on the first loop.
+    /// `completion` is never called synchronously.
     fileprivate func ask(
         _ works: [WalkWork], attempts: Int = 3, completion: @escaping (Result<[WalkAnswer], Problem>) -> Void
     ) {

@@ -16,11 +16,11 @@ package struct ClusterWalk: EntryWalk {
     /// The fraction of the entries examined in the last step that passed the filter.
     private var yield = 1.0
 
-    /// Entries that a step is to look at if nobody wants fewer.
+    /// The number of entries that a step examines, unless the caller asks for fewer.
     private static let stepEntries = 4_096
 
     /// - Parameters:
-    ///   - isOrdered: it may end before all was looked at, to go on later.
+    ///   - isOrdered: whether the walk may stop early and be resumed from its `position`.
     ///   - isReserved: see `NodeContext.askPrimaries`.
     package init(
         _ node: NodeContext, home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start,
@@ -66,7 +66,7 @@ package struct ClusterWalk: EntryWalk {
 }
 
 extension WalkAnswer {
-    /// Leaves what is more than `rowsMax` for the next time; keys of one hash stay together.
+    /// Leaves the rows beyond `rowsMax` for the next step. Keys with the same hash stay together.
     mutating func cut(rowsMax: Int) {
         guard rows.count > rowsMax else { return }
         let last = rowsMax == 0 ? nil : rows[rowsMax - 1].hash
@@ -77,7 +77,7 @@ extension WalkAnswer {
 }
 
 extension NodeContext {
-    /// About how many entries all nodes have together, by what one loop of this one holds.
+    /// Estimates the number of entries in the cluster from the count on one loop.
     func entriesAbout(asSeenFrom loop: EventLoop) -> Int {
         let shards = cache.shards
         return shards[loop.index].assumeIsolated { $0.entryCount } * shards.count

@@ -6,20 +6,20 @@ package import Web
 /// A walk over all entries, in steps: over those of this node's loops (`KeyspaceWalk`), or of the whole cluster
 /// (`ClusterWalk`). Used on the home loop.
 package protocol EntryWalk: Sendable {
-    /// Nil: all was shown.
+    /// Where the next step begins, or nil once the walk is done.
     var position: KeyspacePosition? { get }
 
     var stepCount: Int { get }
 
-    /// Looks at the next entries, after other work of the loop has had its turn. There must be a position.
+    /// Examines the next entries, after yielding to the loop's other work. `position` must not be nil.
     mutating func step(_ filter: KeyFilter, _ limits: WalkLimits) async throws(WalkFault) -> WalkFindings
 }
 
 /// The limits of one step. A step may slightly exceed them, because keys with the same hash stay together.
 package struct WalkLimits: Sendable {
-    /// Entries that the filter lets through.
+    /// The most entries to return after filtering.
     package var rows = Int.max
-    /// Entries looked at.
+    /// The most entries to examine.
     package var entries = Int.max
 
     package init(rows: Int = Int.max, entries: Int = Int.max) {
@@ -30,18 +30,18 @@ package struct WalkLimits: Sendable {
 
 package struct WalkFindings: Sendable {
     package var rows: [WalkRow] = []
-    /// Entries looked at.
+    /// The number of entries examined.
     package var shown = 0
 }
 
 /// An entry that a walk has found.
 package struct WalkRow: Equatable, Sendable {
     package let key: [UInt8]
-    /// In the order of its partition.
+    /// The hash that orders the entry within its partition.
     let hash: UInt32
-    /// False: whether the pattern matches is still to be found out.
+    /// False if the key still has to be matched against the pattern.
     package let isDecided: Bool
-    /// Nil: nobody asked.
+    /// Nil unless the filter has `wantsFacts` set.
     var facts: Facts?
 
     package var typeName: StaticString? { facts?.kind.typeName }
@@ -59,7 +59,7 @@ package struct WalkRow: Equatable, Sendable {
     }
 }
 
-/// Why a walk ended: a partition was not answered for, so that any answer would lack what it holds.
+/// A walk failed because one partition gave no usable answer, so the result would be incomplete.
 package struct WalkFault: Error, Equatable {
     package let ending: Forwarder.Ending
 }

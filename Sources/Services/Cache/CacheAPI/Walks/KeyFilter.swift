@@ -3,35 +3,35 @@ import Cluster
 package import Reactor
 package import Web
 
-/// Which keys a search is after.
+/// Selects the keys that a walk returns.
 package struct KeyFilter: Sendable {
-    /// The keys that the caller may have; nil: all.
+    /// The keys that the caller may access, or nil for all keys.
     package var permitted: NamePatterns?
-    /// With which keys begin.
+    /// Only keys with this prefix pass.
     var prefix: [UInt8] = []
-    /// Nil: any key.
+    /// The pattern that keys must match, or nil for any key.
     private(set) var pattern: GlobPattern?
     private(set) var patternText: [UInt8] = []
-    /// There is a pattern that is not here: nothing is decided.
+    /// The pattern was too long to forward, so the asking node has to match the keys itself.
     var isOpen = false
-    /// Nil: values of any kind.
+    /// The kinds of value that pass, or nil for any kind.
     package var kinds: [ValueKind]?
-    /// Not the keys alone are asked for.
+    /// Whether rows should include each entry's `Facts` as well as its key.
     package var wantsFacts = false
 
     package init() {}
 
-    /// Bytes that go along with each question.
+    /// Roughly how many bytes the filter adds to each request.
     var byteCount: Int { prefix.count + patternText.count + 64 }
 
-    /// Redis looks at `*` before it compares: so it alone matches the empty key too.
+    /// As in Redis, a lone `*` skips matching, so it is the only wildcard pattern that matches the empty key.
     package mutating func setPattern(_ pattern: Span<UInt8>) {
         let isAll = pattern.count == 1 && pattern[0] == UInt8(ascii: "*")
         self.pattern = isAll ? nil : GlobPattern(pattern, textMax: CacheKey.lengthMax)
         patternText = isAll ? [] : [UInt8](span: pattern)
     }
 
-    /// Nil: it is not decided yet, and there is no more `work`.
+    /// Whether the key is permitted and matches the pattern. Returns nil if `work` runs out first, or if `isOpen`.
     package func matches(_ key: Span<UInt8>, _ attempt: inout GlobPattern.Attempt, work: inout Int) -> Bool? {
         if let permitted, !permitted.contain(key) { return false }
         guard !isOpen else { return nil }

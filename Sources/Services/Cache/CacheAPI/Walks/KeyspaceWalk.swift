@@ -3,8 +3,8 @@ package import Cluster
 import Host
 import Reactor
 
-/// Where a walk over all entries goes on: of one over the loops of this node, on which of them and where in its table;
-/// of one over the cluster, in which partition, with the loop zero.
+/// The position at which a walk resumes. A `KeyspaceWalk` names a loop and a cursor in that loop's table. A
+/// `ClusterWalk` uses only the cursor, and leaves `loop` at zero.
 package struct KeyspacePosition: Equatable, Sendable {
     package let loop: Int
     package var cursor: ScanCursor
@@ -17,23 +17,22 @@ package struct KeyspacePosition: Equatable, Sendable {
     static let start = KeyspacePosition(loop: 0, cursor: .start)
 }
 
-/// A walk over the entries of all loops, one loop after the other: of a node that has no others.
+/// Walks the entries of a single-node cluster, one loop after another.
 ///
-/// A step is one visit to the loop that has the next entries, bounded in what it looks at; its caller decides from what
-/// it brought whether there is another. Between two steps the loops do what else waits for them, so that a walk over
-/// millions of entries stalls nobody. An entry that is there from the first step to the last is shown exactly once
-/// (`CacheTable.scan`).
+/// Each step examines a limited number of entries on one loop, and the caller decides whether to continue. The loops do
+/// their other work between steps, so a walk over millions of entries stalls no requests. An entry that exists
+/// throughout the walk is shown exactly once (`CacheTable.scan`).
 package struct KeyspaceWalk: EntryWalk {
     package private(set) var position: KeyspacePosition? = .start
     package private(set) var stepCount = 0
     private let shards: [CacheShard]
     private let database: DatabaseID
 
-    /// Slots of indexes and empty partitions that a step looks at: some ten microseconds.
+    /// The most index slots and empty partitions that a step visits. That takes tens of microseconds.
     private static let stepVisits = 4_096
     /// Bytes compared with a pattern in one step: a few hundred microseconds.
     package static let compareMax = 100_000
-    /// Entries shown in one step: 128 keys at their longest are 4 MiB to copy.
+    /// The most entries shown in one step. Even with the longest keys, a step copies only 4 MiB.
     private static let entriesMax = 128
 
     init(_ node: NodeContext, in database: DatabaseID) {

@@ -3,18 +3,18 @@ package import Cluster
 package import Host
 package import Reactor
 
-/// How a question about all keys is asked, by the coordinator of the loop that asks: `home`, on which all is called.
+/// Queries over all keys. Call them on the loop `home`, whose coordinator decides whether they need the forwarder.
 extension NodeContext {
-    /// A walk that cannot be continued by a later request. A `ClusterWalk` in order can.
+    /// Starts a walk that a later request cannot resume. For one that it can, use an ordered `ClusterWalk`.
     ///
-    /// - Parameter isReserved: for a transaction, which a node that has others refuses.
+    /// - Parameter isReserved: the walk is part of a transaction, which only a single node allows.
     package func walk(home: EventLoop, in database: DatabaseID, isReserved: Bool = false) -> any EntryWalk {
         guard LoopCache.of(home).coordinator.needsForwarder(database) else { return KeyspaceWalk(self, in: database) }
         return ClusterWalk(self, home: home, in: database, isOrdered: false, isReserved: isReserved)
     }
 
-    /// The number of entries in each part: by partition of the database if there are other nodes, else by loop. Those
-    /// that have expired and are not removed yet are among them.
+    /// Counts a database's entries: per partition if it needs the forwarder, and otherwise per loop. The counts include
+    /// expired entries that have not been removed yet.
     package func countEntries(of database: DatabaseID, home: EventLoop) async throws(WalkFault) -> [Int] {
         guard LoopCache.of(home).coordinator.needsForwarder(database) else {
             return await group.gather { [self] in await cache.shards[$0.index].entries(of: database) }

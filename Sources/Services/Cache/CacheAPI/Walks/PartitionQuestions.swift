@@ -7,13 +7,13 @@ extension NodeContext {
     /// Asks the primaries of many partitions at once, each through the coordinator of its loop. The answers are in the
     /// order of `works`. Throws if any is missing.
     ///
-    /// - Parameter isReserved: for a transaction on a node that is alone: everything is reserved for it, and here.
+    /// - Parameter isReserved: a transaction on a single node has reserved all partitions, so the work runs directly.
     package func askPrimaries(_ works: [WalkWork], isReserved: Bool = false) async throws(WalkFault) -> [WalkAnswer] {
         let cache = cache
         let time = live.requestTime
         let byLoop = Dictionary(grouping: works.indices) { cache.loopIndex(of: works[$0].partition) }
         let results = await group.gather { loop in
-            // Not a task for each: there may be a thousand, and those of one turn travel in few frames.
+            // Avoid a task per partition: there may be a thousand, and requests made in one turn share frames.
             await awaitCallback { done in
                 let share = byLoop[loop.index] ?? []
                 let results = Collected<(Int, Result<WalkAnswer, WalkFault>)>(from: share.count, completion: done)

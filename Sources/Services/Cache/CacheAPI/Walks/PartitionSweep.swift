@@ -3,9 +3,9 @@ package import Cluster
 package import Host
 package import Reactor
 
-/// Removes entries of all nodes, partition by partition, each at its primary and at a moment of its own.
+/// Removes entries across the cluster. Each primary sweeps its partitions independently, so the removal is not atomic.
 package enum PartitionSweep: Sendable {
-    /// In database 0.
+    /// The keys of database 0 that have this prefix.
     case prefix([UInt8])
     case database(DatabaseID)
     /// All but the durable databases.
@@ -14,7 +14,7 @@ package enum PartitionSweep: Sendable {
     /// Entries looked at, or removed, in one step of all partitions together.
     private static let stepEntries = 4_096
 
-    /// For a task of `home`. After a fault the rest is left as it is.
+    /// Call from a task on `home`. After a fault, the remaining entries stay in place.
     package func run(_ node: NodeContext, home: EventLoop) async throws(WalkFault) {
         let database = if case .database(let database) = self { database } else { DatabaseID.zero }
         var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))

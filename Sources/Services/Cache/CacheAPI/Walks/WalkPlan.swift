@@ -1,27 +1,27 @@
 import CacheEngine
 import Cluster
 
-/// Which partitions a walk over all keys asks next, and from where on.
+/// Decides which partitions a walk asks next, and where it resumes in each.
 ///
-/// A step asks as many at once as will bring what is wanted, by how full partitions were so far: one where they are
-/// full, all 1,024 where there is next to nothing.
+/// A step asks enough partitions to get the wanted number of entries, judging by how full the last ones were. That is
+/// one partition if they are full, and all 1,024 if they are nearly empty.
 struct WalkPlan {
     /// Partitions are finished in ascending order, so that one cursor says how far the walk has come.
     let isOrdered: Bool
-    /// Partitions that were begun, ascending: where each goes on.
+    /// The cursors of partitions that are begun but not finished, in ascending order.
     private var open: [ScanCursor] = []
     private var nextPartition: Int
     private let partitionEnd: Int
-    /// Entries in a partition, about.
+    /// The estimated number of entries per partition.
     private var density: Double
-    /// In an ordered walk whose partitions end early, as long keys fill an answer, all answers behind the first are for
-    /// nothing. So it asks twice as many at most as were of use.
+    /// The most partitions to ask in one step. An ordered walk discards all answers after an unfinished partition,
+    /// which happens when long keys fill an answer. It then asks at most twice as many partitions as it could use.
     private var askedMax = PartitionID.count
 
     /// Below this, all partitions are asked at once.
     private static let densityMin = 1e-3
 
-    /// - Parameter entries: that all partitions have together, about.
+    /// - Parameter entries: the estimated number of entries in all partitions together.
     init(from start: ScanCursor = .start, in database: DatabaseID = .zero, isOrdered: Bool, entries: Int) {
         let start = start.in(database)
         partitionEnd = database.partitions.upperBound
@@ -33,12 +33,12 @@ struct WalkPlan {
         nextPartition += 1
     }
 
-    /// Where the walk goes on; nil: all was looked at.
+    /// Where the walk resumes, or nil once it is done.
     var position: ScanCursor? {
         open.first ?? (nextPartition < partitionEnd ? ScanCursor(partition: nextPartition, hash: 0) : nil)
     }
 
-    /// The partitions to be asked now, ascending, for `wanted` entries in all.
+    /// Returns the partitions to ask next, in ascending order, to get about `wanted` entries in total.
     mutating func step(wanted: Int) -> [ScanCursor] {
         let share = min(max(density, Self.densityMin), Double(WalkWork.entriesMax))
         let count = Int(min(Double(askedMax), max(1, (Double(wanted) / share).rounded(.up))))
@@ -49,8 +49,8 @@ struct WalkPlan {
         return Array(open.prefix(count))
     }
 
-    /// The answers to the last step, in its order. Returns how many of them count: in an ordered walk none behind one
-    /// that is not finished, and none behind what was `wanted`; those are asked again.
+    /// Takes the answers to the last step, in order, and returns how many it used. An ordered walk stops after an
+    /// unfinished partition, or once it has `wanted` entries. The remaining partitions are asked again.
     mutating func answered(_ answers: [WalkAnswer], wanted: Int) -> Int {
         let total = answers.reduce(0) { $0 + $1.count }
         density = Double(total) / Double(max(answers.count, 1))

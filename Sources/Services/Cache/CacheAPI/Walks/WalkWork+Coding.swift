@@ -3,7 +3,7 @@ import Cluster
 package import Replication
 import Web
 
-// How the work and its answer are written for another node. The partition stands in the head of the request.
+// The wire format of the work and its answer. The partition is sent in the head of the request.
 
 extension WalkWork {
     private enum Tag: UInt8 {
@@ -91,7 +91,7 @@ extension WalkWork {
 }
 
 extension KeyFilter {
-    /// A longer pattern does not go from node to node: keys come back undecided, and are compared where it is.
+    /// The longest pattern that is forwarded. With a longer one, keys come back undecided for the asking node to match.
     private static let patternMax = 1 << 10
 
     fileprivate func write(to writer: inout WireWriter) {
@@ -163,7 +163,7 @@ extension WalkAnswer {
             writer.append(facts.deadlines.expiresAt)
             writer.append(facts.deadlines.staleUntil)
         }
-        // Nodes of earlier releases read no further, and ask for none.
+        // Earlier releases read no further, and never ask for entries.
         let trailer = footprints.map { [$0] } ?? entries
         if !trailer.isEmpty { writer.append(list: trailer) { $0.append(data: $1) } }
         return writer.bytes
@@ -190,7 +190,7 @@ extension WalkAnswer {
         answer.count = Int(clamping: try reader.number(UInt64.self))
         if try reader.flag() { answer.next = try reader.number(UInt32.self) }
         answer.isCut = try reader.flag()
-        // Each takes more than a byte.
+        // Each row takes more than one byte, which bounds the count.
         let count = try reader.count(max: reader.remaining)
         for _ in 0..<count { answer.rows.append(try row(&reader)) }
         if reader.remaining > 0 { answer.entries = try reader.entries() }

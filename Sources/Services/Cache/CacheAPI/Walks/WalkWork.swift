@@ -3,26 +3,26 @@ package import Cluster
 package import Host
 import Reactor
 
-/// A question about all keys, or a change of them, as far as it concerns one partition. The outcome is a `WalkAnswer`.
+/// One partition's share of a query or change that covers all keys. The outcome is a `WalkAnswer`.
 package struct WalkWork: CoordinatedWork {
     package enum Task: Sendable {
-        /// The entries from that hash on that a filter lets through.
+        /// Lists the entries that pass the filter, starting at the given hash.
         case show(KeyFilter, from: UInt32, entriesMax: Int)
-        /// How many there are.
+        /// Counts the database's entries.
         case count
-        /// A key by chance.
+        /// Picks a random key.
         case draw
-        /// Those whose keys begin so, from that hash on.
+        /// Removes the keys with this prefix, starting at the given hash.
         case remove(prefix: [UInt8], from: UInt32)
-        /// Everything, in all databases (Cache rule 24).
+        /// Removes the entries of all databases (Cache rule 19: clearing a partition leaves a single tombstone).
         case clear
-        /// Everything in the database.
+        /// Removes all entries of the database.
         case flush
         /// Whole entries of all databases from that hash on, for a backup. Long structures are only named, as rows.
         case export(from: UInt32)
         /// A part of a long structure. The answer's count is the start of the next part, or zero.
         case exportPart(key: [UInt8], ticket: UInt64, from: Int)
-        /// Entries of a backup. The answer counts those that are there afterwards.
+        /// Stores entries from a backup. The answer counts those that are present afterwards.
         case load([[UInt8]])
     }
 
@@ -36,14 +36,15 @@ package struct WalkWork: CoordinatedWork {
         self.database = database
     }
 
-    /// Entries looked at in one step, slots of indexes, and bytes of keys: some hundred microseconds.
+    /// The most entries, index slots and key bytes in one step, which then takes a few hundred microseconds.
     package static let entriesMax = 512
     private static let visits = 4_096
     private static let bytesMax = 24 << 10
     private static let exportBytes = 256 << 10
-    /// Bytes compared with a pattern.
+    /// The most bytes compared with a pattern in one step.
     private static let compareMax = 100_000
-    /// Keys of one hash have to stand in one answer. Chance puts two there; who makes them may go on up to here.
+    /// The hard limit on an answer's bytes. Keys with the same hash must share an answer, but only crafted collisions
+    /// get near this size.
     private static let answerMax = 16 << 20
 
     package var isChange: Bool {
@@ -142,11 +143,11 @@ package struct WalkWork: CoordinatedWork {
 /// One partition's answer to a step of a walk.
 package struct WalkAnswer: Equatable, Sendable {
     package var rows: [WalkRow] = []
-    /// Entries that were looked at, removed, or are there.
+    /// The number of entries examined, removed or present, depending on the task.
     var count = 0
-    /// Where to go on; nil: that was all.
+    /// The hash to resume at, or nil at the end of the partition.
     var next: UInt32?
-    /// More keys share one hash than an answer can hold.
+    /// The answer is incomplete: too many keys share one hash, or `exportPart` has lost its frozen tree.
     var isCut = false
     /// The result of `export`.
     var entries: [[UInt8]] = []
