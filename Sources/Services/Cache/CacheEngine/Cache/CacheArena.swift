@@ -25,9 +25,9 @@ struct CacheArena: ~Copyable {
     private let reservedBytes: Int
     let pageLimit: Int
     let classes = SizeClasses()
-    /// By page number; see `CachePage`.
+    /// The bookkeeping for each page, indexed by page number.
     let pages: PageTable
-    /// By size class.
+    /// The pages with free blocks, indexed by size class.
     private var shelves: [PageShelf]
     /// One bit per class that has a page's worth of free blocks, and so could give up a page.
     private var roomyClasses: UInt64 = 0

@@ -38,7 +38,7 @@ package enum PutOutcome: Equatable, Sendable {
 package enum RemoveOutcome: Equatable, Sendable {
     case removed
     case absent
-    /// As for a put.
+    /// The condition failed. `current` is the entry's version, or nil if it is absent.
     case failed(current: Version?)
 }
 

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 package import Replication
 
-/// The tag stamps of a node: each loop has all of them, since entries of any key may have a tag (Cache rule 24).
+/// The tag stamps of a node. Cache rule 24 demands that every loop knows all of them, since any entry may have a tag.
 extension CacheDirectory: TagBook {
     private var first: CacheShard { shards[0] }
 
@@ -12,7 +12,8 @@ extension CacheDirectory: TagBook {
         self.first.assumeIsolated { $0.tags.excerpt(besides: other, from: first) }
     }
 
-    /// Ignores stamps from a clock that is too far ahead, which would invalidate all writes until that time (rule 15).
+    /// Ignores stamps that are too far in the future, which would invalidate all writes until then (Cache rule 15:
+    /// clocks that run ahead are refused).
     package func learnTags(_ excerpt: TagExcerpt) {
         let excerpt = excerpt.upTo(milliseconds: first.loop.now + HybridClock.aheadMax)
         for shard in shards {

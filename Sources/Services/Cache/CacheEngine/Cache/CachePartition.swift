@@ -6,7 +6,7 @@ struct CachePartition: ~Copyable {
     var digest = PartitionDigest()
     /// The number of entries with a deadline.
     var deadlines = 0
-    /// A lower bound on their expiry times.
+    /// A lower bound on the expiry times of the entries with a deadline.
     var earliestExpiry = UInt64.max
     /// Watches of absent keys that began before this version time are broken.
     var watchesBrokenAt: UInt64 = 0

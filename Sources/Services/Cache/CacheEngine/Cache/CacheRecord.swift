@@ -305,7 +305,7 @@ extension CacheRecord {
         self.flags = flags
     }
 
-    /// Past `expiresAt`, or past the deadline of a hash's last field: a plain get misses.
+    /// Whether the entry is past `expiresAt`, or past the deadline of a hash's last field. A plain get then misses.
     @inline(__always)
     func isExpired(_ now: UInt64) -> Bool {
         let expiresAt = expiresAt
@@ -314,13 +314,13 @@ extension CacheRecord {
         return end != 0 && now >= end
     }
 
-    /// Past all its deadlines.
+    /// Whether the entry is past all its deadlines, including the stale one.
     @inline(__always)
     func isGone(_ now: UInt64) -> Bool {
         isExpired(now) && now >= staleUntil
     }
 
-    /// One of its tags was invalidated after it was written.
+    /// Whether one of the entry's tags was invalidated after the entry was written.
     @inline(__always)
     func isInvalid<Tags: TagLookup & ~Copyable>(_ lookup: borrowing Tags) -> Bool {
         guard flags.hasExtras else { return false }

@@ -22,7 +22,7 @@ package protocol RefreshWaiter: Sendable {
     /// Whether its client is gone, or about to go, so that a lease would be wasted on it.
     var isLeaving: Bool { get }
 
-    /// Bytes that it holds for as long as it waits.
+    /// The bytes that the caller holds while it waits.
     var footprint: Int { get }
 
     /// Registers `run` to be called if the client leaves before the answer. Called on the shard's loop. `run` may be
@@ -140,8 +140,8 @@ extension CacheShard {
         return true
     }
 
-    /// The load under this lease left nothing to store, and the next one may not either. One waiter gets the lease and
-    /// the others a miss, or each would wait for the loads of all before it.
+    /// Gives up a lease after a failed load. One waiter gets the lease and the others get a miss. The next load may
+    /// fail too, and each waiter would otherwise sit through all the loads ahead of it.
     package func failLoad(_ token: LeaseToken, _ key: Span<UInt8>) {
         if giveUp(token, key) { perform(leases.dismissWaiters(of: key)) }
     }

@@ -107,7 +107,7 @@ extension CacheShard {
         return key
     }
 
-    /// A standby counts the keys that it has read from the log.
+    /// This shard's statistics for a database. A standby counts the keys that it has read from the log.
     package func statistics(of database: DatabaseID) -> DatabaseStatistics {
         var generator = SystemRandomNumberGenerator()
         let state = box.contents.table.databases[database.index]

@@ -84,8 +84,9 @@ extension CacheTable {
 
     // MARK: Flushing with replicas
 
-    /// Removes the entries of `database` from a replicated partition and leaves one tombstone for all of them. It has a
-    /// key hash that no key can have, and is replicated, saved and forgotten like any other tombstone (Cache rule 19).
+    /// Removes the entries of `database` from a replicated partition and leaves one tombstone for all of them. That
+    /// keeps an old copy from bringing them back (Cache rule 19). The tombstone has a reserved key hash, and is
+    /// replicated, saved and forgotten like any other.
     mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
         let place = partitions.place(of: partition)
         let keyHash = database.flushHash
@@ -118,7 +119,7 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this are void. Only set on a node that is alone.
     var clearedAt = Version.zero
-    /// An old group has been replaced by its twin.
+    /// Set once the durable database with the same number has replaced this one.
     var refusesGrowth = false
     /// The log of a durable group is short of disk space.
     var isDiskShort = false
@@ -129,7 +130,7 @@ package struct DatabaseStatistics: Sendable {
     package let entries: Int
     /// Entries with a deadline.
     package let expiring: Int
-    /// Their average time to live in milliseconds, from a sample.
+    /// The average time to live of the expiring entries, in milliseconds, from a sample.
     package let meanTimeLeft: UInt64
 }
 

@@ -13,7 +13,7 @@ package struct Departures: Sendable {
 }
 
 extension CacheTable {
-    /// Copies stay silent, or each node that has the entry would announce it.
+    /// Notes a departure only on the primary. Otherwise every node with a copy would announce it.
     @inline(__always)
     mutating func noteDeparture(of ref: UInt32, isEvicted: Bool, at place: Int) {
         if departures != nil, isOwn(place) { appendDeparture(of: arena.record(ref), isEvicted: isEvicted) }

@@ -11,7 +11,8 @@ extension CacheTable {
     private static let visitsMax = 64
     /// A round for a follower evicts one in this many entries.
     private static let shareFraction = 100
-    /// Own partitions count as emptier than copies below this percentage of their entries. Less is chance.
+    /// Own partitions count as emptier than copies below this percentage of their entries. A smaller difference may be
+    /// random.
     private static let emptierPercent = 95
 
     /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
@@ -90,8 +91,9 @@ extension CacheTable {
         return kept + foreign
     }
 
-    /// Evicts a hundredth of the entries of own partitions whose follower is short of memory (Cache rule 22), while the
-    /// table has more than `floor` evictable bytes. Returns the number evicted, or nil if none may be.
+    /// Evicts a hundredth of the entries in `followed`, whose follower is short of memory (Cache rule 22: only
+    /// primaries evict). Stops at `floor` evictable bytes. Returns the number evicted, or nil if nothing may be
+    /// evicted.
     mutating func evictShare(of followed: [PartitionID], floor: Int, now: UInt64) -> Int? {
         var wanted = [Bool](repeating: false, count: partitions.count)
         var entries = 0
@@ -127,7 +129,7 @@ extension CacheTable {
         let key = key(record.key)
         let place = partitions.place(of: key.partition)
         guard isOwn(place), wanted?[place] ?? true else {
-            // In the small queue these would keep it over its share, and only new keys would ever go.
+            // Left in the small queue, skipped entries would keep it over its share, so only new keys would be evicted.
             requeue(ref, isMain: true)
             skippedInARow += 1
             return .foreign

@@ -16,7 +16,7 @@ package final class StoredTree {
 
 /// Hashes, lists, sets, sorted sets and streams in the table.
 extension CacheTable {
-    /// Freed trees are given back to the kernel once they amount to this.
+    /// Memory is returned to the kernel once this many bytes of trees have been freed.
     private static let trimBytes = 32 << 20
 
     /// See `Keyspace.edit`. Returns whether anything changed.
@@ -117,7 +117,7 @@ extension CacheTable {
         treeBytesPeak = max(treeBytesPeak, use.trees)
     }
 
-    /// The allocator keeps freed leaves, so a drained queue would stay resident.
+    /// Returns freed memory to the kernel. The allocator would otherwise keep a drained queue's leaves resident.
     mutating func trimIfFreed() {
         guard treeBytesPeak - use.trees >= Self.trimBytes else { return }
         treeBytesPeak = use.trees

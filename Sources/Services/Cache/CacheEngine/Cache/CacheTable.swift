@@ -73,7 +73,7 @@ package struct CacheTable: ~Copyable {
     /// The places of partitions that had no room for a replicated entry.
     var overfull: Set<Int> = []
     var queues = EvictionQueues()
-    /// Eviction candidates passed over since the last that could go. After a whole main queue, the small one is next.
+    /// The number of eviction candidates skipped in a row. Once it covers the main queue, eviction tries the small one.
     var skippedInARow = 0
     var ghosts = GhostQueue()
     /// The memory that this table has charged to the account.
@@ -99,7 +99,7 @@ package struct CacheTable: ~Copyable {
     var collected: [UInt32] = []
     /// The block index at which the current evacuation resumes.
     var evacuationPlace = 0
-    /// By database number.
+    /// The state of each database, indexed by its number.
     var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.storedCount)
     /// The latest `clearedAt` of any database, so that newer entries need only one comparison.
     var clearedAt = Version.zero

@@ -3,7 +3,7 @@ import Structures
 
 /// A value on its way into the table.
 package enum CacheValue: ~Escapable {
-    /// Copied.
+    /// Bytes that the table copies.
     case bytes(Span<UInt8>)
     /// Kept by reference if it is too large for a record, otherwise copied. The blob must be complete and charged to
     /// the table's account.

@@ -1,6 +1,6 @@
 /// A 64-bit integer as decimal text, the form in which Redis increments values.
 package struct DecimalText {
-    /// `-9223372036854775808`.
+    /// The length of the longest value, `-9223372036854775808`.
     package static let lengthMax = 20
 
     private var digits: InlineArray<20, UInt8> = .init(repeating: 0)

@@ -73,9 +73,9 @@ struct EvictionQueues {
     var main = RecordQueue()
     /// Entries that are never evicted: see `CacheTable.isKept`.
     var kept = RecordQueue()
-    /// Their bytes by database.
+    /// The bytes of the never-evicted entries in each database.
     private(set) var keptBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
-    /// Their bytes outside durable groups.
+    /// The bytes of the never-evicted entries outside durable databases.
     private(set) var unloggedBytes = 0
 
     var count: Int { evictableCount + kept.count }

@@ -44,7 +44,7 @@ package struct FieldTimes: Equatable, Sendable {
 }
 
 extension CacheRecord {
-    /// Zeros unless it is a hash.
+    /// The times of a hash's field deadlines. Both are zero for other kinds of value.
     @inline(__always)
     var fieldTimes: FieldTimes { flags.kind == ValueKind.hash.rawValue ? timesOfHash : FieldTimes() }
 
@@ -53,7 +53,7 @@ extension CacheRecord {
 }
 
 extension CacheTable {
-    /// Further due hashes are found by a later round of `expireSome`.
+    /// The most keys in `dueHashes`. A later round of `expireSome` finds the rest.
     static let dueHashesMax = 1_000
 
     /// Call it after the value of a record has changed.

@@ -13,7 +13,8 @@ package final class MemoryAccount: MemoryBudget {
     private static let wantedFactor = 8
 
     package let shards: Int
-    /// Replies that found no room and could not be dropped. In `used`, one of them could cost the node its copies.
+    /// Counts replies that did not fit in the budget but could not be dropped. They stay out of `used`, where one large
+    /// reply could make the node give up its copies.
     package let owed = MemoryDebt()
     private let budgetBytes: Atomic<Int>
     private let usedBytes = Atomic<Int>(0)
@@ -23,7 +24,7 @@ package final class MemoryAccount: MemoryBudget {
     private let keptBytes = Atomic<Int>(0)
     /// The part of `keptBytes` outside durable groups.
     private let unloggedBytes = Atomic<Int>(0)
-    /// Durable groups that other nodes serve. This one may have to take over all of them.
+    /// The size of the durable databases that other nodes serve. This node may have to take over all of them.
     private let elsewhereBytes = Atomic<Int>(0)
     /// The entries behind `keptBytes` and `elsewhereBytes`, which include `MemoryLimits.keptIndexBytes` for each.
     private let keptEntries = Atomic<Int>(0)
@@ -42,7 +43,7 @@ package final class MemoryAccount: MemoryBudget {
         valueBytesMax = Atomic(valueMax)
     }
 
-    /// May change at any time. Shards then shed gradually until they fit.
+    /// The budget in bytes. It may change at any time, and shards then shed memory gradually until they fit.
     package var budget: Int {
         get { budgetBytes.load(ordering: .relaxed) }
         set { budgetBytes.store(newValue, ordering: .relaxed) }
@@ -71,7 +72,8 @@ package final class MemoryAccount: MemoryBudget {
     /// Memory use as a percentage of the budget, capped at 255.
     var pressure: UInt8 { limits.pressure(of: used) }
 
-    /// The pressure that a follower reports. Its primaries would empty the cache for one that eviction cannot help.
+    /// The pressure that this node reports as a follower. It is capped when eviction cannot help, or the primaries
+    /// would empty the cache in vain.
     var acknowledgedPressure: UInt8 {
         let pressure = pressure
         return pressure <= MemoryLimits.fullPressure || canEvictionHelp ? pressure : MemoryLimits.fullPressure
@@ -200,13 +202,15 @@ package final class MemoryAccount: MemoryBudget {
 
     package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= limits.keptMax }
 
-    /// The same for a new entry of a backup. Indexes do not count, as in older releases, so that their backups fit.
+    /// Like `hasRoomToKeep`, for a new entry of a backup. Indexes do not count, as in older releases, so that their
+    /// backups fit.
     func hasRoomToRestore(_ growth: Int) -> Bool {
         kept + growth - (keptEntries.load(ordering: .relaxed) + 1) * MemoryLimits.keptIndexBytes <= limits.keptMax
     }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
-    /// come first in the file, so never-evicted ones may overdraw. Eviction pays that back (Cache rule 36).
+    /// come first in the file, so never-evicted ones may load up to 125 % of the budget (Cache rule 36). Eviction pays
+    /// that back.
     func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
         isKept ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
     }
@@ -236,7 +240,7 @@ package struct MemoryUse: Equatable, Sendable {
     package internal(set) var ghosts = 0
     /// Tombstones, in a replicated table.
     package internal(set) var tombstones = 0
-    /// Values out of line.
+    /// Large values that are stored outside their records.
     package internal(set) var blobs = 0
     /// Long structures.
     package internal(set) var trees = 0

@@ -13,9 +13,9 @@ package struct MemoryLimits: Sendable {
 
     /// Above this pressure, eviction is near and the primary has to see which keys are read.
     static let samplingPressure: UInt8 = 90
-    /// Above this pressure, a follower's primaries evict for it (Cache rule 22).
+    /// Above this pressure, a follower's primaries evict for it (Cache rule 22: only primaries evict).
     static let fullPressure: UInt8 = 100
-    /// Above this pressure, a node gives up copies (Cache rule 22).
+    /// A node that stays above this pressure for a second gives up its largest copies (Cache rule 22).
     static let pressureMax: UInt8 = 110
     /// The status warns above this percentage of `keptMax`.
     package static let keptWarningPercent = 90
@@ -47,7 +47,7 @@ package struct MemoryLimits: Sendable {
 
     package var limit: Int { budget + overdraft }
 
-    /// A higher ceiling would make nodes give up copies.
+    /// The limit for work that has already begun. Any higher, and nodes would give up copies.
     package var ceiling: Int { budget + 2 * overdraft }
 
     var loadingMax: Int { percent(125) }

@@ -27,7 +27,7 @@ package struct PrefixGroups: Sendable {
     /// The largest first.
     package private(set) var largest: [Item] = []
 
-    /// `prefix`: common to all keys.
+    /// All keys that are added must start with `prefix`.
     package init(behind prefix: [UInt8]) { length = prefix.count }
 
     /// `size` is that of the value, and `footprint` all the memory of the entry.

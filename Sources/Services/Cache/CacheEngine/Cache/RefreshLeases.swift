@@ -1,8 +1,9 @@
 package import Cluster
 package import Reactor
 
-/// Stampede control of one shard (Cache rule 23): of all callers that miss a key, one gets a lease and loads; the
-/// others get the stale value, wait for the fresh one, or are told that there is none.
+/// Stampede control for one shard. When several callers miss a key, one gets a lease and loads the value. The others
+/// get the stale value, wait for the fresh one, or get a miss. Leases belong to the primary, and a value loaded before
+/// an invalidation is refused (Cache rule 23).
 ///
 /// A *flight* is a key with a lease in force, plus its waiters, first come first served. Three things can happen to it:
 ///
@@ -149,7 +150,8 @@ extension RefreshLeases {
         }
         // On a hash collision, once in 2^64 pairs, the second key gets no stampede control.
         guard flights[flight].isOf(key) else { return otherwise }
-        // The answer with the lease was lost. A new token keeps a late return of the old one from ending this load.
+        // A repeat means that the answer with the lease was lost. Issue a new token, so that giving up the old one late
+        // cannot end this load.
         let isRepeat = request.loadName != nil && request.loadName == flights[flight].loadName
         if isRepeat || (flights[flight].firstWaiter == nil && flights[flight].expiresAt <= moment.now) {
             flights[flight].loadName = request.loadName

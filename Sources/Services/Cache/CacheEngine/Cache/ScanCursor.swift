@@ -13,7 +13,7 @@ package struct ScanCursor: Hashable, Sendable {
         self.hash = hash
     }
 
-    /// Clients' cursors name only cache partitions, so a durable database is known by its home.
+    /// Translates a client's cursor for `database`. Such cursors name a durable partition by its home cache partition.
     package func `in`(_ database: DatabaseID) -> ScanCursor {
         guard database.isDurable, partition == database.shown.index else { return self }
         return ScanCursor(partition: database.partitions.lowerBound, hash: hash)

@@ -72,7 +72,8 @@ struct ShardContents: ~Copyable {
         body(entry.value)
     }
 
-    /// It goes on for as long as there are stamps, because a failover or a snapshot can bring invalid entries later.
+    /// Removes some invalidated entries. The sweep continues while there are stamps, because a failover or a snapshot
+    /// can bring in more of them.
     mutating func dropSomeInvalid(visits: Int) -> Int {
         tags.hasInvalidated ? table.dropSomeInvalid(tags: tags, visits: visits) : 0
     }

@@ -4,7 +4,7 @@ import Replication
 /// invalidate tags could pick a million that collide.
 struct TagScatter: Sendable {
     let key: UInt64
-    /// Odd.
+    /// The multiplier, which must be odd.
     let factor: UInt64
 
     func callAsFunction(_ tag: UInt64) -> UInt64 {
@@ -34,7 +34,7 @@ struct TagSlot: Sendable {
 
     var isFree: Bool { bits == 0 }
 
-    /// -1 if it is free.
+    /// The tag's position in the heap, or -1 if the slot is free.
     var place: Int {
         get { Int(bits & 0xf_ffff) - 1 }
         set { bits = bits & 0xfff0_0000 | UInt32(newValue + 1) }

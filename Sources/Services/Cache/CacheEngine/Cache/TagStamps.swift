@@ -2,7 +2,7 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// The stamp of each tag's latest invalidation (Cache rule 24).
+/// The stamp of each tag's latest invalidation, which every loop of every node must know (Cache rule 24).
 ///
 /// An entry is void if its version is not later than the stamp of one of its tags. Only times are compared, and a tie
 /// voids the entry. The stamp is taken above the highest clock of all members, so every write acknowledged earlier is

@@ -18,7 +18,7 @@ package struct TreeEntry: ReplicaTree {
     /// Snapshots and backups cut longer structures into parts of this length.
     package static let partBytes = 64 << 10
 
-    /// Has no parts yet.
+    /// Creates an empty entry, ready to receive parts.
     package init() {}
 
     init(_ record: CacheRecord) {
@@ -44,7 +44,8 @@ package struct TreeEntry: ReplicaTree {
         return (bytes, end < total ? end : nil)
     }
 
-    /// A first part starts over, and the last one may come twice. False if a part is missing or malformed.
+    /// Adds the next part. A first part starts over, and a repeated part is ignored. Returns false if a part is missing
+    /// or malformed.
     package mutating func add(part bytes: Span<UInt8>) -> Bool {
         guard let parts = try? EntryCodec.Parts(bytes), let part = parts.part else { return false }
         if part.start == 0 {

@@ -7,7 +7,7 @@ package enum ValueKind: UInt8, CaseIterable, Sendable {
     case hash = 4
     case stream = 5
 
-    /// As TYPE and SCAN name it.
+    /// The name that TYPE and SCAN use for this kind.
     package var typeName: StaticString {
         switch self {
         case .bytes: "string"

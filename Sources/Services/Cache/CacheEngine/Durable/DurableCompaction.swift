@@ -1,7 +1,8 @@
 import Cluster
 import Replication
 
-/// Copies all keys of a group into the base lane, in steps between which they may change (Group rule 6).
+/// Copies all keys of a durable database into the base lane. It works in steps, and keys may change in between
+/// (Group rule 6: the primary writes a new base while it keeps serving).
 struct DurableCompaction {
     /// The durable database, or the one that moves into it.
     private let source: DatabaseID

@@ -2,11 +2,13 @@ package import Cluster
 import DequeModule
 package import Replication
 
-/// One node's part in a durable group: it claims the log, loads it into the table, and holds every reply back until the
-/// log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then call `nextCall` and `takeEnded`.
+/// One node's part in a durable database. The primary of the home partition claims the log, loads it into the table,
+/// and holds every reply until the log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then
+/// call `nextCall` and `takeEnded`.
 ///
-/// Requests run before their records are stored, so the table is ahead of the log. After any failure the core
-/// therefore drops all keys and loads again. The other owners of the home follow the log as standbys (Group rule 9).
+/// Requests run before their records are stored, so the table is ahead of the log. After any failure the core therefore
+/// drops all keys and loads again. The other owners of the home follow the log as standbys, which answer no requests
+/// but are ready to take over (Group rule 9).
 package struct DurableCore<Waiter> {
     /// Where the cache plane has the group's home partition.
     package enum Home: Equatable {
@@ -33,7 +35,8 @@ package struct DurableCore<Waiter> {
     private let limits: DurableLimits
     package private(set) var phase = Phase.idle
     package var home = Home.unsure
-    /// The home is here, but another node may be serving the group with a majority (Cache rule 41).
+    /// The home is here, but another node may be serving the group with a majority (Cache rule 41: a primary that hears
+    /// a majority overrules a takeover).
     package var mayHaveRival = false
     /// This node is to hold a copy of the home, so it may be the next primary.
     package var isOwner = false
@@ -41,7 +44,7 @@ package struct DurableCore<Waiter> {
     package var isWanted = false
     /// The log's last answer, without chunks.
     package private(set) var known: DurableLogAnswer?
-    /// `known` is from after the home last came to this node, and from after the last restore.
+    /// Whether `known` is newer than both the home's last arrival at this node and the last restore.
     private var isCurrent = false
     /// Why the last load failed.
     package private(set) var fault: DurableLoad.Fault?
@@ -137,7 +140,7 @@ package struct DurableCore<Waiter> {
         return (latestTicket, request)
     }
 
-    /// The answer to a call that was given up is ignored.
+    /// Handles the log's answer to a call, which is nil if the call failed. Ignores calls that were abandoned.
     package mutating func answered(
         _ ticket: UInt64, _ answer: DurableLogAnswer?, _ table: inout CacheTable, at moment: Moment
     ) {
@@ -191,7 +194,8 @@ package struct DurableCore<Waiter> {
     /// Whether taking the home over would mean a long pause, which waiting a little avoids.
     func isCold(now: UInt64) -> Bool { lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax }
 
-    /// A claim that waited for the network to return would lock out a healthy primary (Group rule 10).
+    /// Whether to delay the claim, which could lock out a healthy primary. A node that may have a rival claims only a
+    /// log that has answered it for a second (Group rule 10).
     private func waitsForRival(now: UInt64) -> Bool {
         mayHaveRival && now < (answeredSince ?? now) + limits.rivalTime
     }
@@ -201,7 +205,7 @@ package struct DurableCore<Waiter> {
         return state.sealed > 0 && state.size.keys > 0
     }
 
-    /// A standby that has caught up once stays close enough.
+    /// Whether this node still needs to load its standby. A standby that has caught up once stays close enough.
     private var lacksStandby: Bool {
         guard hasAsked else { return !home.isHere }
         guard wantsStandby, fault == nil, (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }

@@ -48,7 +48,7 @@ final class DurableHost {
 
     // MARK: Requests
 
-    /// No copy may answer, so reads are routed like the home's writes (Group rule 1).
+    /// Routes reads and writes alike, because only the primary of the home partition may answer (Group rule 1).
     func route(hops: Int) -> ReplicaRoute {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }

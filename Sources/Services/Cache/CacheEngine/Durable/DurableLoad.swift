@@ -3,7 +3,8 @@ import Reactor
 import Replication
 import Structures
 
-/// Rebuilds a durable group in a table from the pages of its log, and keeps a standby up to date (Group rules 5, 9).
+/// Rebuilds a durable database from its log by replaying the base and then the tail (Group rule 5). A standby keeps
+/// reading new pages to stay up to date (Group rule 9).
 package struct DurableLoad {
     package enum Fault: Error {
         /// The table has run out of address space.
@@ -142,7 +143,7 @@ package struct DurableLoad {
         return ReplicaEntry(keyHash: keyHash, version: entry.version, content: content)
     }
 
-    /// Order decides, not versions: the clocks of two primaries may differ.
+    /// Applies an entry in log order, whatever its version, because the clocks of two primaries may differ.
     private mutating func replay(_ entry: ReplicaEntry, in table: inout CacheTable, now: UInt64) -> Bool {
         switch entry.content {
         case .put(let bytes):

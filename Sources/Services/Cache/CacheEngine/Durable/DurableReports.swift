@@ -24,7 +24,7 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var isStandby = false
     /// This node may be the next primary, and is still loading its standby.
     package internal(set) var isCold = false
-    /// Only the primary of the group's home reports any. The default stands until the first report.
+    /// Only the primary of the home partition reports trouble. The default applies until the first report.
     package internal(set) var trouble: Trouble? = .noLog
     /// The log has said that there are no keys, and none are waiting to move in.
     package internal(set) var isKnownEmpty = false
@@ -33,7 +33,7 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var appends = 0
     /// The part of `size.bytes` that this node's table does not hold.
     var bytesElsewhere = 0
-    /// The same for `size.keys`.
+    /// The part of `size.keys` that this node's table does not hold.
     var keysElsewhere = 0
 
     /// This node should serve the group and does not, although it may have keys or a log that cannot be loaded.

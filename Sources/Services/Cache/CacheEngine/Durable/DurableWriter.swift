@@ -1,7 +1,8 @@
 import Cluster
 import Replication
 
-/// Cuts one epoch's records into appends, and compacts the log beside them (Group rule 6).
+/// Splits one epoch's records into appends, and compacts the log alongside them (Group rule 6: write a new base once
+/// the tail outgrows the old one, or most of it is deleted).
 struct DurableWriter {
     var tail = DurableRecordWriter()
     private let database: DatabaseID
@@ -70,7 +71,7 @@ struct DurableWriter {
     }
 }
 
-/// Times are milliseconds.
+/// The limits of a durable database. Times are in milliseconds.
 package struct DurableLimits {
     package var chunkBytes = DurableChunk.bytesMax
     /// A shorter tail is not compacted.

@@ -27,13 +27,13 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
-    /// No limit counts as exceeded for it, since `reserveRoom` judges the sum of the changes.
+    /// This batch starts with no limit exceeded, because `reserveRoom` checks the sum of the changes instead.
     package let batch = WriteBatch()
     /// A transaction was stopped halfway for lack of memory, so none of its changes may be stored.
     package var isCut = false
     /// Some change adds data, instead of moving or removing it.
     private var hasAdded = false
-    /// Such a change came before the batch's limits were lifted.
+    /// Data was added before the batch's limits were lifted.
     private var hasAddedUnderLimits = false
     /// Keys are copied from here on first use. Nil if all were gathered in advance.
     private var source: ShardKeyspace?

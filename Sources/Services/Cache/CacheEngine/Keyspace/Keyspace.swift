@@ -58,7 +58,7 @@ package protocol Keyspace: AnyObject {
     /// Stores an entry with all its metadata.
     func store(_ key: Span<UInt8>, _ entry: StoredEntry) throws(CacheFault)
 
-    /// The same for an entry whose old key is about to be removed. It needs no room.
+    /// Stores an entry whose old key is about to be removed, so it needs no extra room.
     func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault)
 
     /// Returns false if there was no entry.
@@ -99,7 +99,7 @@ package protocol Keyspace: AnyObject {
     func beginBatch(in database: DatabaseID)
     func endBatch()
 
-    /// Ask for it after `beginBatch`.
+    /// The running batch. Read it only after `beginBatch`.
     var batch: WriteBatch { get }
 }
 

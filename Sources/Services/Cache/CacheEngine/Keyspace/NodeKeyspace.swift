@@ -4,7 +4,7 @@ package import Reactor
 /// The entries of all loops, in place. Used within a `LoopBarrier` only.
 package final class NodeKeyspace: ForwardingKeyspace {
     private let cache: CacheDirectory
-    /// By loop.
+    /// The keyspace of each loop, in loop order.
     package let parts: [ShardKeyspace]
     /// The latest of the loops' clocks, so that no loop sees a new deadline as already past.
     package let now: UInt64

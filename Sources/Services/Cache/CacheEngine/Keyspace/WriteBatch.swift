@@ -1,5 +1,5 @@
-/// The commands of one script or transaction, and the rule for their memory: it is judged before work begins, and work
-/// that has begun finishes.
+/// Tracks the commands of one script or transaction. Memory is checked before the work begins, so that work that has
+/// begun can finish:
 ///
 /// 1. The first write is checked by its size, like a command by itself.
 /// 2. After it, only `MemoryLimits.ceiling` refuses, and the limits that were exceeded when the batch began. Without
@@ -18,7 +18,7 @@ package final class WriteBatch {
         package static let budget = Limits(rawValue: 1 << 1)
     }
 
-    /// Scripts nest in transactions. Zero: no batch is running.
+    /// The nesting depth, since scripts can run inside transactions. Zero if no batch is running.
     private var depth = 0
     private var exceededAtStart: Limits = []
     private var hasChanged = false

@@ -3,8 +3,8 @@ import Reactor
 import Replication
 import Structures
 
-/// Applies other nodes' changes to a partition if they are newer than the local state (Cache rule 13). They are not
-/// logged in `changes`, because the caller already knows them.
+/// Applies other nodes' changes to a partition if they are newer than the local state (Cache rule 13: every copy keeps
+/// the newest version). The changes are not logged in `changes`, because the caller already knows them.
 extension CacheTable {
     /// Returns whether the entry was newer and was applied. Also false if it does not belong here, or if there is no
     /// memory for it at all, which `overfull` records.
@@ -75,7 +75,8 @@ extension CacheTable {
     }
 
     /// A replicated entry is accepted even without room. This sheds for a few steps, and the rest is an overdraft that
-    /// upkeep works off. At worst, the node gives up a copy (Cache rule 22).
+    /// upkeep works off. At worst, the node stays far over its budget and must give up its largest copies
+    /// (Cache rule 22).
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
         while units > 0, mustShed(extra: bytes) {

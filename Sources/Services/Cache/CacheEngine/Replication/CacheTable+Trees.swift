@@ -2,7 +2,8 @@ import Cluster
 import Replication
 import Structures
 
-/// Replicates trees between copies (Cache rules 26 to 28).
+/// Replicates trees between copies. A change travels as an edit (Cache rule 26), which applies only to its exact base
+/// version (rule 27). A copy that lacks a large tree pulls it in parts (rule 28).
 extension CacheTable {
     /// A tree without a base goes into the stream whole up to this length. A longer one is pulled.
     private static let streamedBytesMax = 1 << 20

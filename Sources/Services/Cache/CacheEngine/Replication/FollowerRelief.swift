@@ -1,6 +1,6 @@
 import Cluster
 
-/// Decides when one loop evicts for followers that are over their budgets (Cache rule 22).
+/// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
 ///
 /// Each acknowledgement of too much pressure is answered with one round of evictions. The drops bring new
 /// acknowledgements, so the rounds go on until the follower fits, even if no client writes.

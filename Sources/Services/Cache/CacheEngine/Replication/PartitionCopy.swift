@@ -12,7 +12,8 @@ struct PartitionCopy: ~Copyable {
     var clearedThrough = Version.zero
     /// This node is the partition's primary, so only it evicts, expires and invalidates (Cache rule 22).
     var isPrimary = true
-    /// Evicted, expired and invalidated entries leave tombstones, because an owner is missing (Cache rule 19).
+    /// Whether evicted, expired and invalidated entries leave tombstones. They must while some node might hold an older
+    /// value (Cache rule 19).
     var leavesTombstones = false
 
     var indexBytes: Int { byKeyHash.bytes }

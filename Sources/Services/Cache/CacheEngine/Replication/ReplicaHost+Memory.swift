@@ -2,9 +2,10 @@ import Cluster
 import Reactor
 import Replication
 
-/// Responds to memory pressure on this node and on its followers (Cache rule 22).
+/// Responds to memory pressure. A primary evicts for followers that are over budget, and a node that is far over its
+/// own budget gives up copies (Cache rule 22).
 extension ReplicaHost {
-    /// Milliseconds between two looks for an excess of tombstones or copies.
+    /// Milliseconds between checks for too many tombstones or copies.
     private static let excessInterval: UInt64 = 1_000
 
     func lookAtMemory() {
@@ -45,7 +46,8 @@ extension ReplicaHost {
         relief.awaited[node] = followed.compactMap { place in underWay(at: place).last.map { (place, $0) } }
     }
 
-    /// Stops waiting for absent nodes, so that tombstones can be dropped (Cache rule 19).
+    /// Stops waiting for absent nodes, so that tombstones can be dropped. Those nodes must then discard their copies
+    /// when they return (Cache rule 19).
     private func voidAbsent() {
         for place in replicas.indices where ask(place, { $0.isServing }) {
             guard shard.store(of: partition(at: place)).tombstoneCount > 0 else { continue }

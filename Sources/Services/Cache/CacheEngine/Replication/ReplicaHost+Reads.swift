@@ -2,7 +2,8 @@ package import Cluster
 import Reactor
 import Replication
 
-/// Reads at copies (Cache rule 40): the shell around `ReadLeases`, and messages that must not overtake their values.
+/// A copy answers reads only under a lease from its primary (Cache rule 40). This is the shell around `ReadLeases`. It
+/// also holds back messages that must not arrive before the values they announce.
 extension ReplicaHost {
     /// Effects that wait for the copies of cache partitions.
     struct HeldEffects {
@@ -11,7 +12,7 @@ extension ReplicaHost {
         /// Requests never have such a token: its top bits would name a loop that does not exist.
         var lastToken: UInt64 = 1 << 63
 
-        /// Beyond this an effect runs at once.
+        /// Once this many bytes are held, further effects run at once.
         static let bytesMax = 16 << 20
     }
 
@@ -59,7 +60,7 @@ extension ReplicaHost {
         note(dirty: place)
     }
 
-    /// Returns false if the token is a request's.
+    /// Runs the effects that wait for `token`. Returns false if the token belongs to a request instead.
     func runHeldEffects(_ token: WriteToken) -> Bool {
         guard !heldEffects.byToken.isEmpty, let held = heldEffects.byToken.removeValue(forKey: token) else {
             return false

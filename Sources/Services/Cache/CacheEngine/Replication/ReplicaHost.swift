@@ -10,9 +10,10 @@ import Synchronization
 /// nodes in one call to the first loop. Callers waiting for a write are notified after all of a step's directives have
 /// been performed, so they may re-enter.
 ///
-/// A loop that stalled for more than `StallGate.stallMax` may have missed its peers' decisions (Cache rule 11). Every
-/// entry point checks for that first: the timer fires every `pulseInterval`, so a longer gap means that nothing ran. It
-/// also checks the pulse of the first loop, through which all messages from peers arrive.
+/// A loop that stalled for more than `StallGate.stallMax` may have missed its peers' decisions, so it must catch up
+/// before it serves again (Cache rule 11). Every entry point checks for a stall first: the timer fires every
+/// `pulseInterval`, so a longer gap means that nothing ran. It also checks the pulse of the first loop, through which
+/// all messages from peers arrive.
 package final class ReplicaHost: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -33,7 +34,7 @@ package final class ReplicaHost: @unchecked Sendable {
     /// The roster has no other node.
     @safe @exclusivity(unchecked) package private(set) var isAlone = false
     @safe @exclusivity(unchecked) package private(set) var copiesWanted = 1
-    /// By place: partition p is at p / L. Empty before the first view.
+    /// The replica of partition p is at index `p / loopCount`. Empty before the first view.
     @safe @exclusivity(unchecked) var replicas: [PartitionReplica] = []
     @safe @exclusivity(unchecked) private(set) var reviews: [Review]
     @safe @exclusivity(unchecked) var stores: [any ReplicaStore] = []
@@ -258,7 +259,7 @@ extension ReplicaHost {
 
     /// `idle` is how long this loop itself stalled, in milliseconds.
     private func mistrust(idle: UInt64) {
-        // No peer can have decided anything, and a pause in serving would end refresh leases.
+        // A lone node keeps trusting itself: it has no peers to catch up with, and a pause would end refresh leases.
         if isAlone, !isOutside { return }
         staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone, wasTrusted: isTrusted)
         stallCount += 1
@@ -273,8 +274,8 @@ extension ReplicaHost {
         for place in replicas.indices { step(place) { $0.trusted(&$1, at: $2) } }
     }
 
-    /// Whether a client's request may have been sent before the loop stalled, and so must not be started (Cache
-    /// rule 11).
+    /// Whether a client's request may have waited through a long stall. Cache rule 11 refuses such changes, because the
+    /// client may have repeated them elsewhere.
     package var isStale: Bool {
         lookForStallAfterInput()
         return staleWindow.isOpen(at: ranAt, isTrusted: isTrusted)

@@ -11,7 +11,7 @@ package protocol ReplicaShard: AnyObject {
     /// Takes the changes since the last call, except those that replication itself applied.
     func takeChanges() -> ShardChanges
 
-    /// The same for durable groups. Other changes are forgotten without being encoded.
+    /// Like `takeChanges`, but only for durable databases. Other changes are dropped without being encoded.
     func takeDurableChanges() -> ShardChanges
 
     /// Whether `takeChanges` would return anything. Cheap.
@@ -19,7 +19,8 @@ package protocol ReplicaShard: AnyObject {
 
     /// Sets whether this node is the partition's primary. Only the primary evicts or expires its entries.
     ///
-    /// - Parameter leavesTombstones: evicted, expired and invalidated entries must leave tombstones (Cache rule 19).
+    /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones. They must while
+    ///   some node might hold an older value (Cache rule 19).
     func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
     /// Merges another node's time into the clock, so that future stamps are later.

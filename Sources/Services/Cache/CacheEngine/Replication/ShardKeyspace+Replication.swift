@@ -60,7 +60,7 @@ extension ShardKeyspace: ReplicaShard {
         box.upkeepWatcher = run
     }
 
-    /// Merges a time from another node's hybrid clock, unless it is too far ahead (Cache rule 15).
+    /// Merges a time from another node's hybrid clock. A time that is too far ahead is refused (Cache rule 15).
     package func merge(time: UInt64) {
         loop.assertInLoop()
         _ = box.contents.clock.merge(Version(time: time, node: 0), now: loop.now)
@@ -94,8 +94,8 @@ extension ShardKeyspace: ReplicaShard {
 
     package var isOverfull: Bool { !box.contents.table.overfull.isEmpty }
 
-    /// Whether tombstones exceed a 20th of this shard's share of the budget. If so, absent nodes are no longer waited
-    /// for (Cache rule 19).
+    /// Whether tombstones exceed a 20th of this shard's share of the budget. If so, the primary forgets them without
+    /// waiting for absent nodes (Cache rule 19).
     package var hasTooManyTombstones: Bool {
         loop.assertInLoop()
         return box.contents.table.use.tombstones > account.budget / account.shards / 20

@@ -12,8 +12,8 @@ package protocol TagBook: Sendable {
     func learnTags(_ excerpt: TagExcerpt)
 }
 
-/// Syncs this node's tag stamps with the other members (Cache rule 24). It pulls the differences from each, one message
-/// at a time. Both ends of a link do so, so they converge.
+/// Syncs this node's tag stamps with the other members (Cache rule 24: a member that missed an invalidation must catch
+/// up). It pulls the differences from each, one message at a time. Both ends of a link do so, so they converge.
 ///
 /// A member is read on each new link, when this node distrusts its own state, and periodically. If a message is lost,
 /// the read starts over the next time.

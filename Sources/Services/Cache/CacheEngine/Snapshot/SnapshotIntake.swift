@@ -9,7 +9,7 @@ package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var expired = 0
     /// Entries that did not fit in memory.
     package internal(set) var unfitting = 0
-    /// Those of `unfitting` that are never evicted.
+    /// The number of never-evicted entries among `unfitting`.
     package internal(set) var keptUnfitting = 0
     /// Entries from a time that this machine's clock has not reached.
     package internal(set) var ahead = 0

@@ -55,7 +55,8 @@ struct WaitTable {
     private var latestArrival: UInt64 = 0
     private var byteCount = 0
 
-    /// Renewing waits repairs whatever a change did not announce: a takeover, SWAPDB, a client that has gone.
+    /// A wait expires after this time. Renewing it catches events that wake no waiter, such as a takeover, SWAPDB or a
+    /// client that has left.
     static let waitTime: UInt64 = 1_000
     static let followUpTime: UInt64 = 20
     /// Clients beyond these limits poll.
@@ -72,7 +73,7 @@ struct WaitTable {
         return min(deadline, followUps.first?.time ?? .max)
     }
 
-    /// False if the table is full.
+    /// Adds a wait. Returns false if the table is full.
     mutating func insert(_ id: ID, _ targets: [WaitTarget], since: UInt64, now: UInt64) -> Bool {
         precondition(waits[id] == nil, "wait \(id) is in the table already")
         let cost = Self.cost(of: targets)
