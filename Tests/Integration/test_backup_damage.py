@@ -1,11 +1,14 @@
 """Bits that flip in a job file reach neither a good backup nor a new node unnoticed."""
+import fcntl
+import http.client
 import json
 import os
 import re
+import socket
 
 import pytest
 from cluster import ClusterMember, tribe
-from durable_groups import ask
+from durable_groups import ask, primary
 from job_clusters import data, running, set_roster, status_says
 from node_jobs import enqueue, lease
 from node_requests import run, succeed
@@ -66,3 +69,58 @@ def test_a_new_node_refuses_a_copy_with_a_damaged_database(origin):
     second.start()
     status_says(first, "another node found this copy damaged")
     assert not (data(second) / "jobs-00.sqlite").exists()
+
+
+def test_a_damaged_finished_job_only_warns_and_is_restored_as_lost(origin, tmp_path):
+    succeed(origin["n1"], "jobs", "cancel", origin.jobs[0])
+    flip(origin["n1"], b"frail payload")
+    with running(1, **SETTINGS, jobs={"awaitRestore": True}) as target:
+        (node,) = target.nodes
+        saved = run(origin["n1"], "backup", tmp_path / "backup")
+        early = run(node, "backup", tmp_path / "backup")
+        assert early.returncode == 1 and "awaitRestore" in early.stderr
+        for done in (saved, run(node, "restore", tmp_path / "backup")):
+            assert done.returncode == 0 and f"finished job {origin.jobs[0]}" in done.stderr, done
+        assert [job["payload"] for job in lease(node, "mail")] == ["sound payload"]
+        assert run(node, "backup", tmp_path / "backup").stderr == ""
+
+
+def test_a_backup_with_a_broken_definition_is_rebuilt(origin, tmp_path):
+    flip(origin["n1"], b"ever_enqueued")
+    assert run(origin["n1"], "backup", tmp_path / "backup").returncode == 1
+    with running(1, **SETTINGS) as target:
+        (node,) = target.nodes
+        restored = run(node, "restore", tmp_path / "backup.damaged")
+        assert restored.returncode == 0 and "has been rebuilt" in restored.stderr, restored
+        assert len(lease(node, "mail")) == 2 and ask(node, ("GET", "name")) == [b"frail value"]
+
+
+def test_two_backups_share_no_draft_and_an_empty_one_says_so_at_its_restore(tmp_path):
+    with running(1, **SETTINGS) as cluster:
+        (node,) = cluster.nodes
+        with (tmp_path / "backup.new").open("w") as draft:
+            fcntl.flock(draft, fcntl.LOCK_EX)
+            assert "another process" in run(node, "backup", tmp_path / "backup").stderr
+        succeed(node, "backup", tmp_path / "backup")
+        assert "no jobs and no durable keys" in run(node, "restore", tmp_path / "backup").stderr
+
+
+@pytest.mark.heavy
+def test_a_long_list_is_read_again_after_a_failover_and_restored_once(tmp_path):
+    settings = {"jobPartitions": 1, "cache": {"memory": "256MiB"}}
+    with running(3, **settings, replicas=3) as cluster:
+        ask(cluster["n1"], *[("RPUSH", "feed", *["x" * 10_000] * 50)] * 40)
+        cluster.wait_until_copied(copies=3)
+        victim = primary(cluster)
+        connection = http.client.HTTPConnection("127.0.0.1", cluster.others(victim)[0].port, timeout=60)
+        connection.connect()
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)
+        connection.request("GET", "/v1/backup?cache=true")
+        with connection.getresponse() as answer:
+            start = answer.read(2 << 20)
+            victim.kill()
+            assert (tmp_path / "backup").write_bytes(start + answer.read()) > 21_000_000
+    with running(1, **settings) as target:
+        restored = succeed(target["n1"], "restore", tmp_path / "backup")
+        assert (restored["cacheEntries"], restored["cacheEntriesSkipped"]) == (1, 0)
+        assert ask(target["n1"], ("LLEN", "feed")) == [2_000]

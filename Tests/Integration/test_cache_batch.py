@@ -114,3 +114,9 @@ def test_deep_nesting_is_refused_not_followed(client):
 def test_a_stored_value_is_read_by_a_batch(client, key, path):
     put(client, path, b"value")
     assert base64.b64decode(run(client, {"op": "get", "key": key})[0]["value"]) == b"value"
+
+
+def test_a_put_with_both_conditions_is_refused(client, key):
+    operation = {"op": "put", "key": key, "value": "", "ifMatch": "*", "ifNoneMatch": "*"}
+    response = client.request("POST", "/v1/cache/batch", body=json.dumps({"operations": [operation]}).encode())
+    assert response.status == 422 and b"Cannot be combined" in response.body

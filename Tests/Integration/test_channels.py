@@ -142,3 +142,10 @@ def test_a_development_node_has_channels_and_counts_them(start_node):
         assert [total(metrics(client), f"tribe_channel_{name}") for name in names] == [1, 1, 1]
         listener.close()
         wait_until(lambda: total(metrics(client), "tribe_channel_listeners") == 0, "its place is free")
+
+
+@pytest.mark.parametrize("after, opening", [(None, "position"), ("1-1", "gap")])
+def test_the_first_event_names_the_channels_in_order(node, after, opening):
+    listener = Listener(node, grant(node, "b", 'a"', "b"), after)
+    assert (listener.opening, listener.data) == (opening, {"channels": ['a"', "b"]})
+    listener.close()

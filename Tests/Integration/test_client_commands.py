@@ -157,3 +157,22 @@ def test_completion_scripts_are_scripts(tribe, shell, tmp_path):
 def test_a_token_of_the_environment_is_shown_to_the_node(tribe):
     """Without a tokens file any token has every role: what counts here is that asking with one works."""
     assert tribe("redis", "PING", TRIBE_TOKEN="secret").stdout == b"PONG\n"
+
+
+def test_commas_separate_the_tags_of_a_value(tribe):
+    for tag in ("pages", "home & garden"):
+        assert tribe("cache", "set", "cli/tagged", "old", "--tags", "pages,home & garden").returncode == DONE
+        assert tribe("cache", "invalidate", "--tag", tag).returncode == DONE
+        assert tribe("cache", "get", "cli/tagged").returncode == NEGATIVE
+
+
+def test_a_url_behind_a_redis_command_is_refused_unless_it_is_meant_as_a_word(tribe):
+    assert tribe("redis", "--", "SET", "cli/word", "--url").stdout == b"OK\n"
+    for words in (["--url", "http://127.0.0.1:1"], ["--url=http://127.0.0.1:1"]):
+        assert tribe("redis", "DEL", "cli/word", *words).returncode == USAGE
+    assert tribe("redis", "GETSET", "cli/word", "--json").stdout == b"--url\n"
+
+
+def test_a_worker_ends_when_the_node_refuses_its_request(tribe):
+    done = tribe("worker", "--queue", "q" * 600, "--exec", "true")
+    assert done.returncode == USAGE and b"422" in done.stderr, done

@@ -275,7 +275,7 @@ def test_an_export_waits_at_the_rate_limit_and_says_which_part_its_token_sees(st
     writes = [["SET", f"{prefix}:{number}", number, "EX", 900] for prefix in ("web", "cart") for number in range(50)]
     with RESPConnection(node.resp_port) as redis, Redis() as target:
         redis.pipeline([["AUTH", tokens.text("root")], *writes])
-        done = tribe("export", url(target), "--url", f"http://127.0.0.1:{node.port}", TRIBE_TOKEN=tokens.text("web"))
+        done = tribe("export", url(target), "--url", f"127.0.0.1:{node.port}", TRIBE_TOKEN=tokens.text("web"))
         assert done.returncode == 0 and "sees only 50 of its 100 keys" in done.stdout, done
         assert run(target, ["DBSIZE"], ["GET", "web:7"]) == [50, b"7"]
 

@@ -55,6 +55,7 @@ class Listener:
                 continue
             self.position = fields.get("id", self.position)
             data = json.loads(fields["data"])
+            self.data = data
             if "event" not in fields:
                 return data["channel"], data["data"]
             if fields["event"] != skipped:

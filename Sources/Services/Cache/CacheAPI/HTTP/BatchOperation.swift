@@ -92,6 +92,7 @@ struct BatchOperation: Sendable {
                 try? EntityTags(text.utf8.span, comparison: .strong)
             })
         let ifNoneMatch = fields.optional("ifNoneMatch", .text("\"*\"") { $0 == "*" ? true : nil })
+        if ifMatch != nil, ifNoneMatch != nil { fields.fault("ifMatch", "Cannot be combined with ifNoneMatch.") }
         guard let value else { return nil }
         return Put(
             value: value, contentType: contentType ?? [], contentEncoding: contentEncoding ?? [], ttl: ttl,

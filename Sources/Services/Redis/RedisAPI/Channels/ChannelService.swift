@@ -145,7 +145,7 @@ extension ChannelService {
         following?.isFailing = page == nil
         guard let now = following else { return }
         guard let page, let change = following?.follower.take(page) else {
-            return now.timer.start(after: Self.retryTime)
+            return now.timer.start(after: listeners.value > 0 ? Self.retryTime : Self.pollTime)
         }
 
         following?.oldest = page.oldest
