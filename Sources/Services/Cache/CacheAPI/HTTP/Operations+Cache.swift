@@ -99,7 +99,7 @@ extension Operation {
             .object([
                 .optional("ttl", .component(.duration), "Counted from now. Required, here or in the URL."),
                 .optional("stale", .component(.duration), "How long to keep the expired value for refreshes."),
-            ]), "The new time to live.", isRequired: false),
+            ]), "The new time to live. With one in the URL, the body may be empty."),
         answers: [Answer(204, "Set.", headers: [copies])],
         problems: [.invalidKey, .notFound, .preconditionFailed, .wrongType])
 
