@@ -1,5 +1,4 @@
 import Cluster
-import Structures
 
 extension CacheTable {
     func place(of group: DatabaseID) -> Int {
@@ -14,21 +13,6 @@ extension CacheTable {
     mutating func reserve(keys: Int, at place: Int) {
         changePartition(place) { $0.index.reserve(keys) }
         changeCopy(place) { $0.byKeyHash.reserve(keys) }
-    }
-
-    /// Roughly the bytes of the values that the changes from `start` on will log whole. Edits of a structure are left
-    /// out, since they are no longer than their commands or replies.
-    func bytesToLog(from start: Int) -> Int {
-        var bytes = 0
-        for index in min(start, changes.count)..<changes.count where changes[index].kind == .put {
-            let change = changes[index]
-            let ref = ref(of: change.keyHash, at: partitions.place(of: change.partition))
-            guard ref != 0 else { continue }
-            let record = arena.record(ref)
-            let isEdit = record.flags.hasTree && record.tree.elements.journal?.base?.keyHash == change.keyHash
-            if !isEdit { bytes += footprint(ref) }
-        }
-        return bytes
     }
 
     /// Takes out about `keysMax` entries. Returns whether any are left.

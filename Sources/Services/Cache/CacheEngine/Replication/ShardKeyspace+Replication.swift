@@ -43,12 +43,6 @@ extension ShardKeyspace: ReplicaShard {
         return box.contents.table.takeChanges()
     }
 
-    /// The number of changes that have not been taken yet.
-    package var changeCount: Int { box.contents.table.changes.count }
-
-    /// See `CacheTable.bytesToLog`.
-    package func bytesToLog(from start: Int) -> Int { box.contents.table.bytesToLog(from: start) }
-
     package func takeDurableChanges() -> ShardChanges {
         loop.assertInLoop()
         return box.contents.table.takeDurableChanges()

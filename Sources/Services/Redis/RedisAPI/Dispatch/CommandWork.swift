@@ -138,12 +138,13 @@ struct CommandWork: CoordinatedWork {
     private func runBatch(on keys: any Keyspace, _ scripts: ScriptRunner) -> Reply {
         let executor = scripts.executor
         var run = BatchRun(isChange: isChange)
+        var record = RecordEstimate(in: executor.keyspace)
         var startedAt = EventLoop.nanoseconds
         for queued in commands {
             if queued.command.isScript { scripts.carried.note(queued) }
-            let changeCount = executor.keyspace.changeCount
             let reply = reply(to: queued, keys)
-            run.bytesToLog += executor.keyspace.bytesToLog(from: changeCount)
+            record.update(from: executor.keyspace)
+            run.bytesToLog = record.bytes
             let nanoseconds = EventLoop.nanoseconds - startedAt
             startedAt += nanoseconds
 

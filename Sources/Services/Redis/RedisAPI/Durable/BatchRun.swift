@@ -25,7 +25,7 @@ struct BatchRun {
     private var durations = WireWriter()
     private var byteCount = 0
     private var bytesRead = 0
-    /// The values that the commands have changed. They are encoded after the last one, as a single record.
+    /// The size of the changes so far. They are encoded after the last one, as a single record.
     var bytesToLog = 0
 
     private static let bytesMax = 256 << 10

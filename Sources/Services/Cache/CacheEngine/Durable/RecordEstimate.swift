@@ -1,0 +1,36 @@
+import Structures
+
+/// Estimates the size of the log record that a durable database's pending changes will make, without encoding them.
+package struct RecordEstimate {
+    package private(set) var bytes = 0
+    /// Only a key's last change is logged.
+    private var bytesByKeyHash: [UInt64: Int] = [:]
+    private var changesSeen: Int
+
+    /// Counts only the changes that are made from now on.
+    package init(in keyspace: ShardKeyspace) { changesSeen = keyspace.box.contents.table.changes.count }
+
+    package mutating func update(from keyspace: ShardKeyspace) { update(from: keyspace.box.contents.table) }
+
+    private mutating func update(from table: borrowing CacheTable) {
+        let count = table.changes.count
+        for index in min(changesSeen, count)..<count where table.changes[index].kind == .put {
+            let change = table.changes[index]
+            let size = table.bytesToLog(for: change)
+            bytes += size - (bytesByKeyHash.updateValue(size, forKey: change.keyHash) ?? 0)
+        }
+        changesSeen = count
+    }
+}
+
+extension CacheTable {
+    /// A structure is logged as its edits if they start from the same key. Any other value is logged whole.
+    fileprivate func bytesToLog(for change: CacheChange) -> Int {
+        let ref = ref(of: change.keyHash, at: partitions.place(of: change.partition))
+        guard ref != 0 else { return 0 }
+        let record = arena.record(ref)
+        guard record.flags.hasTree, let journal = record.tree.elements.journal, journal.base?.keyHash == change.keyHash
+        else { return footprint(ref) }
+        return journal.splices.count
+    }
+}
