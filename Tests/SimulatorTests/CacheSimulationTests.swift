@@ -48,4 +48,12 @@ struct CacheSimulationTests {
         }
         #expect(outcomes.contains { $0.violation?.invariant == .freshCopies })
     }
+
+    @Test(.optimisedOnly) func writesThatNameNoPredecessorAreFoundOutOfOrder() {
+        let outcomes = (9...60).lazy.map {
+            ClusterSimulation(seed: $0, plane: .cache, families: [.reset, .stop, .pause, .crash], mutant: .omitAfter)
+                .run()
+        }
+        #expect(outcomes.contains { $0.violation?.invariant == .orderedWrites })
+    }
 }

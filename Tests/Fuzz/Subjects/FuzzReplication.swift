@@ -115,6 +115,7 @@ extension FuzzReplication {
         var writer = WireWriter()
         ForwardCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }
         ForwardCodec.write(number, .refused(.late), to: &writer)
+        ForwardCodec.write(number, .early, to: &writer)
         return writer.bytes
     }
 }

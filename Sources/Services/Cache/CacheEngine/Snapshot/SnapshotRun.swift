@@ -19,7 +19,7 @@ package final class SnapshotRun: @unchecked Sendable {
     }
 
     /// Returns the state to save with a partition, if any. Called on the partition's loop.
-    package typealias Standing = @Sendable (PartitionID) -> SavedReplicaState?
+    package typealias SavedStateLookup = @Sendable (PartitionID) -> SavedReplicaState?
 
     private struct Piece {
         let part: SnapshotPart
@@ -41,7 +41,7 @@ package final class SnapshotRun: @unchecked Sendable {
     /// Call on `loop`. `completion` is called there once.
     package init(
         _ path: String, _ header: SnapshotHeader, of cache: CacheDirectory, on loop: EventLoop,
-        savedState: @escaping Standing, completion: @escaping (Outcome) -> Void
+        savedState: @escaping SavedStateLookup, completion: @escaping (Outcome) -> Void
     ) {
         self.loop = loop
         self.completion = completion
@@ -132,7 +132,7 @@ private final class SnapshotPart: @unchecked Sendable {
     // Used on the shard's loop only, except for `goOn`.
 
     private let shard: CacheShard
-    private let savedState: SnapshotRun.Standing
+    private let savedState: SnapshotRun.SavedStateLookup
     private let run: SnapshotRun
     private var walk: SnapshotWalk
     /// Skips the pauses, because the loop has no other work.
@@ -142,7 +142,8 @@ private final class SnapshotPart: @unchecked Sendable {
     /// Milliseconds between steps. A step takes a fraction of a millisecond.
     private static let pauseTime: UInt64 = 1
 
-    init(_ shard: CacheShard, _ savedState: @escaping SnapshotRun.Standing, _ run: SnapshotRun, isHurried: Bool) {
+    init(_ shard: CacheShard, _ savedState: @escaping SnapshotRun.SavedStateLookup, _ run: SnapshotRun, isHurried: Bool)
+    {
         self.shard = shard
         self.savedState = savedState
         self.run = run

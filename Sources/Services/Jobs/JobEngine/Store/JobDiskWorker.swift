@@ -106,7 +106,7 @@ final class JobDiskWorker: @unchecked Sendable {
             copy = nil
             if isDiverged, let file { fault = .diverged(file.setAside(as: .diverged)) }
         } catch {
-            // Compacting closes the file and removes its log on purpose.
+            // Compacting closes the file and removes its WAL on purpose.
             fault = copy != nil && !error.isDamage && file?.hasLostWAL(openFiles) == true ? JobFile.lostWAL : error
         }
 
@@ -316,7 +316,7 @@ extension JobDiskWorker {
         }
     }
 
-    /// Ignores a full disk. The file and its log then stay as they are, and their contents are safe.
+    /// Ignores a full disk. The file and its WAL then stay as they are, and their contents are safe.
     private func unlessFull(_ copy: JobDatabase, _ body: () throws(DatabaseFault) -> Void) throws(DatabaseFault) {
         do throws(DatabaseFault) {
             try body()

@@ -75,8 +75,8 @@ package struct JobFile: Sendable {
         get throws(HostFile.Fault) { HostFile.status(of: walPath) == nil ? false : try StoredFile(walPath).count > 0 }
     }
 
-    // The database is always removed before its log and its ring. After a crash in between the node finds no file, and
-    // knows that it has lost one. A database without its log would look sound, and lack what it had acknowledged.
+    // The database is always removed before its WAL and its ring. After a crash in between the node finds no file, and
+    // knows that it has lost one. A database without its WAL would look sound, and lack what it had acknowledged.
 
     package func remove() {
         HostFile.remove(path)

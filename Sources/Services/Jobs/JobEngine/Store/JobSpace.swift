@@ -14,7 +14,7 @@ struct JobSpace {
     /// often, but each checkpoint takes longer.
     static let walBytesMax = 16 << 20
     private static let walBytesMin = 256 << 10
-    /// A log is emptied after this many seconds without a change, unless it is this short: a file that has to grow
+    /// A WAL is emptied after this many seconds without a change, unless it is this short: a file that has to grow
     /// takes longer to sync.
     private static let idleTime = 5
     private static let idleWALBytes = 1 << 20
@@ -50,7 +50,7 @@ struct JobSpace {
         let spare = fileBytes - usedBytes
         let kept = canShrink && idle >= Self.idleTime ? Self.idleSpareBytes : Self.spareBytes
         guard spare > (isTight ? Self.walBytesMin : max(kept, fileBytes / 4)) else { return nil }
-        // Pages that move go through the log.
+        // Pages that move go through the WAL.
         guard !canShrink else { return .shrink(min(spare, free / 2, Self.shrinkBytesMax)) }
         let isWorthIt = spare > usedBytes && (usedBytes <= Self.compactBytesMax || isTight)
         return isWorthIt && free / 2 > usedBytes ? .compact : nil

@@ -139,7 +139,6 @@ struct LiveDocument {
         }
         table.write(to: &json)
     }
-
 }
 
 /// Several metrics that share a label, joined into one row per label value.
