@@ -6,8 +6,8 @@ import HeapModule
 /// billion others. Clocks differ, so a deadline is sent as the milliseconds remaining. The receiver's deadline is
 /// therefore later by the transit time.
 ///
-/// A request ends exactly once: with its answer, its deadline, the loss of the link, or cancellation. A later answer is
-/// ignored. Both tables are bounded, and a request over the limit is refused at once.
+/// A request that this node sends ends exactly once: with an answer, a refusal, its deadline, or the loss of the link.
+/// A later answer is ignored. Both tables are bounded, and a request over the limit is refused at once.
 package struct RequestTable: Sendable {
     /// Asked by this node.
     private struct Asked: Sendable {
@@ -183,7 +183,7 @@ extension RequestTable {
     /// Handles a frame that could not be sent. `outcome` is `noLink` or `refused`.
     package mutating func undelivered(_ frame: Frame, to peer: NodeID, _ outcome: RequestOutcome) -> [RequestDirective]
     {
-        // A lost response just times out at the other end, and a cancel is best effort.
+        // A lost response needs no handling, because the request times out at the node that sent it.
         if frame.type == .request { finish(Stream(peer: peer, number: frame.stream), outcome) }
         return takeOutbox()
     }

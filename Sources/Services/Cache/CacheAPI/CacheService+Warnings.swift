@@ -31,7 +31,7 @@ extension CacheService {
         return warnings + groupWarnings
     }
 
-    /// The alert `needs-attention` watches these.
+    /// The cache's condition metrics, which the alert `needs-attention` watches.
     var conditions: MetricFamily {
         var family = MetricFamily.conditions
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))

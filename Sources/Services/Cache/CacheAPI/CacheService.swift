@@ -19,7 +19,7 @@ package actor CacheService: NodeService {
     /// The registry version of the last restore into this cluster, or nil if there was none.
     private(set) var lastRestore: RegistryVersion?
 
-    /// Set once. Outside the isolation, so that forwarded requests don't enter the actor.
+    /// Set once, and readable without actor isolation, so that forwarded requests need not enter the actor.
     private let attachedReplication = AtomicLazyReference<NodeReplication>()
     nonisolated var replication: NodeReplication {
         guard let replication = attachedReplication.load() else { preconditionFailure("no loop is attached yet") }

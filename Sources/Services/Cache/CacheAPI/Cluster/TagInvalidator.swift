@@ -155,7 +155,7 @@ struct TagQuestion: Equatable {
     }
 }
 
-/// The answer to the first question: 8 bytes.
+/// A member's answer in the first round of an invalidation: its hybrid clock time, in 8 bytes.
 enum ClockAnswer {
     static func encode(_ time: UInt64) -> [UInt8] {
         var writer = WireWriter(capacity: 8)

@@ -8,7 +8,7 @@ extension Coordinator {
     /// Whether other nodes hold a part of the keys.
     package var hasOthers: Bool { !replicas.isAlone }
 
-    /// Whether requests may take the forms that came with version 9 of the peer protocol.
+    /// Whether requests may use the encodings that were added in version 9 of the peer protocol.
     package var mayUseProtocolNine: Bool { registry.isGateNineOpen || !hasOthers }
 
     /// Whether requests have to pass the forwarder. A durable database needs it on a single node too, because only the

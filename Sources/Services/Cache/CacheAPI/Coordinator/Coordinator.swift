@@ -6,8 +6,8 @@ package import Replication
 
 /// Hosts one loop's `Forwarder`, and gives it the clock, the shard and access to the links.
 ///
-/// Fronts bring a request to the loop of its partition. They run it themselves if `mayRun` allows that, and
-/// otherwise submit it to the forwarder as `Work`.
+/// The HTTP and Redis handlers bring a request to the loop of its partition. They run it themselves if `mayRun` allows
+/// that, and otherwise submit it to the forwarder as `Work`.
 package final class Coordinator: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -17,7 +17,8 @@ package final class Coordinator: @unchecked Sendable {
     package let keyspace: ShardKeyspace
     package let replicas: any ReplicaService
     package let forwarder: Forwarder
-    /// Nil if the node has no Redis front. Set before the first request.
+    /// Decodes forwarded Redis commands. Set before the first request, and nil if the node does not serve Redis
+    /// commands.
     package var commands: (any CommandDecoder)?
     private(set) lazy var registry = LoopParts.of(loop).registry
     private let port: ForwardPort
@@ -90,10 +91,10 @@ package final class Coordinator: @unchecked Sendable {
 
 /// Decodes the Redis commands that peers forward, which the cache cannot read.
 package protocol CommandDecoder: AnyObject {
-    /// Nil unless the bytes are one short command about one key of `partition`.
+    /// Decodes one short command about one key of `partition`. Returns nil if the bytes are anything else.
     func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)?
     func work(_ kind: ForwardedWork.Kind, _ reader: inout WireReader) throws(WireFault) -> any CoordinatedWork
-    /// Nil unless the bytes are one GET. Its key runs from this position to the end.
+    /// If the bytes are one GET, returns the offset of its key, which runs to the end. Otherwise returns nil.
     func startOfKey(inGet bytes: Span<UInt8>) -> Int?
     /// Runs a GET and writes its outcome.
     func get(_ key: Span<UInt8>, into writer: inout WireWriter)

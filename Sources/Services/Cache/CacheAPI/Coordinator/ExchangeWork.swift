@@ -118,15 +118,15 @@ final class ExchangeWork: Work, AnswerReceiver {
 ///     milliseconds left to wait 4 | length 4, head | length 4, body
 ///
 /// A GET without a query has an empty head, and its key as the body. Its outcome is a flag and a `ServedEntry`, which
-/// the client's node renders. With no time left to wait it is a probe, whose miss does not count. A `PlainPut` begins
-/// alike. The outcome of any other request is a `CapturedAnswer`.
+/// the client's node renders. If its time left is zero, it only checks for a fresh value, and a miss is not counted. A
+/// `PlainPut` also starts with an empty head and its key. The outcome of any other request is a `CapturedAnswer`.
 final class ForwardedExchange: Work, AnswerReceiver {
     private let coordinator: Coordinator
     private let bytes: [UInt8]
     private let body: Range<Int>
     private let put: PlainPut?
     private let waitLeft: UInt32
-    /// Nil for a plain GET or PUT.
+    /// The parsed HTTP request. Nil for a plain GET or PUT, which is forwarded without a head.
     private let request: (exchange: HTTPExchange, action: KeyedAction)?
     private var number = ForwardNumber(rawValue: 0)
 

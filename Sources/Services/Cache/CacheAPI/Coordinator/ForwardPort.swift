@@ -10,7 +10,7 @@ final class ForwardPort: @unchecked Sendable {
     private let group: LoopGroup
     private let write: ([PeerMessage]) -> Void
     private var late = LateAnswers()
-    /// A copy of `late.crowded` that any loop can read.
+    /// The peers with a large backlog of unsent answers. This is a copy of `late.crowded` that any loop can read.
     private let crowded = Locked<Set<NodeID>>([])
     private var timer: LoopTimer?
 

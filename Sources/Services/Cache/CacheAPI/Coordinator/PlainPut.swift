@@ -3,8 +3,8 @@ import Cluster
 import Reactor
 import Web
 
-/// A PUT with no more than a content type and deadlines. It goes to its primary without its head, which would have to
-/// be printed and parsed again. These bytes follow its key in a `ForwardedExchange`; zero stands for no time:
+/// A PUT whose only options are a content type and deadlines. It is forwarded without its HTTP head, which saves
+/// formatting and parsing that again. These bytes follow its key in a `ForwardedExchange`. A zero duration means none:
 ///
 ///     ttl 8 | stale 8 | length 4, content type | length 4, value
 struct PlainPut {
@@ -52,8 +52,8 @@ struct PlainPut {
     }
 }
 
-// The outcome begins with a status of zero, which no `CapturedAnswer` has. A request may be tried in both forms, and
-// gets the outcome of the one that ran.
+// The outcome begins with a status of zero, which distinguishes it from a `CapturedAnswer`. The same PUT may be sent
+// once as a `PlainPut` and once with its full head, and gets the outcome of whichever attempt ran.
 //
 //     zero 2 | `Outcome` 1 | version: time 8, node 2
 extension PlainPut {

@@ -5,7 +5,7 @@ import Logging
 import Settings
 import Web
 
-// Durable groups in status and metrics.
+// Reports the durable databases in the node's status and metrics.
 extension CacheService {
     package var issues: [String] { isSwitching ? ["databases 8 to 15 are not served yet"] : [] }
 
@@ -26,7 +26,7 @@ extension CacheService {
         return warnings
     }
 
-    /// Only the node that serves a group counts its keys, so that the cluster's sum is right.
+    /// Only the node that serves a durable database counts its keys, so that the cluster's sum is right.
     var groupFigures: [MetricFamily] {
         guard groupSwitch?.isComplete == true else { return [] }
         var keys = MetricFamily(MetricName.groupKeys, .gauge, "Keys of a durable database that this node serves.")
@@ -49,7 +49,8 @@ extension CacheService {
         return [keys, bytes, loads, appends, down, standbys, primaries]
     }
 
-    /// Every node reports the groups that it knows to have keys, so that one without a primary still has a value.
+    /// Every node reports each durable database that it knows to have keys, so the metric exists even without a
+    /// primary.
     private var primaries: MetricFamily {
         var family = MetricFamily(
             MetricName.groupPrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
@@ -62,7 +63,7 @@ extension CacheService {
         return family
     }
 
-    /// Logs a trouble only if it won't clear up by itself. Safe to call on any loop.
+    /// Logs a database's problem only if it won't clear up by itself. Safe to call on any loop.
     nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
         begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
@@ -72,7 +73,7 @@ extension CacheService {
 
     private var troubled: Troubled {
         guard groupSwitch?.isComplete == true else { return [] }
-        // While the job plane waits for a restore, it refuses all claims and gives its own warning.
+        // While the job store waits for a restore, no log can be claimed. The job store warns about that itself.
         return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }

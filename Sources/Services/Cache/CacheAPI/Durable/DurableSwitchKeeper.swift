@@ -18,7 +18,7 @@ final class DurableSwitchKeeper {
     private var isSaving = false
     private var saveFailure: String?
 
-    /// Milliseconds between reviews of the switch.
+    /// Milliseconds between checks of whether the cluster can switch to durable databases.
     private static let interval: UInt64 = 1_000
 
     init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {

@@ -66,7 +66,7 @@ extension CacheBatch {
             }
         }
         let gathering = Collected<Rendered>(from: dealt.count + 1) { results in
-            // The allowance charges the results until they are written.
+            // Keep the allowance alive, so that the results stay charged to the budget until they are written.
             withExtendedLifetime(allowance) { answer(exchange, results.sorted { $0.number < $1.number }.map(\.json)) }
         }
         gathering.add(refused)

@@ -69,7 +69,8 @@ extension CacheHandlers {
         }
         // Giving up a lease that has already ended is not an error.
         if let token = LeaseToken(text: text) {
-            // Nodes send `unused` for a client that has left. No load has failed then, so the others wait on.
+            // A node sends `unused` to return the lease of a client that has left. No load has failed, so the other
+            // clients keep waiting.
             if head.query.isEqual(to: "unused") { _ = shard.giveUp(token, key) } else { shard.failLoad(token, key) }
         }
         exchange.respond(.noContent).finish()

@@ -79,7 +79,7 @@ extension CacheHandlers {
         }
     }
 
-    /// For a captured answer, the node that delivers it adds this header.
+    /// Adds `X-Tribe-Copies`, unless the answer is captured for later delivery. The delivering node then adds it.
     static func writeCopies(_ response: borrowing HTTPResponse, _ node: NodeContext) {
         guard !response.exchange.isCaptured else { return }
         response.header("X-Tribe-Copies") { output in

@@ -3,7 +3,7 @@ import Host
 import Reactor
 import Web
 
-/// An action on one key. It is an enum rather than a closure, because a case is free to pass to another loop.
+/// An action on one key. It is an enum rather than a closure, because passing an enum to another loop costs nothing.
 enum KeyedAction: Sendable {
     case get, put, delete, touch, increment, giveUpRefresh
 
@@ -35,7 +35,7 @@ enum KeyedAction: Sendable {
 }
 
 extension KeyedAction {
-    /// Answers with the body that the exchange has kept. On the shard's loop.
+    /// Runs the action with the request body stored in `exchange`, and responds. Call on the shard's loop.
     func answer(_ exchange: HTTPExchange, on shard: CacheShard, _ node: NodeContext) {
         shard.assumeIsolated { shard in
             let body = exchange.body

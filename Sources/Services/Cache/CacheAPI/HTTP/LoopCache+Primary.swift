@@ -103,7 +103,7 @@ struct PrimaryRequest: Sendable {
     /// The request's timeout in milliseconds.
     let time: UInt64
 
-    /// The request that follows a probe which found no fresh value.
+    /// The full `?refresh=` request, which goes to the primary if the plain read found no fresh value.
     var whole: PrimaryRequest { PrimaryRequest(partition: partition, action: action, isRead: false, time: time) }
 
     /// Runs the request here if it may, or submits it. Call on the partition's loop, which must hold the exchange.

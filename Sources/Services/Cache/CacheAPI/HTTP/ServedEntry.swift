@@ -28,7 +28,7 @@ struct ServedEntry: ~Escapable {
         isStructure = entry.isStructure
     }
 
-    /// Reads the outcome of a hit, after its flag.
+    /// Decodes the entry that a forwarded GET found. The caller has already read the flag that marks a hit.
     @_lifetime(copy reader)
     init(_ reader: inout WireReader) throws(WireFault) {
         version = Version(time: try reader.number(), node: try reader.number())
@@ -53,7 +53,7 @@ struct ServedEntry: ~Escapable {
         if !isHit { writer.append(raw: notFound) }
     }
 
-    /// A structure is sent with the version zero.
+    /// Encodes the entry as the outcome of a forwarded GET. A version of zero marks a structure.
     private func write(to writer: inout WireWriter) {
         let version = isStructure ? .zero : version
         writer.appendNumbers {

@@ -6,8 +6,8 @@ import Reactor
 import Replication
 import Settings
 
-/// Keeps the cache on disk (`cache.snapshot`): reads it before the node serves, writes it once the node is filled, then
-/// at each interval, and a last time when nothing changes any more.
+/// Keeps the cache on disk (`cache.snapshot`). It loads the snapshot before the node serves. It writes one when the
+/// node has received its partitions, then at each interval, and a last one at shutdown.
 final class SnapshotKeeper: @unchecked Sendable {
     // Used on the first loop only; other threads at most carry the reference back to it.
 
@@ -17,7 +17,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     private var interval: UInt64?
     private var timer: LoopTimer?
     private var run: SnapshotRun?
-    /// To be called when the run has ended.
+    /// Called when the snapshot in progress has ended.
     private var afterRun: (() -> Void)?
     private var isFilled = false
     private(set) var statistics = SnapshotStatistics()

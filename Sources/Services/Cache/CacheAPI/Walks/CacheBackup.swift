@@ -12,12 +12,13 @@ package import Web
 package final class CacheBackup: BackupSource {
     private let node: NodeContext
     private var position: (partition: Int, hash: UInt32) = (0, 0)
-    /// Long structures that the last step has named, to be read in parts, the last one first.
+    /// The keys of the long structures that the last step found. Each is read in parts, starting with the last key.
     private var trees: [(partition: PartitionID, key: [UInt8])] = []
     private var treePosition = 0
     private var restartsLeft = 16
-    /// Names the frozen tree at its primary. Each first part gets a new one, or a returning primary could continue an
-    /// older tree.
+    /// Identifies the copy of a long structure that the primary holds while this backup reads it in parts. Every read
+    /// from the start picks a new ticket, so that a primary that returns after a failover cannot serve parts of an
+    /// older copy.
     private var ticket: UInt64 = 0
 
     package init(_ node: NodeContext) { self.node = node }
@@ -36,7 +37,8 @@ package final class CacheBackup: BackupSource {
         }
     }
 
-    /// After a failover the structure is read again from its first part, which makes a restore start it over too.
+    /// Reads the next part of a long structure. After a failover it starts again at the first part, which also tells a
+    /// restore to discard the earlier parts.
     private func readPart(
         of key: [UInt8], in partition: PartitionID, completion: @escaping (Result<BackupBlock?, Problem>) -> Void
     ) {

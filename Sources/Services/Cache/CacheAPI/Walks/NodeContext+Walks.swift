@@ -5,7 +5,7 @@ package import Reactor
 
 /// Queries over all keys. Call them on the loop `home`, whose coordinator decides whether they need the forwarder.
 extension NodeContext {
-    /// Starts a walk that a later request cannot resume. For one that it can, use an ordered `ClusterWalk`.
+    /// Starts a walk that a later request cannot resume. For a resumable walk, use an ordered `ClusterWalk`.
     ///
     /// - Parameter isReserved: the walk is part of a transaction, which only a single node allows.
     package func walk(home: EventLoop, in database: DatabaseID, isReserved: Bool = false) -> any EntryWalk {

@@ -54,7 +54,8 @@ extension NodeContext {
     }
 
     private static func result(of answer: WalkAnswer, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
-        // A backup starts a structure over if its primary has lost the frozen tree.
+        // It is no error if the primary has lost the copy that a backup was reading. The backup reads that structure
+        // again.
         if case .exportPart = work.task { return .success(answer) }
         return answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
     }

@@ -18,7 +18,7 @@ struct WalkPlan {
     /// which happens when long keys fill an answer. It then asks at most twice as many partitions as it could use.
     private var askedMax = PartitionID.count
 
-    /// Below this, all partitions are asked at once.
+    /// The lowest estimate of entries per partition. At this density, a step asks nearly all partitions at once.
     private static let densityMin = 1e-3
 
     /// - Parameter entries: the estimated number of entries in all partitions together.

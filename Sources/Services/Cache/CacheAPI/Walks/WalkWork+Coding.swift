@@ -91,7 +91,7 @@ extension WalkWork {
 }
 
 extension KeyFilter {
-    /// The longest pattern that is forwarded. With a longer one, keys come back undecided for the asking node to match.
+    /// The longest pattern that is forwarded. With a longer one, the asking node gets the keys and matches them itself.
     private static let patternMax = 1 << 10
 
     fileprivate func write(to writer: inout WireWriter) {
@@ -154,7 +154,8 @@ extension WalkAnswer {
             writer.append(key: row.key)
             writer.append(row.hash)
             writer.append(row.isDecided)
-            // Earlier releases have a flag here, and know only strings, whose kind is 0.
+            // Send the kind plus one, or 0 for a row without facts. Earlier releases know only strings (kind 0), and
+            // read this byte as a Boolean.
             writer.append(row.facts.map { $0.kind.rawValue + 1 } ?? 0)
             guard let facts = row.facts else { continue }
             writer.append(UInt32(clamping: facts.size))
@@ -169,8 +170,8 @@ extension WalkAnswer {
         return writer.bytes
     }
 
-    /// The footprints of rows travel in the place of `entries`, which only rows without facts have. A node of 0.3.0
-    /// ignores them there, and would refuse them anywhere else.
+    /// The rows' memory sizes, encoded for the `entries` field, which is unused when rows have facts. A node running
+    /// 0.3.0 ignores them in that field, but would reject them anywhere else.
     private var footprints: [UInt8]? {
         guard rows.first?.facts?.footprint != nil else { return nil }
         var writer = WireWriter()

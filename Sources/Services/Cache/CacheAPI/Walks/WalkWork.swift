@@ -18,7 +18,8 @@ package struct WalkWork: CoordinatedWork {
         case clear
         /// Removes all entries of the database.
         case flush
-        /// Whole entries of all databases from that hash on, for a backup. Long structures are only named, as rows.
+        /// Exports the entries of all databases for a backup, starting at the given hash. For a long structure it
+        /// returns only the key, as a row.
         case export(from: UInt32)
         /// A part of a long structure. The answer's count is the start of the next part, or zero.
         case exportPart(key: [UInt8], ticket: UInt64, from: Int)
@@ -147,7 +148,7 @@ package struct WalkAnswer: Equatable, Sendable {
     var count = 0
     /// The hash to resume at, or nil at the end of the partition.
     var next: UInt32?
-    /// The answer is incomplete: too many keys share one hash, or `exportPart` has lost its frozen tree.
+    /// The answer is incomplete: too many keys share one hash, or the copy that `exportPart` was reading is gone.
     var isCut = false
     /// The result of `export`.
     var entries: [[UInt8]] = []

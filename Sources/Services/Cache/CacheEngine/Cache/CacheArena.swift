@@ -33,7 +33,7 @@ struct CacheArena: ~Copyable {
     private var roomyClasses: UInt64 = 0
     /// One bit per page, set while the page is in use.
     private var taken: ZeroedWords
-    /// No word of `taken` below this one has a zero bit.
+    /// The search for a free page starts at this word of `taken`, because all earlier words are full.
     private var lowestRoom = 0
     private(set) var pageCount = 0
     /// The page being evacuated, or zero for none.
@@ -166,7 +166,7 @@ struct CacheArena: ~Copyable {
         shelves[sizeClass].link(number, level, pages)
     }
 
-    /// Takes a page off its class's shelf, and stops counting its free blocks.
+    /// Removes a page from its class's lists of pages with room, and stops counting its free blocks.
     private mutating func retire(_ number: UInt32, _ sizeClass: Int) {
         shelves[sizeClass].unlink(number, pages)
         addRoom(Int(pages[number].used) - shelves[sizeClass].blocksPerPage, sizeClass)

@@ -10,7 +10,7 @@ package enum CacheCondition: Sendable {
     /// `If-None-Match`: absent, or with none of these versions.
     case ifNotVersion([Version])
 
-    /// `current` is the entry's version if it is fresh.
+    /// Whether the condition is met. `current` is the entry's version, or nil if the key has no fresh entry.
     func holds(for current: Version?) -> Bool {
         switch self {
         case .always: true
@@ -48,7 +48,7 @@ package enum CacheFault: Error, Equatable, Sendable {
     case noAddressSpace(bytes: Int)
     /// The entry alone is larger than the budget.
     case tooLarge
-    /// There is no room, and the policy or the pace of eviction does not let us make any now.
+    /// The cache is full, and eviction is either turned off or cannot free enough memory right now.
     case full
     /// The log of a durable database is short of disk space.
     case diskShort

@@ -25,7 +25,7 @@ package struct CacheEntry: ~Escapable {
 
     package var deadlines: Deadlines { record.deadlines }
 
-    /// Empty if none was stored.
+    /// The entry's content type, which is empty if none was stored.
     package var contentType: Span<UInt8> {
         @_lifetime(copy self)
         get { unsafe _overrideLifetime(record.contentType, copying: self) }
@@ -45,7 +45,7 @@ package struct CacheEntry: ~Escapable {
 
     package var isStructure: Bool { record.isStructure }
 
-    /// Nil for a string.
+    /// The elements of a hash, list, set, sorted set or stream. Nil if the value is a string.
     package var structure: Elements? {
         guard isStructure else { return nil }
         return record.flags.hasTree ? record.tree.elements : Elements(flat: record.value)
@@ -62,7 +62,7 @@ package struct CacheEntry: ~Escapable {
         get { unsafe _overrideLifetime(record.value, copying: self) }
     }
 
-    /// The value's blob, if it has one. It can be sent without copying, however long that takes.
+    /// The value's blob, if it has one. The caller may keep the blob while it sends the value, so it needs no copy.
     package var blob: Blob? {
         guard record.flags.hasBlob else { return nil }
         let blob = unsafe record.blob.takeUnretainedValue()
@@ -84,7 +84,7 @@ package struct CacheEntry: ~Escapable {
             footprint: Self.footprint(prefixBytes: record.keyOffset + record.keyLength, valueLength: bytes))
     }
 
-    /// `prefixBytes` is the size of the record up to its value.
+    /// The memory that an entry uses, in bytes. `prefixBytes` is the size of the record up to its value.
     static func footprint(prefixBytes: Int, valueLength: Int) -> Int { prefixBytes + valueLength + indexShare }
 
     /// The bytes per entry in an index that is four fifths full.

@@ -15,14 +15,14 @@ package struct CacheKey: ~Escapable {
     package let bytes: Span<UInt8>
     package let partition: PartitionID
     let database: DatabaseID
-    /// Keyed with the table's secret, so that clients cannot craft collisions.
+    /// The key's hash in this table. It depends on the table's secret, so clients cannot craft collisions.
     let hash: UInt64
     /// XXH3 of the hash tag, or of the whole key if it has none, under `seed`.
     private let placementHash: UInt64
     private let hasTag: Bool
     private let seed: UInt64
 
-    /// The gateway must have checked that `bytes` `fits`. `seed` is the cluster's placement seed.
+    /// The caller must have checked the key's length with `fits`. `seed` is the cluster's placement seed.
     @_lifetime(copy bytes)
     package init(_ bytes: Span<UInt8>, seed: UInt64, secret: HashSecret) {
         precondition(bytes.count <= Self.storedLengthMax, "a key of \(bytes.count) bytes")
@@ -40,7 +40,8 @@ package struct CacheKey: ~Escapable {
     @inline(__always)
     var sharedHash: UInt64 { Self.unreserved(hasTag ? XXH3.hash(bytes, seed: seed) : placementHash) }
 
-    /// The lowest hashes stand for all keys of a partition (`ReplicaEntry.clear`) or of a database in it.
+    /// Maps a reserved hash to 1. The lowest hashes are reserved for the tombstones that clear a whole partition
+    /// (`ReplicaEntry.clear`) or one database in it.
     @inline(__always)
     static func unreserved(_ hash: UInt64) -> UInt64 { hash < DatabaseID.flushHashEnd ? 1 : hash }
 

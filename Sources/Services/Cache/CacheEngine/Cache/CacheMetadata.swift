@@ -25,7 +25,7 @@ package struct CacheMetadata: ~Escapable {
 
     package let kind: ValueKind
     package let deadlines: Deadlines
-    /// Arbitrary bytes. Empty if there is none.
+    /// The value's content type, which may be any bytes. Empty if there is none.
     package let contentType: Span<UInt8>
     package let contentEncoding: Span<UInt8>
     /// Ids of tags, as `TagLookup` knows them.

@@ -53,7 +53,7 @@ struct PageShelf {
     static let offShelf = UInt8.max
 
     let blocksPerPage: Int
-    /// `used x 8 / blocksPerPage` as a multiplication: this is 2^16 x 8 / blocksPerPage, rounded down.
+    /// Lets `level(used:)` multiply instead of divide. It equals 2^16 x 8 / blocksPerPage, rounded down.
     private let levelFactor: Int
     private var heads: InlineArray<8, UInt32> = .init(repeating: CacheArena.noPage)
     /// A bit per level that has pages.

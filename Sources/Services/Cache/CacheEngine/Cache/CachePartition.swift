@@ -8,13 +8,15 @@ struct CachePartition: ~Copyable {
     var deadlines = 0
     /// A lower bound on the expiry times of the entries with a deadline.
     var earliestExpiry = UInt64.max
-    /// Watches of absent keys that began before this version time are broken.
+    /// If a client began to WATCH an absent key before this hybrid clock time, the key counts as changed. It may have
+    /// been created and deleted while another node was the primary.
     var watchesBrokenAt: UInt64 = 0
     /// The number of tombstones, which the digest also covers. Only a replicated table has any.
     var tombstones = 0
     /// Entries that are never evicted.
     var kept = 0
-    /// Entries by database, except that the first number is the sum of the others. Empty while only database 0 is used.
+    /// The number of entries in each database. Element 0 is an exception, and holds the sum of all other elements. The
+    /// array is empty while only database 0 is used.
     private var tallies: [Int32] = []
 
     init(watchesBrokenAt: UInt64 = 0) { self.watchesBrokenAt = watchesBrokenAt }
@@ -41,8 +43,9 @@ struct CachePartition: ~Copyable {
     var isVacant: Bool { index.count == 0 && tombstones == 0 && !index.isMoving }
 }
 
-/// The partitions of one table: those whose number modulo `loopCount` is `loop`. They are followed by places for all
-/// durable partitions, which stay empty unless their home is here.
+/// The partitions of one table: those whose number modulo `loopCount` is `loop`. A partition's index in this set is
+/// called its *place*. The durable partitions come last. Each of them belongs to a cache partition, its *home*, and
+/// stays empty unless that partition is on this loop.
 @safe
 struct PartitionSet: ~Copyable {
     let loop: Int
@@ -87,7 +90,7 @@ struct PartitionSet: ~Copyable {
 
     func id(at place: Int) -> PartitionID { PartitionID(rawValue: UInt16(number(at: place))) }
 
-    /// The first place whose partition is not below `partition`; `count` if there is none.
+    /// The index of the first partition whose number is at least `partition`, or `count` if there is none.
     func firstPlace(from partition: Int) -> Int {
         min(max(partition - loop + loopCount - 1, 0) / loopCount, cacheCount)
             + max(partition - PartitionID.durable.lowerBound, 0)

@@ -106,7 +106,7 @@ struct CacheRecord {
         return Self.extrasBytesMin + tagCount * 8 + contentTypeLength + contentEncodingLength
     }
 
-    /// Zero for a record without extras.
+    /// The time until which the entry may be served as stale. Zero if the record has no extras section.
     var staleUntil: UInt64 {
         get { flags.hasExtras ? load(32, as: UInt64.self) : 0 }
         nonmutating set { store(newValue, 32) }
@@ -167,7 +167,7 @@ struct CacheRecord {
     @inline(__always)
     func hasKey(_ key: Span<UInt8>) -> Bool {
         guard key.count == keyLength else { return false }
-        // Only the empty key has no address.
+        // Return early for an empty key, whose buffer may have no base address to pass to `memcmp`.
         guard key.count > 0 else { return true }
         let own = unsafe base + keyOffset
         return unsafe key.withUnsafeBufferPointer {
@@ -203,7 +203,7 @@ struct CacheRecord {
         }
     }
 
-    /// The reference that the record holds.
+    /// The blob that holds the value. Valid only if `flags.hasBlob` is set.
     var blob: Unmanaged<Blob> { unsafe Unmanaged.fromOpaque(reference) }
 
     private var reference: UnsafeRawPointer {

@@ -4,24 +4,24 @@ import Structures
 
 /// Long structures on their way into or out of a backup, a part at a time.
 struct BackupTrees {
-    /// Frozen copies for readers, by ticket.
+    /// Copies of the structures that backups are reading, by the reader's ticket. Later writes do not change them.
     var outgoing: [UInt64: TreeEntry] = [:]
     var incoming: [PartitionID: TreeEntry] = [:]
     /// When a part was last transferred, in monotonic milliseconds.
     var usedAt: UInt64 = 0
 
     static let outgoingMax = 16
-    /// All are dropped after this many milliseconds without a part.
+    /// Unfinished transfers are dropped once no part has been read or written for this many milliseconds.
     static let idleMax: UInt64 = 60_000
 }
 
-/// Entries of a backup, as `CacheEntry.encoded` and `TreeEntry.part` write them.
+/// Exports and loads the entries of a backup, in the encoding of `CacheEntry.encoded` and `TreeEntry.part`.
 extension CacheShard {
     package enum ExportedPart {
         case part([UInt8], next: Int?)
         /// The key has no entry any more.
         case absent
-        /// The frozen copy was dropped, so the reader has to start over.
+        /// The shard no longer has the copy that was being read, so the reader has to start again at the first part.
         case lost
     }
 
@@ -54,7 +54,8 @@ extension CacheShard {
         package let database: DatabaseID
     }
 
-    /// The entry's place in this cluster at `time`, in milliseconds since 1970. Nil if the bytes are not a valid entry.
+    /// Finds the partition and database of an encoded entry, or returns nil if the bytes are invalid. `time`, in
+    /// milliseconds since 1970, decides whether the entry has expired.
     package nonisolated func place(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt

@@ -39,7 +39,8 @@ struct ParkedWaiter: Sendable {
     /// The bytes charged for the request, this struct, and the waiter's state in `RefreshLeases`.
     let charge: Int
 
-    /// Bytes beyond the request and the key: slots in tables that grow by doubling, and the disconnect callback.
+    /// The bytes that a waiter costs besides its request and key. They cover its table slots and its disconnect
+    /// callback.
     static let overhead = 512
 }
 
@@ -84,8 +85,8 @@ extension CacheShard {
 
     private var leaseBytesMax: Int { account.budget / account.shards / Self.leasesFraction }
 
-    /// A waiting request is charged like one that is still arriving: it is in flight, and holds memory that others
-    /// need.
+    /// Stores a waiter until it can be answered. Its memory counts against the same limit as request bodies that are
+    /// still arriving.
     private func park(_ waiter: any RefreshWaiter, _ key: Span<UInt8>) {
         let number = latestWaiter
         let charge = waiter.footprint + key.count + ParkedWaiter.overhead
@@ -194,8 +195,8 @@ extension CacheShard {
         RefreshLeases.Moment(now: loop.monotonicNow, stamp: stamp())
     }
 
-    /// A returned lease produces more directives, which are appended to the list. Recursion could overflow the stack if
-    /// all of a key's waiters have left.
+    /// Performs directives in a loop. Giving up the lease of a client that has left produces more directives, so
+    /// recursion could overflow the stack if all of a key's waiters have left.
     private func perform(_ directives: [RefreshLeases.Directive], answersLater: Bool = false) {
         var directives = directives
         var done = 0
@@ -245,7 +246,7 @@ extension CacheShard {
         return (try? leases.giveUp(token, on: waiter.key.span, at: moment, using: &random)) ?? []
     }
 
-    /// Brings the timer and the account in line with the leases.
+    /// Updates the memory charge and the expiry timer after the leases have changed.
     private func settleLeases() {
         settleCharge()
         box.hasLeases = leases.leaseCount > 0

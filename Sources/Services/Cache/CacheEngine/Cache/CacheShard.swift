@@ -38,7 +38,7 @@ package actor CacheShard: LoopActor {
     private static let upkeepSoonInterval: UInt64 = 2
     /// Entries checked for expiry in one step, and as many for their tags. That takes well under a millisecond.
     private static let expiryVisits = 2_000
-    /// Tag stamps folded in one step.
+    /// The most tag stamps that one step discards (see `TagStamps.foldSome`).
     private static let tagFolds = 1_000
     /// A step is busy if more than one in this many visits found an expired entry, since more are likely to follow.
     private static let busyFraction = 10
@@ -87,7 +87,7 @@ extension CacheShard {
         box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: loop.now, body)
     }
 
-    /// Shows entries in the order of a scan; see `CacheTable.scan`.
+    /// Passes entries to `show` in scan order, starting at `cursor`. See `CacheTable.scan`.
     package func scan(
         from cursor: ScanCursor, of database: DatabaseID = .zero, limits: ScanLimits,
         _ show: (borrowing CacheEntry) -> Void
@@ -95,8 +95,8 @@ extension CacheShard {
         box.contents.scan(from: cursor, of: database, limits: limits, now: loop.now, show)
     }
 
-    /// Picks a random name without counting an access; see `CacheTable.sample`. Returns nil if none was found, which
-    /// can happen by chance if most entries have expired.
+    /// Picks a random key without counting an access; see `CacheTable.sample`. Returns nil if none was found, which can
+    /// happen by chance if most entries have expired.
     package func randomKey(in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator)
         -> [UInt8]?
     {

@@ -1,7 +1,7 @@
 package import Cluster
 
-/// Databases share the indexes and the arena. The table counts their entries, limits what groups keep, and flushes one
-/// database without touching the others.
+/// Databases share the indexes and the arena. The table counts their entries, limits the memory of entries that are
+/// never evicted, and flushes one database without touching the others.
 extension CacheTable {
     package func entries(of database: DatabaseID) -> Int { databases[database.index].entries }
 
@@ -23,14 +23,15 @@ extension CacheTable {
     /// Entries that eviction may visit in the partition at `place`.
     func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
 
-    /// The growth in kept bytes if an entry of this shape replaces the one at `ref` (zero for none).
+    /// How many bytes of never-evicted memory are added if an entry of this shape replaces the one at `ref`. For a new
+    /// entry, `ref` is zero.
     func keptGrowth(_ shape: RecordShape, valueLength: Int, over ref: UInt32) -> Int {
         let isInline = !shape.hasBlob && shape.bytes == shape.prefixBytes + valueLength
         let bytes = shape.bytes + (isInline ? 0 : valueLength)
         return ref != 0 && arena.record(ref).flags.isKept ? bytes - footprint(ref) : bytes + MemoryLimits.keptIndexBytes
     }
 
-    /// The limits that a batch in `database` finds exceeded if it begins now.
+    /// The memory limits that are already exceeded for a script or transaction that starts now in `database`.
     func exceededLimits(in database: DatabaseID) -> WriteBatch.Limits {
         var limits: WriteBatch.Limits = []
         if !account.hasRoomToKeep(1) || databases[database.index].refusesGrowth { limits.insert(.keptShare) }
@@ -48,7 +49,8 @@ extension CacheTable {
         throw .full
     }
 
-    /// Every change is logged, so even one that needs no memory takes disk space until the next compaction.
+    /// Refuses a write if the database's log is short of disk space. Every change is logged, so even one that needs no
+    /// memory takes disk space until the next compaction.
     @inline(__always)
     mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
         guard databases[database.index].isDiskShort, !batch.hasWritten else { return }
@@ -56,7 +58,7 @@ extension CacheTable {
         throw .diskShort
     }
 
-    /// Reports this table's kept bytes to the account.
+    /// Reports the size and number of this table's never-evicted entries to the memory account.
     @inline(__always)
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported || queues.kept.count != keptEntriesReported else { return }
@@ -68,7 +70,8 @@ extension CacheTable {
         unloggedReported = queues.unloggedBytes
     }
 
-    /// Kept entries are not part of this table's share: all tables make room for them.
+    /// Whether this table must free memory before it takes `extra` more bytes. Never-evicted entries do not count
+    /// against its share of the budget, because all tables make room for them together.
     func mustShed(extra: Int) -> Bool {
         account.mustShed(
             held: use.total - keptReported - keptEntriesReported * MemoryLimits.keptIndexBytes, extra: extra)
@@ -117,11 +120,11 @@ struct DatabaseState {
     var entries = 0
     /// Entries with a deadline.
     var expiring = 0
-    /// Entries older than this are void. Only set on a node that is alone.
+    /// Entries older than this version have been flushed and count as absent. Set only in a single-node cluster.
     var clearedAt = Version.zero
     /// Set once the durable database with the same number has replaced this one.
     var refusesGrowth = false
-    /// The log of a durable group is short of disk space.
+    /// Whether the log of this durable database is short of disk space.
     var isDiskShort = false
 }
 

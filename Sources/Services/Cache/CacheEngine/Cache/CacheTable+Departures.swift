@@ -6,14 +6,14 @@ package struct Departures: Sendable {
     package fileprivate(set) var keys: [(key: [UInt8], isEvicted: Bool)] = []
     fileprivate var byteCount = 0
 
-    /// Further keys are not noted until these have been taken.
+    /// Once the list holds this many bytes, further keys are left out until `takeDepartures` empties it.
     fileprivate static let bytesMax = 8 << 20
     /// Bytes of bookkeeping for one key.
     fileprivate static let overhead = 48
 }
 
 extension CacheTable {
-    /// Notes a departure only on the primary. Otherwise every node with a copy would announce it.
+    /// Records an expired or evicted key, but only on the primary. Otherwise every node with a copy would announce it.
     @inline(__always)
     mutating func noteDeparture(of ref: UInt32, isEvicted: Bool, at place: Int) {
         if departures != nil, isOwn(place) { appendDeparture(of: arena.record(ref), isEvicted: isEvicted) }
@@ -28,7 +28,7 @@ extension CacheTable {
 }
 
 extension ShardKeyspace {
-    /// Returns the departures since the last call. Further ones are noted only if `goesOn` is set.
+    /// Returns the keys that expired or were evicted since the last call. Recording continues only if `goesOn` is set.
     package func takeDepartures(goesOn: Bool) -> Departures {
         loop.assertInLoop()
         defer { box.contents.table.departures = goesOn ? Departures() : nil }

@@ -9,10 +9,10 @@ extension CacheTable {
     /// The most entries requeued before one is evicted regardless of its frequency. Without this limit, the first
     /// eviction after a long run of hits would walk the main queue three times.
     private static let visitsMax = 64
-    /// A round for a follower evicts one in this many entries.
+    /// When a follower is short of memory, each round of eviction removes one in this many entries.
     private static let shareFraction = 100
-    /// Own partitions count as emptier than copies below this percentage of their entries. A smaller difference may be
-    /// random.
+    /// `isEmptierThanCopies` holds when the partitions that this node leads average less than this percentage of the
+    /// entries in those that it follows. A smaller difference may be random.
     private static let emptierPercent = 95
 
     /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
@@ -67,8 +67,8 @@ extension CacheTable {
         return isEmptierThanCopies && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
     }
 
-    /// Whether this node has already evicted more than the other primaries. It then overdraws, so that they see its
-    /// pressure. Otherwise the node with the least room would evict its own keys for everybody's writes.
+    /// Whether this node has already evicted more than the other primaries. If so, it goes over its budget, which makes
+    /// them evict too. Otherwise the node with the least room would evict its own keys for every node's writes.
     private var isEmptierThanCopies: Bool {
         let own = queues.evictableCount - foreignCount
         return followedPartitions > 0
@@ -116,11 +116,12 @@ extension CacheTable {
     private enum Verdict {
         case gone
         case kept
-        /// The entry's partition has another primary, or is not wanted.
+        /// The entry was skipped, because its partition has another primary or was not selected for this eviction.
         case foreign
     }
 
-    /// Checks the next eviction candidate. Evicts only from own partitions, and if `wanted` is given, from its places.
+    /// Checks the next eviction candidate. It is evicted only if this node is the primary of its partition. If given,
+    /// `wanted` selects the partitions to evict from, by their index in the table.
     private mutating func evictNext(now: UInt64, mustGo: Bool, of wanted: [Bool]? = nil) -> Verdict {
         let isMainBarren = max(foreignCount, skippedInARow) >= queues.main.count
         let isSmall = queues.isSmallNext || (isMainBarren && queues.small.count > 0)
@@ -129,7 +130,8 @@ extension CacheTable {
         let key = key(record.key)
         let place = partitions.place(of: key.partition)
         guard isOwn(place), wanted?[place] ?? true else {
-            // Left in the small queue, skipped entries would keep it over its share, so only new keys would be evicted.
+            // Move skipped entries to the main queue. Otherwise they would keep the small queue over its share, and
+            // only new keys would be evicted.
             requeue(ref, isMain: true)
             skippedInARow += 1
             return .foreign

@@ -1,8 +1,9 @@
 package import Cluster
 
 extension CacheTable {
-    /// The entry with this key, fresh, or stale if that is allowed. Counts as an access, and as a hit or a miss unless
-    /// `isCounted` is false. `countsMiss` is false for a lookup that is repeated after a miss.
+    /// Returns the entry under `key` if it is fresh, or if it is stale and `allowStale` is set. The lookup counts as an
+    /// access for eviction, and with `isCounted` also as a hit or a miss. Pass false for `countsMiss` if a miss will be
+    /// followed by a second lookup.
     @_lifetime(&self)
     package mutating func get<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, allowStale: Bool = false, isCounted: Bool = true, countsMiss: Bool = true,
@@ -46,8 +47,8 @@ extension CacheTable {
         return CacheEntry(record, isStale: record.isExpired(now))
     }
 
-    /// Whether an entry under `key`, which was absent at version time `moment`, has come and gone since. Rarely,
-    /// another key's removal causes a false positive.
+    /// Tells WATCH whether `key` may have been created and removed again since `moment`, a hybrid clock time at which
+    /// the key was absent. In rare cases, the removal of another key causes a false positive.
     func mayHaveGone(_ key: borrowing CacheKey, since moment: UInt64) -> Bool {
         if partitions[partitions.place(of: key.partition)].watchesBrokenAt > moment { return true }
         if removals.latest(hash: key.indexHash) > moment { return true }

@@ -18,7 +18,8 @@ struct RoomNeed {
         blobBytes += Self.blobBytes(shape, value)
     }
 
-    /// In each of `tables`, each size class may start one page and leave another partly filled.
+    /// The bytes needed if the entries are spread over `tables` tables. It allows two extra pages per size class and
+    /// table, because pages may be only partly filled.
     func bytes(tables: Int) -> Int {
         let pages = blockBytes / CacheArena.pageBytes + 2 * classes.nonzeroBitCount * tables
         return pages * CacheArena.pageCost + blobBytes
@@ -93,7 +94,7 @@ extension CacheTable {
             guard spent > 0 else { break }
             units -= spent
         }
-        // Shedding may have evicted one of these keys or used up free blocks.
+        // Compute the need again, because making room may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
         guard need == 0 || account.reserveRoom(need, most: usedMax) else {
             account.want(need)
@@ -105,7 +106,7 @@ extension CacheTable {
 }
 
 extension Arguments {
-    /// The word as a value to be stored: by reference if it arrived as a block of its own.
+    /// The argument at `index` as a value to store. An argument that arrived as a blob is passed by reference.
     @_lifetime(copy self)
     package func value(_ index: Int) -> CacheValue {
         if let blob = blob(index) { return .blob(blob) }

@@ -6,7 +6,7 @@ extension CacheTable {
     private static let sampleMax = 64
     /// Slots looked at for one sample. An index is at least a third full, so this is more than enough for 64 entries.
     private static let sampleVisits = 2_048
-    /// The most samples to take when they hold only dead entries.
+    /// Sampling gives up after this many samples without a live entry.
     private static let samplesMax = 16
 
     /// Shows a random entry. Returns false if the samples held no live entry.

@@ -8,7 +8,8 @@ package final class StoredTree {
     static let flatMax = 1 << 10
 
     var elements: Elements
-    /// A copy of the times in a hash's header, which every lookup needs.
+    /// For a hash, the earliest and latest deadlines of its fields. They are cached here because every lookup needs
+    /// them.
     var fieldTimes = FieldTimes()
 
     init(_ elements: Elements) { self.elements = elements }
@@ -80,7 +81,8 @@ extension CacheTable {
         return true
     }
 
-    /// A tree without a journal is exactly the version that its record names. Call this before that version changes.
+    /// Starts recording a tree's edits for replication, with the record's current version as their base. Call this
+    /// before that version changes.
     func openJournal(_ key: borrowing CacheKey, _ record: CacheRecord) {
         let tree = record.tree
         guard keepsJournals || key.database.isDurable else {
@@ -91,7 +93,7 @@ extension CacheTable {
         tree.elements.journal = Journal(base: Journal.Base(keyHash: key.sharedHash, version: record.version))
     }
 
-    /// Stores a structure flat or as a tree, by its length.
+    /// Stores a short structure directly in its record, and a long one as a tree.
     mutating func write(
         _ key: borrowing CacheKey, _ elements: Elements, _ metadata: CacheMetadata, over ref: UInt32, now: UInt64,
         version: Version
@@ -117,7 +119,8 @@ extension CacheTable {
         treeBytesPeak = max(treeBytesPeak, use.trees)
     }
 
-    /// Returns freed memory to the kernel. The allocator would otherwise keep a drained queue's leaves resident.
+    /// Returns freed memory to the kernel. Otherwise the allocator would hold on to it after a long list has been
+    /// emptied.
     mutating func trimIfFreed() {
         guard treeBytesPeak - use.trees >= Self.trimBytes else { return }
         treeBytesPeak = use.trees
@@ -126,7 +129,8 @@ extension CacheTable {
 
     // MARK: Keeping
 
-    /// Groups are never evicted, and neither is a structure without a deadline: it may be a queue.
+    /// Whether an entry is exempt from eviction. That applies to all entries of databases 8 to 15, and to any structure
+    /// without a deadline, because it may be a queue.
     @inline(__always)
     static func isKept(_ kind: UInt8, expiresAt: UInt64, in database: DatabaseID) -> Bool {
         database.hasOnePartition || (kind != ValueKind.bytes.rawValue && expiresAt == 0)

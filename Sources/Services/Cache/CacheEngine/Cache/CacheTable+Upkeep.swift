@@ -81,7 +81,7 @@ extension CacheTable {
         (partitions[place].deadlines > 0 || (hasFieldDeadlines && partitions[place].index.count > 0)) && isOwn(place)
     }
 
-    /// Voids every entry that was written before `version`; `clear` gives their memory back, partition by partition.
+    /// Hides every entry that was written before `version`. `clear` frees their memory later, one partition at a time.
     ///
     /// - Parameter database: nil for all but the durable ones.
     package mutating func voidAll(of database: DatabaseID? = nil, before version: Version) {

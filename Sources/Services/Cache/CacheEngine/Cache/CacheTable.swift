@@ -66,11 +66,11 @@ package struct CacheTable: ~Copyable {
     let copies: PartitionCopies
     /// The number of evictable entries in partitions with another primary. This node must not evict or expire them.
     var foreignCount = 0
-    /// The cache partitions that this node is the primary of, and those of which it has a complete copy instead:
+    /// The numbers of cache partitions that this node leads as primary, and that it follows with a complete copy:
     /// `ownPartitions + followedPartitions <= partitions.cacheCount`.
     var ownPartitions: Int
     var followedPartitions = 0
-    /// The places of partitions that had no room for a replicated entry.
+    /// The indices of the partitions that had no room for a replicated entry.
     var overfull: Set<Int> = []
     var queues = EvictionQueues()
     /// The number of eviction candidates skipped in a row. Once it covers the main queue, eviction tries the small one.
@@ -93,7 +93,7 @@ package struct CacheTable: ~Copyable {
     /// The most that `use.trees` has been since memory was last given back.
     var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
-    /// Nil while there is no listener.
+    /// The keys that expired or were evicted, for keyspace events. Nil while there is no listener.
     var departures: Departures?
     /// A scratch buffer for refs collected from an index.
     var collected: [UInt32] = []
@@ -107,7 +107,7 @@ package struct CacheTable: ~Copyable {
     var keptReported = 0
     var keptEntriesReported = 0
     var unloggedReported = 0
-    /// A hash with deadlines for its fields has been here, so `expireSome` has to look at every partition.
+    /// Whether the table has ever held a hash with expiring fields. If so, `expireSome` has to look at every partition.
     var hasFieldDeadlines = false
     /// Keys of the hashes in which `expireSome` has found expired fields.
     var dueHashes: Set<[UInt8]> = []
@@ -115,7 +115,7 @@ package struct CacheTable: ~Copyable {
     var expiryCursor = ScanCursor.start
     /// Where `dropSomeInvalid` resumes.
     var invalidCursor = ScanCursor.start
-    /// The place of the partition that `maintain` looks at next.
+    /// The index of the partition that `maintain` looks at next.
     var upkeepPlace = 0
 
     package init(_ settings: Settings, account: MemoryAccount) throws(CacheFault) {
@@ -170,7 +170,7 @@ package struct CacheTable: ~Copyable {
         partitions[partitions.place(of: partition)].index.count
     }
 
-    /// All of the partition's digest buckets in one word. Replicas with different roots differ.
+    /// A checksum of the whole partition. If two replicas have different checksums, their contents differ.
     package func digestRoot(of partition: PartitionID) -> UInt64 {
         partitions[partitions.place(of: partition)].digest.root
     }
@@ -316,7 +316,7 @@ package struct CacheTable: ~Copyable {
         account.charge(growth)
     }
 
-    /// Counts blob bytes that enter or leave the table. Each blob carries its own charge.
+    /// Counts blob bytes that enter or leave the table. It does not charge them, because each blob is already charged.
     mutating func holdBlobs(_ bytes: Int) {
         use.blobs += bytes
         account.hold(bytes)

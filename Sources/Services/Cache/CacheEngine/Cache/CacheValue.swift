@@ -8,7 +8,7 @@ package enum CacheValue: ~Escapable {
     /// Kept by reference if it is too large for a record, otherwise copied. The blob must be complete and charged to
     /// the table's account.
     case blob(Blob)
-    /// A long structure. No record has this box yet.
+    /// A long structure. The `StoredTree` must not belong to a record yet.
     case tree(StoredTree)
 
     var count: Int {

@@ -7,7 +7,7 @@ enum ContentTypeCode {
         "text/html", "application/json; charset=utf-8", "text/plain; charset=utf-8", "text/html; charset=utf-8",
         "application/msgpack", "application/x-protobuf", "image/png", "image/jpeg", "text/css", "text/javascript",
     ]
-    /// The type is in the extras.
+    /// The code for an uncommon type, whose full text is stored in the record's extras section.
     static let stored: UInt8 = 15
 
     /// The code of the type that matches these bytes exactly, or `stored`.

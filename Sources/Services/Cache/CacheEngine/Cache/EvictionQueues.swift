@@ -66,7 +66,7 @@ struct EvictionQueues {
     /// The accesses needed for promotion to the main queue: two, as in the paper. A threshold of one does as well under
     /// Zipf, but worse with looping access patterns.
     static let promotionFrequency: UInt8 = 2
-    /// The small queue's part of all bytes, as a divisor.
+    /// The small queue's target size is the total of evictable bytes divided by this number.
     static let smallFraction = 10
 
     var small = RecordQueue()
@@ -117,7 +117,8 @@ struct EvictionQueues {
         }
     }
 
-    /// `new` is the same entry in another block, and `growth` bytes larger. Its flags must already be set.
+    /// Replaces `ref` in its queue with `new`, which is the same entry in another block and `growth` bytes larger. The
+    /// flags of `new` must already be set.
     mutating func replace(_ ref: UInt32, with new: UInt32, growth: Int, _ arena: borrowing CacheArena) {
         if arena.record(new).flags.isKept {
             kept.replace(ref, with: new, arena)

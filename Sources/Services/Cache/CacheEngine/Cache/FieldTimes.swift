@@ -1,15 +1,15 @@
 import Reactor
 import Structures
 
-/// The table's whole knowledge of a hash whose fields have deadlines: two times at the end of its header, in
-/// milliseconds since 1970. `FieldDeadlines` has the rest of the layout.
+/// The earliest and latest deadlines of a hash's fields, in milliseconds since 1970. They are stored at the end of the
+/// hash's header, and the table reads nothing else of it. `FieldDeadlines` describes the rest of the layout.
 package struct FieldTimes: Equatable, Sendable {
     /// The earliest deadline. Zero if no field has one, in which case the header is short.
     package var first: UInt64 = 0
     /// The latest deadline if every field has one, otherwise zero. The key expires at this time.
     package var end: UInt64 = 0
 
-    /// The offset of the times, after the layout and the salt.
+    /// The offset of the two times in the hash's header, after its layout and salt fields.
     private static let offset = 10
     private static let headerBytes = offset + 16
 
@@ -66,7 +66,8 @@ extension CacheTable {
 }
 
 extension ShardKeyspace {
-    /// Keys of hashes with expired fields. Only a command may remove those, so that it is replicated like any write.
+    /// Takes the keys of hashes with expired fields. The caller removes the fields with a command, so that the removal
+    /// is replicated like any write.
     package func takeDueHashes(countMax: Int) -> [[UInt8]] {
         var keys: [[UInt8]] = []
         while keys.count < countMax, let key = box.contents.table.dueHashes.popFirst() { keys.append(key) }

@@ -10,9 +10,10 @@ struct GhostQueue: ~Copyable {
     private static let bucketWords = 4
     /// Entries per bucket: three quarters of the slots. The rest absorb uneven hashing.
     private static let bucketEntries = 6
-    /// The main queue's share of all entries, in percent. The window holds the same number of ghosts.
+    /// How many evicted keys are remembered (the window), as a percentage of all entries. It matches the main queue's
+    /// share.
     private static let windowPercent = 90
-    /// The ticks in one window.
+    /// A slot's age is measured in ticks, and the window is this many ticks long.
     private static let windowTicks = 1024
     private static let entriesMin = 64
     private static let releaseWords = 128 << 10
@@ -88,7 +89,7 @@ struct GhostQueue: ~Copyable {
         return Int(((hash & 0xFFFF_FFFF) * buckets) >> 32)
     }
 
-    /// Never zero, which marks an empty slot.
+    /// Sixteen bits of the key's hash. The result is never zero, because zero marks an empty slot.
     private static func fingerprint(_ hash: UInt64) -> UInt16 {
         max(UInt16(truncatingIfNeeded: hash >> 32), 1)
     }

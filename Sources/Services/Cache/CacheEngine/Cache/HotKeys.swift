@@ -18,7 +18,7 @@ package struct HotKeys: Sendable {
     private struct Slot {
         var key: [UInt8] = []
         var hash: UInt64 = 0
-        /// Its own reads plus those of the keys it replaced.
+        /// The reads of this key plus those of the keys that it replaced.
         var rank: UInt32 = 0
         var reads: UInt32 = 0
         var readsBefore: UInt32 = 0
@@ -29,7 +29,7 @@ package struct HotKeys: Sendable {
     package static let listMax = 100
     private static let setCount = 32
     private static let setSize = 8
-    /// The longest gap grows by one for every `exactReads` reads in a minute.
+    /// The longest gap between two samples grows by one for every `exactReads` reads in a minute.
     private static let exactReads: UInt32 = 1_024
     private static let gapMax: UInt32 = 256
 

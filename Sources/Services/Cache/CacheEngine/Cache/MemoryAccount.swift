@@ -8,8 +8,8 @@ import Synchronization
 package final class MemoryAccount: MemoryBudget {
     /// How long room is held for a refused request, in milliseconds: twice the `Retry-After` that the client gets.
     private static let wantedFor: UInt64 = 2_000
-    /// Room is made for a refused body only up to this multiple of its bytes so far. The rest of its announced size is
-    /// just a claim, which must not evict entries.
+    /// For a refused request body, shards free at most this multiple of the bytes received so far. Otherwise a client
+    /// could evict entries just by announcing a large body.
     private static let wantedFactor = 8
 
     package let shards: Int
@@ -20,13 +20,14 @@ package final class MemoryAccount: MemoryBudget {
     private let usedBytes = Atomic<Int>(0)
     /// The part of `usedBytes` that is in tables. The rest is bodies on their way in or out.
     private let heldBytes = Atomic<Int>(0)
-    /// The part of `heldBytes` that groups keep, which is never evicted.
+    /// The part of `heldBytes` that belongs to entries that are never evicted.
     private let keptBytes = Atomic<Int>(0)
-    /// The part of `keptBytes` outside durable groups.
+    /// The part of `keptBytes` that is outside the durable databases.
     private let unloggedBytes = Atomic<Int>(0)
     /// The size of the durable databases that other nodes serve. This node may have to take over all of them.
     private let elsewhereBytes = Atomic<Int>(0)
-    /// The entries behind `keptBytes` and `elsewhereBytes`, which include `MemoryLimits.keptIndexBytes` for each.
+    /// The number of entries that `keptBytes` and `elsewhereBytes` cover. Both sizes include
+    /// `MemoryLimits.keptIndexBytes` per entry.
     private let keptEntries = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
@@ -64,7 +65,7 @@ package final class MemoryAccount: MemoryBudget {
 
     package var used: Int { usedBytes.load(ordering: .relaxed) }
 
-    /// Whether work that could add to `owed` must not begin.
+    /// Whether the replies counted in `owed` exceed the budget. If so, work that could add to them must not begin.
     package var owesTooMuch: Bool { owed.bytes > budget }
 
     package var limits: MemoryLimits { MemoryLimits(budget: budget) }
@@ -147,16 +148,16 @@ package final class MemoryAccount: MemoryBudget {
         wantedBytes.max(bytes, ordering: .relaxed)
     }
 
-    /// Reduces the held room when the retry, or an equally eligible request, takes it. Otherwise entries would be
-    /// evicted twice for the same bytes.
+    /// Reduces the room held for a refused request once its retry, or another request, has used that room. Otherwise
+    /// entries would be evicted twice for the same bytes.
     private func takeWanted(_ bytes: Int) {
         let wanted = wantedBytes.load(ordering: .relaxed)
         guard wanted > 0 else { return }
-        // A concurrent update wins.
+        // If another thread has changed the value meanwhile, keep that thread's value.
         _ = wantedBytes.compareExchange(expected: wanted, desired: max(0, wanted - bytes), ordering: .relaxed)
     }
 
-    /// Releases the held room after `wantedFor`.
+    /// Stops holding room for a refused request once `wantedFor` milliseconds have passed.
     func forgetWanted(now: UInt64) {
         guard wantedBytes.load(ordering: .relaxed) > 0 else {
             // No room is held, so the next refused request gets the full time.
@@ -177,7 +178,8 @@ package final class MemoryAccount: MemoryBudget {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// Moves already charged bytes into a table, or out of it if negative.
+    /// Records that a table now holds `bytes` that were charged earlier, such as a request body that became a value. A
+    /// negative number means that the table has dropped them. Total memory use does not change.
     func hold(_ bytes: Int) {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
@@ -197,13 +199,13 @@ package final class MemoryAccount: MemoryBudget {
     /// Whether there are never-evicted entries that only a snapshot saves.
     package var hasUnloggedEntries: Bool { unloggedBytes.load(ordering: .relaxed) > 0 }
 
-    /// Bytes that count against `keptMax`.
+    /// The size of all never-evicted entries, including durable databases on other nodes. `keptMax` limits it.
     package var kept: Int { keptBytes.load(ordering: .relaxed) + elsewhereBytes.load(ordering: .relaxed) }
 
     package func hasRoomToKeep(_ growth: Int) -> Bool { growth <= 0 || kept + growth <= limits.keptMax }
 
-    /// Like `hasRoomToKeep`, for a new entry of a backup. Indexes do not count, as in older releases, so that their
-    /// backups fit.
+    /// Like `hasRoomToKeep`, for a new entry from a backup. It ignores index memory, because older releases did not
+    /// count that and their backups must still fit.
     func hasRoomToRestore(_ growth: Int) -> Bool {
         kept + growth - (keptEntries.load(ordering: .relaxed) + 1) * MemoryLimits.keptIndexBytes <= limits.keptMax
     }
@@ -221,8 +223,9 @@ package final class MemoryAccount: MemoryBudget {
         used + extra + wantedBytes.load(ordering: .relaxed) > budget
     }
 
-    /// Whether a shard that holds `held` must make room before it takes `extra` more: the budget would be exceeded, and
-    /// either this shard has more than its share of what bodies and groups leave, or the overdraft is used up too.
+    /// Whether a shard that holds `held` bytes must free memory before it takes `extra` more. While the budget
+    /// suffices, no shard has to. Over the budget, a shard must if it has more than its share of the evictable memory,
+    /// and every shard must once the overdraft is used up.
     func mustShed(held: Int, extra: Int) -> Bool {
         guard isShort(of: extra) else { return false }
         let wanted = wantedBytes.load(ordering: .relaxed)

@@ -1,7 +1,7 @@
 import Reactor
 import Synchronization
 
-/// A budget that counts, and never refuses: see `MemoryAccount.owed`.
+/// A `MemoryBudget` that counts bytes but never refuses a reservation. See `MemoryAccount.owed`.
 package final class MemoryDebt: MemoryBudget {
     private let count = Atomic<Int>(0)
 

@@ -1,4 +1,5 @@
-/// Every threshold that follows from the cache's budget, in bytes unless it is a pressure.
+/// The thresholds that derive from the cache's budget. A *pressure* is a percentage of the budget; all others are
+/// bytes.
 ///
 ///     of the budget   beyond it
 ///      75 %           never-evicted entries get no additions                   `keptMax`
@@ -20,11 +21,12 @@ package struct MemoryLimits: Sendable {
     /// The status warns above this percentage of `keptMax`.
     package static let keptWarningPercent = 90
 
-    /// A never-evicted entry counts with this many bytes for its two indexes, or tiny keys would crowd out the cache.
+    /// The bytes charged per never-evicted entry for its two index slots. Without this charge, many tiny keys would
+    /// crowd out the cache.
     static let keptIndexBytes = 23
 
     private static let overdraftFraction = 20
-    /// The overdraft of a small budget, so that a few pages can be in flight.
+    /// Even a small budget may be exceeded by this many bytes, so that a few more pages can be allocated.
     private static let overdraftMin = 4 * CacheArena.pageBytes
 
     package init(budget: Int) { self.budget = budget }
@@ -32,15 +34,15 @@ package struct MemoryLimits: Sendable {
     /// The largest budget whose `limit` fits into `bytes`.
     static func budgetMax(within bytes: Int) -> Int { bytes / (overdraftFraction + 1) * overdraftFraction }
 
-    /// Incoming bodies may displace entries from at most this much.
+    /// The most bytes that incoming request bodies may take by having entries evicted.
     var arrivingMax: Int { budget / 4 }
 
-    /// Groups and structures may keep this much, so that the rest can still work as a cache.
+    /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.
     package var keptMax: Int { percent(75) }
 
     package var keptWarning: Int { keptMax / 100 * Self.keptWarningPercent }
 
-    /// With more than this in never-evicted entries and bodies, eviction cannot help a node.
+    /// If never-evicted entries and message bodies use more bytes than this, eviction cannot free enough memory.
     var unevictableMax: Int { percent(85) }
 
     var deferralMax: Int { budget + overdraft * 3 / 5 }

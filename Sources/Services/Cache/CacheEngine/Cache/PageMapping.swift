@@ -13,7 +13,7 @@ enum PageMapping {
         return unsafe start == MAP_FAILED ? nil : start
     }
 
-    /// The range reads as zeros again and is no longer resident; its addresses stay ours.
+    /// Returns a range's memory to the kernel. Its addresses stay reserved, and it reads as zeros again.
     static func release(_ start: UnsafeMutableRawPointer, _ bytes: Int) {
         let result = unsafe madvise(start, bytes, MADV_DONTNEED)
         precondition(result == 0, "madvise of \(bytes) bytes: errno \(errno)")

@@ -14,7 +14,7 @@ struct PartitionDigest: ~Copyable {
 
     var bytes: Int { buckets.bytes }
 
-    /// Uses the upper bits, because the lower ones chose the partition.
+    /// Picks a key's bucket by the upper bits of its hash, because the lower bits chose the partition.
     static func bucket(of keyHash: UInt64) -> Int { Int(keyHash >> 56) }
 
     subscript(bucket: Int) -> UInt64 {

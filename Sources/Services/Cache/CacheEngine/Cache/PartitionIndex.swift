@@ -10,7 +10,7 @@ struct PartitionIndex: ~Copyable {
     /// One past every hash.
     static let hashEnd: UInt64 = 1 << 32
     private static let capacityMin = 8
-    /// Shifting this many slots takes about a microsecond.
+    /// An index with at most this many entries can always shrink safely: shifting them all takes about a microsecond.
     private static let harmlessRun = 1_024
 
     private(set) var count = 0
@@ -26,7 +26,7 @@ struct PartitionIndex: ~Copyable {
     var bytes: Int { table.bytes + old.bytes }
     var isMoving: Bool { old.capacity != 0 }
 
-    /// A walk over the refs of one hash.
+    /// An iterator over the refs that have the same hash.
     struct Probe {
         fileprivate var index: Int
         fileprivate let isOld: Bool
@@ -79,8 +79,8 @@ struct PartitionIndex: ~Copyable {
         }
     }
 
-    /// A walk that deletes empties one end and leaves the other as full as it was. A table sized by the count would
-    /// squeeze that end into one run, and each removal would shift all of it.
+    /// Shrinks the table, sizing it for its fullest region. Deleting in hash order empties one end and leaves the other
+    /// full. A table sized by the entry count would pack that end into one long run, which each removal would shift.
     private mutating func shrink() {
         guard count > Self.harmlessRun else { return resize() }
         guard count.isMultiple(of: SlotTable.window) else { return }
@@ -102,7 +102,8 @@ struct PartitionIndex: ~Copyable {
         return index
     }
 
-    /// Makes room for `total` refs. Hashes that arrive in order crowd one end of a table that is sized by its count.
+    /// Grows the index to hold `total` refs in advance. Otherwise hashes that arrive in order would crowd one end of
+    /// it.
     mutating func reserve(_ total: Int) {
         move(visits: .max)
         guard count > 0, total * 8 > table.capacity * 7 else { return }

@@ -24,7 +24,7 @@ package struct PrefixGroups: Sendable {
     private let length: Int
     private var groups: [[UInt8]: Group] = [:]
     package private(set) var count = 0
-    /// The largest first.
+    /// The largest entries seen so far, in descending order of size.
     package private(set) var largest: [Item] = []
 
     /// All keys that are added must start with `prefix`.

@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 
 extension RefreshLeases {
-    /// A key with a lease in force.
+    /// A load in progress: a key, its current lease, and the callers that wait for its value.
     struct Flight: Sendable {
         let key: [UInt8]
         let hash: UInt64

@@ -117,7 +117,7 @@ package struct RefreshLeases: Sendable {
     var deadlines = DeadlineHeap()
     /// The total size of all flights' keys and tags.
     var partBytes = 0
-    /// The number of flights begun so far.
+    /// The number of flights (loads in progress) that have been started so far.
     var begun: UInt64 = 0
 
     package init(limits: Limits = Limits(), secret: HashSecret) {
@@ -196,8 +196,8 @@ extension RefreshLeases {
         return directives
     }
 
-    /// All keys with this prefix were deleted. Looks at every flight, as such a delete looks at every entry; the oldest
-    /// flight comes first.
+    /// Voids the leases on all keys with this prefix, oldest first, because the keys were deleted. It scans all leases,
+    /// which is acceptable because the delete itself scans all entries.
     package mutating func invalidated<Generator: RandomNumberGenerator>(
         prefix: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) -> [Directive] {

@@ -1,5 +1,6 @@
-/// The highest version time among removed entries, by key hash. It tells WATCH whether an absent key may have come and
-/// gone. Keys share slots, which are allocated once, so full memory cannot make it forget.
+/// The highest version time among removed entries, by key hash. It tells WATCH whether an absent key may have been
+/// created and removed again. Keys share a fixed number of slots, so recording a removal works even when memory is
+/// full.
 struct RemovalTimes {
     private var times = [UInt64](repeating: 0, count: slotCount)
 

@@ -13,7 +13,8 @@ package struct ScanCursor: Hashable, Sendable {
         self.hash = hash
     }
 
-    /// Translates a client's cursor for `database`. Such cursors name a durable partition by its home cache partition.
+    /// Translates a client's cursor for `database`. For a durable database, the client's cursor holds the number of the
+    /// matching cache partition, which is replaced with that of the durable partition.
     package func `in`(_ database: DatabaseID) -> ScanCursor {
         guard database.isDurable, partition == database.shown.index else { return self }
         return ScanCursor(partition: database.partitions.lowerBound, hash: hash)

@@ -10,7 +10,8 @@ final class ShardBox {
     var hasReservations = false
     /// Whether any refresh lease exists. If so, code that changes a key must notify the leases.
     var hasLeases = false
-    /// Partitions that other nodes have taken over in this turn, while loads were under way.
+    /// The partitions of which this node has just stopped being the primary. Their refresh leases are ended together in
+    /// a later call to `endMovedLeases`.
     var reignsLost: Set<PartitionID> = []
     /// Called when upkeep has changed entries of a replicated shard.
     var upkeepWatcher: (() -> Void)?
@@ -72,8 +73,8 @@ struct ShardContents: ~Copyable {
         body(entry.value)
     }
 
-    /// Removes some invalidated entries. The sweep continues while there are stamps, because a failover or a snapshot
-    /// can bring in more of them.
+    /// Removes some entries whose tags were invalidated. The sweep never ends once a tag has been invalidated, because
+    /// a failover or a snapshot can bring in more such entries.
     mutating func dropSomeInvalid(visits: Int) -> Int {
         tags.hasInvalidated ? table.dropSomeInvalid(tags: tags, visits: visits) : 0
     }
@@ -133,7 +134,8 @@ struct ShardContents: ~Copyable {
             body(&$0)
             hasGrown = $0.count > count
         }
-        // A pop wakes no waiter. Any edit of a stream may have moved or removed a consumer group.
+        // Blocked clients need waking only if the structure grew. Streams are an exception, because any edit may have
+        // moved or removed a consumer group.
         if isChanged, hasGrown || kind == .stream { waitingRoom?.noteChange(of: key) }
         if isChanged { table.batch.noteChange() }
         return isChanged

@@ -8,7 +8,7 @@ struct SizeClasses {
     let count: Int
     /// The block size of each class.
     private let blockBytes: [Int]
-    /// By number of 16-byte units: the smallest class that holds them.
+    /// The smallest class that holds a given size, indexed by that size in 16-byte units.
     private let classOfUnits: [UInt8]
 
     init() {

@@ -17,13 +17,14 @@ struct SlotTable: ~Copyable {
     private static let tailMin = 8
     /// The tail gets one extra slot for every `tailFraction` slots of capacity.
     private static let tailFraction = 16
-    /// The slots in a sample, and the most that a search scans before it bisects.
+    /// The number of slots in each sample of `countAtPeakLoad`. A lookup also switches from linear to binary search
+    /// after this many slots.
     static let window = 256
     private static let samples = 16
 
     /// The number of home slots. Zero if no table is allocated.
     let capacity: Int
-    /// Capacity, tail and the empty word at the end.
+    /// The storage: `capacity` home slots, then the overflow tail, then one word that is always empty.
     private(set) var words: ZeroedWords
 
     init(capacity: Int, tail: Int? = nil) {
@@ -52,8 +53,8 @@ struct SlotTable: ~Copyable {
         return ((UInt64(index) << 32) + UInt64(capacity) - 1) / UInt64(capacity)
     }
 
-    /// Where a slot of `hash` is or would be: the first place not before `start` that is empty or holds no smaller
-    /// hash.
+    /// Returns the index at which `hash` is stored, or at which it would be inserted. The search begins at the hash's
+    /// home slot or at `start`, whichever is later, and skips the slots with smaller hashes.
     @inline(__always)
     func lowerBound(_ hash: UInt32, from start: Int = 0) -> Int {
         var index = max(home(of: hash), start)
@@ -64,7 +65,8 @@ struct SlotTable: ~Copyable {
         return index
     }
 
-    /// `lowerBound` for a long run, which forms when hashes arrive in order, as they do from another table.
+    /// Finishes `lowerBound` by binary search in a long run of occupied slots. Such runs form when hashes are inserted
+    /// in order, as they are when copied from another table.
     @inline(never)
     private func bisect(for hash: UInt32, from start: Int) -> Int {
         func isBelow(_ index: Int) -> Bool { words[index] != 0 && words[index].slotHash < hash }

@@ -43,7 +43,7 @@ struct TagSlot: Sendable {
     func hasFingerprint(of other: TagSlot) -> Bool { (bits ^ other.bits) >> 20 == 0 }
 }
 
-/// A 64th of the tags: a binary heap, lowest stamp first, and an index from tag to place in the heap.
+/// One of the 64 segments of `TagStamps`. It holds a min-heap of stamps, and an index from tag to heap position.
 struct TagSegment: Sendable {
     private let scatter: TagScatter
     private var heap: [TagStamp] = []
@@ -105,7 +105,7 @@ struct TagSegment: Sendable {
         return lowest
     }
 
-    /// Gives back the room that a lowered limit has left empty.
+    /// Frees unused capacity after the limit on tags has been lowered.
     private mutating func shrink() {
         guard slots.count > 8, heap.count * 8 < slots.count else { return }
         heap = heap.map { $0 }
@@ -167,8 +167,8 @@ extension TagSegment {
         return nil
     }
 
-    /// The slot that points to `place`. It looks at no heap entry: during a sift two slots may point to one place for
-    /// a moment, but never to one that is still to move.
+    /// Finds the index slot that points to heap position `place`. It does not read the heap, so it works during a sift.
+    /// Two slots may then briefly share a position, but never that of an entry that has yet to move.
     private func slot(ofPlace place: Int, tag: UInt64) -> Int {
         var slot = home(tag)
         while slots[slot].place != place {

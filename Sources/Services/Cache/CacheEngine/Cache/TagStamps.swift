@@ -27,7 +27,7 @@ package struct TagStamps: TagLookup, Sendable {
     private static let countMin = 64
     /// Bytes that a tag costs at worst.
     private static let tagBytesMax = 54
-    /// The most tags that one invalidation folds, after the limit was lowered.
+    /// The most old stamps that one invalidation discards, after the limit was lowered.
     private static let foldsMax = 64
 
     /// How many tags have a stamp of their own.
@@ -71,7 +71,7 @@ package struct TagStamps: TagLookup, Sendable {
         min(countMax, max(countMin, budget / budgetFraction / shards / tagBytesMax))
     }
 
-    /// Changes the limit. Excess tags are folded gradually.
+    /// Changes the limit on the number of tags. Stamps over the limit are discarded gradually, oldest first.
     package mutating func setLimit(_ countMax: Int) {
         precondition(countMax > 0, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)

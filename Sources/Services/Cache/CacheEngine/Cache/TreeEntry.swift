@@ -6,7 +6,8 @@ import Structures
 /// A long structure outside any table, sent in parts to a peer, a snapshot or a backup. Sent whole, it would stall both
 /// loops and be limited to the size of a message.
 ///
-/// The sender's value is frozen, since `Elements` is copied on write. The receiver adds the parts in order.
+/// Later writes do not affect the sender's value, since `Elements` is copy-on-write. The receiver adds the parts in
+/// order.
 package struct TreeEntry: ReplicaTree {
     private(set) var key: [UInt8] = []
     private(set) var kind = ValueKind.bytes

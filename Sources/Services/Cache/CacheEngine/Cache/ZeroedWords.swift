@@ -13,7 +13,7 @@ struct ZeroedWords: ~Copyable {
     let count: Int
     /// Nil if `count` is zero.
     private let base: UnsafeMutablePointer<UInt64>?
-    /// How much of the front has been given back.
+    /// The number of bytes at the start of the array that have been returned to the kernel.
     private var releasedBytes = 0
 
     init(count: Int) {
@@ -69,7 +69,7 @@ struct ZeroedWords: ~Copyable {
         unsafe (start + 1).update(from: start, count: range.count)
     }
 
-    /// Releases the whole granules below `index`. Those words must not be used again.
+    /// Returns the memory below `index` to the kernel, in multiples of 64 KiB. Those words must not be used again.
     mutating func release(below index: Int) {
         guard count >= Self.mappedMin else { return }
         let target = min(index, count) * 8 / PageMapping.granuleBytes * PageMapping.granuleBytes

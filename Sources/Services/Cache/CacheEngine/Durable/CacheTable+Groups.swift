@@ -27,7 +27,7 @@ extension CacheTable {
         return partitions[place].index.count > 0
     }
 
-    /// Takes only the changes of durable groups. A node without followers has no use for the others.
+    /// Takes the changes of durable databases and discards the others, which a node without followers does not need.
     package mutating func takeDurableChanges() -> ShardChanges {
         defer { keepsJournals = false }
         changes.keepDurable()

@@ -1,16 +1,16 @@
 import Cluster
 import Replication
 
-/// Copies all keys of a durable database into the base lane. It works in steps, and keys may change in between
-/// (Group rule 6: the primary writes a new base while it keeps serving).
+/// Writes a new *base* for a durable database's log: a copy of all its keys, which replaces the earlier records. It
+/// works in steps, and keys may change in between (Group rule 6: the primary writes a new base while it keeps serving).
 struct DurableCompaction {
-    /// The durable database, or the one that moves into it.
+    /// The database to copy: the durable one, or the in-memory database whose keys are being migrated into it.
     private let source: DatabaseID
-    /// Nil once the whole index has been walked.
+    /// The hash at which the walk over the index resumes, or nil once the walk is done.
     private var cursor: UInt64? = 0
     /// Keys found but not yet written. They are held by hash, because records move.
     private var keyHashes: [UInt64] = []
-    /// A long structure, frozen until its last part is written.
+    /// A copy of the long structure that is being written in parts. Later writes do not change it.
     private var tree: (entry: TreeEntry, version: Version, position: Int)?
     private var lane = DurableRecordWriter()
 
@@ -65,7 +65,8 @@ struct DurableCompaction {
 }
 
 extension EntryCodec {
-    /// Rewrites a group's entry to use its key in the durable database. The other bytes stay the same.
+    /// Rewrites an encoded entry so that its key belongs to the durable database of the same number. The other bytes
+    /// stay the same.
     static func madeDurable(_ entry: [UInt8]) -> [UInt8] {
         guard let parts = try? Parts(entry.span) else { return entry }
         let key = DatabaseID(of: parts.key).durable.key(for: parts.key)

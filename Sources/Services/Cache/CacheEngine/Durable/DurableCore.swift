@@ -10,9 +10,11 @@ package import Replication
 /// drops all keys and loads again. The other owners of the home follow the log as standbys, which answer no requests
 /// but are ready to take over (Group rule 9).
 package struct DurableCore<Waiter> {
-    /// Where the cache plane has the group's home partition.
+    /// Whether this node is the primary of the database's *home*: the cache partition whose primary serves the
+    /// database.
     package enum Home: Equatable {
-        /// `isWhole`: this node is sure to have the newest keys of the old database.
+        /// This node is the primary. With `isWhole`, it is sure to have the newest keys from before the database became
+        /// durable.
         case here(isWhole: Bool)
         case unsure
         case away
@@ -22,7 +24,7 @@ package struct DurableCore<Waiter> {
 
     package enum Phase {
         case idle, claiming, movingIn, loading
-        /// The loaded keys replace a log of another cluster name.
+        /// The log was written under another cluster name, and is being rewritten from the loaded keys.
         case rewriting
         case serving
         /// The node keeps reading another primary's log, and serves no requests.
@@ -35,16 +37,17 @@ package struct DurableCore<Waiter> {
     private let limits: DurableLimits
     package private(set) var phase = Phase.idle
     package var home = Home.unsure
-    /// The home is here, but another node may be serving the group with a majority (Cache rule 41: a primary that hears
-    /// a majority overrules a takeover).
+    /// This node acts as the primary, but another node may be serving the database with a majority (Cache rule 41: a
+    /// primary that hears a majority overrules a takeover).
     package var mayHaveRival = false
-    /// This node is to hold a copy of the home, so it may be the next primary.
+    /// Whether this node should hold a copy of the home partition, and so may become the next primary.
     package var isOwner = false
-    /// A request waits for the group to be loaded.
+    /// Whether a request is waiting for the database to be loaded.
     package var isWanted = false
-    /// The log's last answer, without chunks.
+    /// The latest answer from the log, with its data chunks removed.
     package private(set) var known: DurableLogAnswer?
-    /// Whether `known` is newer than both the home's last arrival at this node and the last restore.
+    /// Whether `known` is up to date. It is once the log has answered this node as the primary. A restore, or another
+    /// node becoming the primary, resets this flag.
     private var isCurrent = false
     /// Why the last load failed.
     package private(set) var fault: DurableLoad.Fault?
@@ -52,7 +55,7 @@ package struct DurableCore<Waiter> {
 
     private var load: DurableLoad?
     private var writer: DurableWriter?
-    /// The held replies, in the order in which their requests ran. `end` is the end of the tail at that time.
+    /// The held replies, in the order in which their requests ran. Each waits until the log is stored up to `end`.
     private var waiting: Deque<(waiter: Waiter, end: Int, bytes: Int)> = []
     private var heldBytes = 0
     private var ended: [(waiter: Waiter, copies: Int?)] = []
@@ -61,15 +64,16 @@ package struct DurableCore<Waiter> {
     private var latestTicket: UInt64 = 0
     private var restsUntil: UInt64 = 0
     private var calledAt: UInt64?
-    /// When the group, although needed here, stopped making progress.
+    /// Since when this node has needed to load the database but has been unable to claim its log.
     private var stuckSince: UInt64?
-    /// The start of the period in which the home has been here and the log has answered every call.
+    /// Since when this node has been the primary without any call to the log failing.
     private var answeredSince: UInt64?
-    /// The last page was refused, most likely because the epoch has changed.
+    /// The last read of the log failed, most likely because another node has claimed it. The current epoch must be
+    /// fetched before the next read.
     private var needsEpoch = false
-    /// When this node began to lack a caught-up standby that it should have.
+    /// Since when this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?
-    /// A call has been answered or has failed.
+    /// Whether at least one call to the log has finished, successfully or not.
     private var hasAsked = false
     private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
@@ -112,7 +116,8 @@ package struct DurableCore<Waiter> {
         isLogReplaced = true
     }
 
-    /// Call it at the end of each turn in which something has happened, and several times a second.
+    /// Returns the next request to send to the log, if any. Call it at the end of each turn in which something has
+    /// happened, and several times a second.
     package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (
         ticket: UInt64, request: DurableLogRequest
     )? {
@@ -188,14 +193,15 @@ package struct DurableCore<Waiter> {
         return report
     }
 
-    /// A group with keys is loaded before any request asks for it.
+    /// Whether the database should be loaded. One that has keys is loaded even before a request asks for it.
     func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
 
-    /// Whether taking the home over would mean a long pause, which waiting a little avoids.
+    /// Whether this node should put off becoming the primary, because its standby is still loading and requests would
+    /// have to wait for that.
     func isCold(now: UInt64) -> Bool { lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax }
 
-    /// Whether to delay the claim, which could lock out a healthy primary. A node that may have a rival claims only a
-    /// log that has answered it for a second (Group rule 10).
+    /// Whether to delay claiming the log, which could lock out a healthy primary. If there may be another primary, this
+    /// node waits until the log has been reachable for a second (Group rule 10).
     private func waitsForRival(now: UInt64) -> Bool {
         mayHaveRival && now < (answeredSince ?? now) + limits.rivalTime
     }
@@ -280,7 +286,8 @@ package struct DurableCore<Waiter> {
         counts.loads += 1
     }
 
-    /// A request that ran after the call was sent may have run after another node's claim, so it waits for the next.
+    /// Releases those of the first `count` replies whose changes are stored. Later replies wait for the next call to
+    /// the log, because another node may have claimed the log before their requests ran.
     private mutating func release(_ count: Int, copies: Int) {
         let stored = writer?.tail.taken ?? 0
         for _ in 0..<count where waiting[0].end <= stored {
@@ -290,7 +297,7 @@ package struct DurableCore<Waiter> {
         }
     }
 
-    /// Ends a phase that no longer fits the home.
+    /// Ends the current phase if this node's role has changed or the log has been replaced.
     private mutating func leaveIfDue(_ table: inout CacheTable, now: UInt64) {
         defer { isLogReplaced = false }
         switch phase {
@@ -302,7 +309,8 @@ package struct DurableCore<Waiter> {
         }
     }
 
-    /// Called after a failed call or the loss of the home. Keys that came only from the log are kept as a standby.
+    /// Handles a failed call or the loss of the primary role. If the table holds only keys read from the log, they are
+    /// kept as a standby.
     private mutating func stepBack(_ table: inout CacheTable, now: UInt64) {
         guard load != nil else { return giveUp(&table, now: now) }
         phase = .following

@@ -2,12 +2,12 @@ package import Cluster
 import Reactor
 import Replication
 
-/// The shell around the `DurableCore` of one durable group, on the loop of its home partition. `ReplicaHost` hands it
-/// the group's requests.
+/// The shell around the `DurableCore` of one durable database, on the loop of its home partition. `ReplicaHost` hands
+/// it the database's requests.
 final class DurableHost {
     enum Waiter {
         case request(WriteToken)
-        /// A side effect, such as a keyspace event. It is dropped if its cause is not stored.
+        /// A side effect, such as a keyspace event. It is dropped if the write that caused it fails to reach the log.
         case effect(() -> Void)
     }
 
@@ -38,7 +38,8 @@ final class DurableHost {
         self.log = log
         self.board = board
         self.reportChanged = reportChanged
-        // A node that joins without the setting may forward a write before it has heard of the switch.
+        // Stop the in-memory database from growing. A node that joins without `groups.durable` may forward a write to
+        // it before learning that the database is now durable.
         keyspace.box.contents.table.databases[database.shown.index].refusesGrowth = true
     }
 
@@ -65,7 +66,8 @@ final class DurableHost {
 
     func isUnknown(_ id: WriteID, issuedAt: UInt64) -> Bool { core.recent.isUnknown(id, issuedAt: issuedAt) }
 
-    /// A request that changed nothing is logged too, or a late copy of it could run at the next primary.
+    /// Logs a request's changes and holds its reply until they are stored. A request that changed nothing is logged
+    /// too, so that a delayed duplicate cannot run at the next primary.
     func commit(_ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], token: WriteToken) {
         let receipt = WriteReceipt(id: id, executedAt: loop.now, outcome: outcome)
         core.record(changes.written + changes.dropped, receipt: receipt, now: loop.monotonicNow)
@@ -85,7 +87,7 @@ final class DurableHost {
 
     // MARK: The log
 
-    /// The requests of one turn share a call.
+    /// Advances the core at the end of the loop's turn, so that all requests of the turn share one call to the log.
     func advanceAtEndOfTurn() {
         guard !willAdvance else { return }
         willAdvance = true
@@ -120,7 +122,8 @@ final class DurableHost {
         settle()
     }
 
-    /// Tells the core of expired keys and of its home, and removes old keys that have moved in.
+    /// Tells the core which keys have expired and whether this node is the primary. Also clears the in-memory database
+    /// once its keys have been migrated to the log.
     private func lookAround() {
         let home = partition.home
         let old = core.database.shown
@@ -168,7 +171,7 @@ final class DurableHost {
         replicas.tell()
     }
 
-    /// A key that a client has watched as absent may have come and gone under another primary.
+    /// Makes every WATCH of an absent key fail, since the key may have been created and deleted under another primary.
     private func breakWatches() {
         let now = keyspace.shard.assumeIsolated { $0.stamp() }.time
         let place = keyspace.box.contents.table.place(of: core.database)
@@ -177,7 +180,7 @@ final class DurableHost {
 }
 
 extension ReplicaHost {
-    /// Until this is called, requests for durable groups wait.
+    /// Starts serving the durable databases. Until this is called, their requests wait.
     package func serveGroups(
         in keyspace: ShardKeyspace, log: any DurableLog, board: DurableReports,
         reportChanged: @escaping DurableReportHandler

@@ -3,14 +3,14 @@ import Reactor
 import Replication
 import Structures
 
-/// Rebuilds a durable database from its log by replaying the base and then the tail (Group rule 5). A standby keeps
-/// reading new pages to stay up to date (Group rule 9).
+/// Rebuilds a durable database from its log. It replays the *base*, a copy of all keys, and then the *tail*, the
+/// changes made since (Group rule 5). A standby keeps reading new pages to stay up to date (Group rule 9).
 package struct DurableLoad {
     package enum Fault: Error {
         /// The table has run out of address space.
         case tooLarge
         case unreadable
-        /// The log no longer continues what was read: it was compacted past it, or replaced.
+        /// Reading cannot continue, because the log was replaced or was compacted past the read position.
         case outdated
     }
 
@@ -20,16 +20,16 @@ package struct DurableLoad {
     private var lane = DurableLane.base
     /// The number of the next chunk that is needed.
     private var from: UInt64
-    /// The last chunk read from this lane.
+    /// Identifies the last chunk read from the current part of the log (base or tail).
     private var anchor: Anchor?
-    /// The next page has to show that the log is still the one that was read.
+    /// Whether the next page must be checked to make sure that the log has not been replaced.
     private var isUnchecked = false
     private var reader = DurableRecordReader()
-    /// The structure of the base whose parts are arriving.
+    /// The long structure that is being assembled from its parts in the log's base.
     private var tree = TreeEntry()
     /// Key hashes are seeded with the cluster's name. This maps hashes from another name to the current ones.
     private var rehashed: [UInt64: UInt64] = [:]
-    /// The bytes that a new load would read. Only estimates once the log has been compacted.
+    /// The bytes that loading from scratch would read. After a compaction of the log, these are only estimates.
     private(set) var bytes = (base: 0, tail: 0)
     /// The last page reached the end of the tail.
     private(set) var isDone = false
@@ -57,8 +57,8 @@ package struct DurableLoad {
 
     var request: DurableLogRequest { .page(epoch: state.epoch, lane: lane, from: from) }
 
-    /// The log was written under another cluster name. A drop names its key only by the hash, so no record may be added
-    /// before a new base has replaced the log.
+    /// Whether the log was written under another cluster name, and so with other key hashes. A removal record
+    /// identifies its key only by hash, so the log must be rewritten before any record is added.
     var hasForeignHashes: Bool { !rehashed.isEmpty }
 
     /// Continues under the log's current epoch. A restore or a recovery may have replaced the log since the last epoch,
@@ -72,7 +72,7 @@ package struct DurableLoad {
         isDone = false
     }
 
-    /// Takes the answer to `request`. After a fault the keys must be dropped.
+    /// Replays a page that the log returned for `request`. If this throws, the caller must drop the loaded keys.
     mutating func take(
         _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
     ) throws(Fault) {
@@ -114,7 +114,7 @@ package struct DurableLoad {
         }
         let needsSameBase = lane == .base || (isUnchecked && anchor == nil)
         guard hasSameBase || (!needsSameBase && page.state.start <= needed) else { throw .outdated }
-        // A new base has only current hashes, as does the tail after it.
+        // A compaction rewrites the log with the current key hashes, so the mapping is no longer needed.
         if !hasSameBase {
             bytes = (page.state.size.bytes, 0)
             rehashed = [:]
@@ -128,7 +128,8 @@ package struct DurableLoad {
         do { return try reader.next() } catch { throw .unreadable }
     }
 
-    /// A drop or an edit whose hash has no mapping is for a key that the table lacks, so it changes nothing.
+    /// Converts an entry's key hash to the one under the current cluster name. A removal or edit with an unknown hash
+    /// is for a key that the table lacks, so it changes nothing.
     private mutating func translate(_ entry: ReplicaEntry, for table: borrowing CacheTable) -> ReplicaEntry {
         if case .put(let bytes) = entry.content, let parts = try? EntryCodec.Parts(bytes.span) {
             let keyHash = table.keyHash(of: parts.key)

@@ -1,13 +1,14 @@
 package import Cluster
 import Reactor
 
-/// One node's knowledge of a durable group.
+/// The status of a durable database, as one node sees it.
 package struct DurableReport: Equatable, Sendable {
     package enum Trouble: CaseIterable, Sendable {
-        /// Its log has not answered yet, or has answered no claim for some seconds.
+        /// The database's log has not answered yet, or this node has been unable to claim it for several seconds.
         case noLog
         case loading
-        /// Requests wait because the newest keys of the old database may be on nodes that are away.
+        /// The in-memory database cannot be migrated, because its newest keys may be on unreachable nodes. Requests
+        /// wait.
         case cannotMoveIn
         /// The last load found no memory for a key.
         case tooLarge
@@ -26,7 +27,7 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var isCold = false
     /// Only the primary of the home partition reports trouble. The default applies until the first report.
     package internal(set) var trouble: Trouble? = .noLog
-    /// The log has said that there are no keys, and none are waiting to move in.
+    /// Whether the log has reported no keys, and the in-memory database has none to migrate either.
     package internal(set) var isKnownEmpty = false
     /// Counts since the node started.
     package internal(set) var loads = 0
@@ -36,13 +37,14 @@ package struct DurableReport: Equatable, Sendable {
     /// The part of `size.keys` that this node's table does not hold.
     var keysElsewhere = 0
 
-    /// This node should serve the group and does not, although it may have keys or a log that cannot be loaded.
+    /// Whether this node should serve the database but cannot. An empty database counts only if its log cannot be
+    /// loaded.
     package var isDown: Bool { trouble.map { $0.isUnloadable || (!isServedHere && !isKnownEmpty) } ?? false }
 }
 
 package typealias DurableReportHandler = (DatabaseID, _ old: DurableReport, _ new: DurableReport) -> Void
 
-/// The reports of all groups, for status and metrics. Any thread.
+/// The reports of all durable databases, for status and metrics. Safe to use from any thread.
 package final class DurableReports: Sendable {
     private let reports = Locked([DurableReport](repeating: DurableReport(), count: DatabaseID.storedCount))
 

@@ -9,7 +9,7 @@ struct DurableWriter {
     private let limits: DurableLimits
     /// Bytes that a load would read.
     private var stored: (base: Int, tail: Int)
-    /// A compaction begins once the tail is taken up to here, where a record ends.
+    /// The offset in `tail` at which the next compaction begins. It is always the end of a record.
     private var cutAt: Int?
     private var compaction: Compaction?
 
@@ -17,9 +17,11 @@ struct DurableWriter {
         var base: DurableCompaction
         let start: UInt64
         let tailAtStart: Int
-        /// The earliest time to seal. Until then, a retry must be able to find its outcome in the old tail.
+        /// The earliest time at which the new base may replace the old log. Until then, a retried request must be able
+        /// to find its outcome in the old records.
         let sealAt: UInt64
-        /// The base may show changes up to here, so it counts only once those are stored.
+        /// The new base may include changes up to this offset in `tail`. It must not take effect before they are
+        /// stored.
         var tailShown = 0
     }
 
@@ -31,13 +33,13 @@ struct DurableWriter {
 
     var isCompacting: Bool { compaction != nil }
 
-    /// Replaces the log with a base of the keys of `source`, sealed without delay. Never call it while the group is
-    /// served.
+    /// Replaces the log with a copy of the keys of `source`, which takes effect as soon as it is written. Never call
+    /// this while the database is being served.
     mutating func startOver(from source: DatabaseID, after state: DurableLogState) {
         compaction = Compaction(base: DurableCompaction(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
     }
 
-    /// Returns nil if there is nothing to store, seal or trim.
+    /// Builds the next write to the log. Returns nil if there is nothing to store and no compaction work to do.
     mutating func nextAppend(after state: DurableLogState, _ table: borrowing CacheTable, now: UInt64) -> DurableAppend?
     {
         var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
@@ -65,7 +67,7 @@ struct DurableWriter {
         return isNews || isCopying || state.hasGarbage ? append : nil
     }
 
-    /// The tail has outgrown the base, or most keys of the base are gone.
+    /// Whether the log needs compacting: its tail has outgrown its base, or most keys of the base are gone.
     private func isWasteful(_ size: DurableSize) -> Bool {
         stored.tail > max(limits.tailBytesMin, stored.base) || stored.base > limits.tailBytesMin + 4 * size.bytes
     }
@@ -74,22 +76,23 @@ struct DurableWriter {
 /// The limits of a durable database. Times are in milliseconds.
 package struct DurableLimits {
     package var chunkBytes = DurableChunk.bytesMax
-    /// A shorter tail is not compacted.
+    /// The log's tail must exceed this many bytes before its length triggers a compaction.
     package var tailBytesMin = 4 << 20
     /// With this many bytes of unsent records and held replies, further requests wait.
     package var backlogBytesMax = 16 << 20
-    /// An outcome is remembered for this long: longer than a change is retried, by any node's clock.
+    /// How long a write's outcome is remembered. It exceeds the retry period, with a margin for clock differences.
     var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
     /// The backoff after a failed call.
     var restTime: UInt64 = 100
-    /// A node that may have a rival claims a log only once it has answered for this long.
+    /// If there may be another primary, a node claims the log only after the log has been reachable for this long.
     var rivalTime = ReplicationSettings().informTime
-    /// A group that is needed and stuck for this long is reported.
+    /// A node reports trouble once it has been unable to claim the log of a needed database for this long.
     var troubleTime: UInt64 = 3_000
     /// The polling interval for a log without requests. The idle interval applies if the node keeps no data.
     var lookInterval: UInt64 = 1_000
     var idleLookInterval: UInt64 = 10_000
-    /// A node waits at most this long for its standby before it takes the home back, and not at all for a small group.
+    /// The longest that a node waits for its standby to load before it becomes the primary again. It does not wait for
+    /// a database smaller than `coldBytesMin`.
     var coldTimeMax: UInt64 = 60_000
     var coldBytesMin = 4 << 20
     /// Keys that are dropped in one turn.

@@ -3,7 +3,7 @@ import Structures
 /// Estimates the size of the log record that a durable database's pending changes will make, without encoding them.
 package struct RecordEstimate {
     package private(set) var bytes = 0
-    /// Only a key's last change is logged.
+    /// The estimated size for each changed key. A later change replaces it, because only a key's last change is logged.
     private var bytesByKeyHash: [UInt64: Int] = [:]
     private var changesSeen: Int
 
@@ -24,7 +24,8 @@ package struct RecordEstimate {
 }
 
 extension CacheTable {
-    /// A structure is logged as its edits if they start from the same key. Any other value is logged whole.
+    /// The bytes that `change` adds to the log. For a structure edited under the same key, only the edits are logged.
+    /// Any other value is logged whole.
     fileprivate func bytesToLog(for change: CacheChange) -> Int {
         let ref = ref(of: change.keyHash, at: partitions.place(of: change.partition))
         guard ref != 0 else { return 0 }

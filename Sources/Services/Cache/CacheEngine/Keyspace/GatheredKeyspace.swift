@@ -5,8 +5,8 @@ package import Structures
 /// Copies of a few entries from several loops, plus the changes that commands made to them. The keys' partitions are
 /// reserved meanwhile, so nothing else changes them. The changes are written back to the loops at the end.
 ///
-/// It is also the naive twin of `ShardKeyspace`, which must give the same answers. Its values are arrays, charged to
-/// the cache's account for its lifetime.
+/// It also serves as a simple reference implementation for `ShardKeyspace`, which must give the same answers. Its
+/// values are arrays, which stay charged to the cache's account as long as this keyspace exists.
 package final class GatheredKeyspace: Keyspace {
     /// The change to apply to a key on its loop.
     package enum Change: Sendable {
@@ -33,7 +33,7 @@ package final class GatheredKeyspace: Keyspace {
     package var isCut = false
     /// Some change adds data, instead of moving or removing it.
     private var hasAdded = false
-    /// Data was added before the batch's limits were lifted.
+    /// Whether data was added while the memory limits still applied to the batch (see `WriteBatch.isLifted`).
     private var hasAddedUnderLimits = false
     /// Keys are copied from here on first use. Nil if all were gathered in advance.
     private var source: ShardKeyspace?
@@ -52,7 +52,8 @@ package final class GatheredKeyspace: Keyspace {
         keptBytesAtStart = keptBytes
     }
 
-    /// For a trial run on the keys of one loop.
+    /// Creates a keyspace for a trial run, in which commands change copies of one loop's entries instead of the
+    /// originals.
     package convenience init(over source: ShardKeyspace, in cache: CacheDirectory) {
         self.init(now: source.now, in: cache, entries: [])
         self.source = source
@@ -67,8 +68,8 @@ package final class GatheredKeyspace: Keyspace {
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
-    /// Judges the sum of the changes, which are spread over `tables` tables. Returns nil if they do not fit, and
-    /// otherwise the bytes that are reserved for them, which the caller must release once they are stored.
+    /// Reserves memory for all changes, which are spread over `tables` tables. Returns nil if they do not fit.
+    /// Otherwise returns the bytes reserved, which the caller must release once the changes are stored.
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
         guard !isCut else { return nil }
         guard hasAdded else { return 0 }
@@ -295,7 +296,7 @@ extension GatheredKeyspace {
         set(key, StoredEntry(elements, kind, deadlines: old?.deadlines ?? .none))
     }
 
-    // Checks only the disk. The limit on kept entries is checked later, for the sum of the changes.
+    // Checks only the disk. The limit on never-evicted entries is checked later, for all changes together.
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
 
     package func beginBatch(in database: DatabaseID) { batch.begin(exceeded: []) }

@@ -77,7 +77,8 @@ package protocol Keyspace: AnyObject {
     /// `valueMax`.
     func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int
 
-    /// The structure under `key`, which counts as a use. Holding on to it makes the next edit copy a path of its tree.
+    /// Returns the structure under `key`, which counts as a use. The result is copy-on-write, so holding on to it makes
+    /// the next edit copy part of its tree.
     func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements?
 
     /// Lets `body` change the structure under `key`. An absent entry counts as empty, an empty result removes the key,
@@ -92,10 +93,10 @@ package protocol Keyspace: AnyObject {
     /// Whether the keyspace reaches every key of its loop, rather than a few that were gathered.
     var isInPlace: Bool { get }
 
-    /// This is a trial run that has touched a structure, so none of its changes will be stored.
+    /// Whether all changes will be discarded. That happens when a trial run on copies of entries touches a structure.
     var isVoid: Bool { get }
 
-    /// Enclose the commands of a script or transaction: see `WriteBatch`.
+    /// Call these before and after the commands of a script or transaction. See `WriteBatch`.
     func beginBatch(in database: DatabaseID)
     func endBatch()
 
@@ -165,7 +166,7 @@ package struct StoredEntry: Sendable {
             }
         }
 
-        /// Passes an empty span for a tree.
+        /// Passes the value's bytes to `body`, or an empty span if the value is a tree.
         package func withBytes(_ body: (Span<UInt8>) -> Void) {
             switch self {
             case .tree: body(Span())
@@ -236,7 +237,7 @@ package struct StoredEntry: Sendable {
 
     package var length: Int { value.length }
 
-    /// Nil for a string.
+    /// The elements of a hash, list, set, sorted set or stream. Nil if the value is a string.
     package var structure: Elements? {
         guard kind != .bytes else { return nil }
         if case .tree(let elements) = value { return elements }

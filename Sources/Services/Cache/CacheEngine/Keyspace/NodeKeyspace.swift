@@ -1,14 +1,14 @@
 package import Cluster
 package import Reactor
 
-/// The entries of all loops, in place. Used within a `LoopBarrier` only.
+/// Gives direct access to the entries of all loops, without copying them. Use it only within a `LoopBarrier`.
 package final class NodeKeyspace: ForwardingKeyspace {
     private let cache: CacheDirectory
     /// The keyspace of each loop, in loop order.
     package let parts: [ShardKeyspace]
     /// The latest of the loops' clocks, so that no loop sees a new deadline as already past.
     package let now: UInt64
-    /// While a batch runs, all tables share one `WriteBatch`.
+    /// The nesting depth of scripts and transactions. While it is above zero, all tables share one `WriteBatch`.
     private var batchDepth = 0
 
     package init(_ cache: CacheDirectory, parts: [ShardKeyspace]) {

@@ -2,7 +2,7 @@ package import Cluster
 package import Reactor
 package import Structures
 
-/// The entries of one loop as commands and replication see them: straight into the shard's table.
+/// Gives commands and replication direct access to the table of one loop's shard.
 ///
 /// Entering the actor would add 6 % to a GET, so code on the shard's loop borrows this view once and keeps it. It is
 /// not Sendable, which keeps it on that loop.
@@ -34,7 +34,7 @@ package final class ShardKeyspace: Keyspace {
         return facts
     }
 
-    /// A faster `read` for GET: it passes the entry itself and builds no facts.
+    /// A faster `read` for GET: it passes the entry itself and builds no `EntryFacts`.
     @inline(__always)
     package func show(_ key: Span<UInt8>, countsMiss: Bool = true, _ body: (borrowing CacheEntry) -> Void) -> Bool {
         box.contents.show(key, allowStale: false, countsMiss: countsMiss, now: loop.now, body)
@@ -54,7 +54,7 @@ package final class ShardKeyspace: Keyspace {
         return facts
     }
 
-    /// The time of the latest version here.
+    /// The hybrid clock time of this shard's latest version.
     package var moment: UInt64 { box.contents.latestVersion.time }
 
     /// See `CacheTable.mayHaveGone`.
@@ -76,7 +76,7 @@ package final class ShardKeyspace: Keyspace {
     package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
         var copy: StoredEntry?
         _ = box.contents.show(key, allowStale: false, isCounted: isCounted, now: loop.now) { copy = StoredEntry($0) }
-        // If the copy is stored again, under any key, other nodes need only what has changed since.
+        // Record the copy's edits. If it is stored again, under any key, only those edits have to be replicated.
         if case .tree(var elements)? = copy?.value, elements.journal == nil, let version = copy?.version {
             let keyHash = box.contents.table.key(key).sharedHash
             elements.journal = Journal(base: Journal.Base(keyHash: keyHash, version: version))

@@ -12,9 +12,10 @@ package final class WriteBatch {
 
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        /// `MemoryLimits.keptMax`.
+        /// The limit on never-evicted entries, `MemoryLimits.keptMax`.
         package static let keptShare = Limits(rawValue: 1 << 0)
-        /// The budget, and with eviction its overdraft. Only without eviction can it count as exceeded.
+        /// The memory budget, plus the overdraft if eviction is on. A batch starts with it exceeded only if eviction is
+        /// off.
         package static let budget = Limits(rawValue: 1 << 1)
     }
 
@@ -26,13 +27,13 @@ package final class WriteBatch {
     package private(set) var writeCount = 0
     /// The running script has the flag `allow-oom`.
     package var allowsOOM = false
-    /// A command that is still to run could meet an exceeded limit.
+    /// Whether a later command of the batch could be refused by a limit that is already exceeded.
     package var isHeadedForLimit = false
 
-    /// Low disk space never stops a batch that has written.
+    /// Whether any write of the batch has succeeded. From then on, low disk space does not stop the batch.
     package var hasWritten: Bool { writeCount > 0 }
 
-    /// Whether only the ceiling limits the batch's memory.
+    /// Whether the usual memory limits no longer apply to the batch, which leaves only `MemoryLimits.ceiling`.
     package var isLifted: Bool { hasChanged || allowsOOM }
 
     /// The limits that would refuse a write even after others have succeeded.

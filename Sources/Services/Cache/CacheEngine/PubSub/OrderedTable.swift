@@ -9,7 +9,7 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private var entries: [Entry?] = []
     private var places: [Key: Int] = [:]
 
-    /// Fewer gaps than this are not closed.
+    /// The table is not compacted while it has fewer gaps than this.
     private static var gapsMin: Int { 8 }
 
     var count: Int { places.count }

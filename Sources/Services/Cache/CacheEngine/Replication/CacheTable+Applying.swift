@@ -28,8 +28,8 @@ extension CacheTable {
         guard key.partition == partitions.id(at: place), key.sharedHash == entry.keyHash,
             isNewer(entry, bytes, at: place)
         else { return false }
-        // Comparisons see only hashes, not databases. Without its own tombstone, a flushed key would be offered
-        // forever.
+        // Replicas compare key hashes, which do not reveal a key's database. So a flushed key needs its own tombstone,
+        // or the other node would keep sending it.
         let flushed = flushedThrough(key.database, at: place)
         guard entry.version > flushed else { return leaveTombstone(entry.keyHash, flushed, at: place) }
         shedForCopy(elements?.footprint ?? bytes.count, now: now)
@@ -52,7 +52,7 @@ extension CacheTable {
         return true
     }
 
-    /// The entry that was just written came from elsewhere, so no other node has to be told of it.
+    /// Removes the last write from the change log. It came from another node, so it need not be replicated.
     mutating func unlog(_ key: borrowing CacheKey, _ kind: ValueKind) {
         changes.removeLast()
         guard kind != .bytes else { return }
@@ -74,8 +74,8 @@ extension CacheTable {
         return XXH3.hash(bytes.span, seed: settings.seed) > XXH3.hash(here.span, seed: settings.seed)
     }
 
-    /// A replicated entry is accepted even without room. This sheds for a few steps, and the rest is an overdraft that
-    /// upkeep works off. At worst, the node stays far over its budget and must give up its largest copies
+    /// Frees some memory for a replicated entry, which is accepted even if it does not fit. Background eviction frees
+    /// the rest later. At worst, the node stays far over its budget and must give up its largest copies
     /// (Cache rule 22).
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
@@ -95,7 +95,8 @@ extension CacheTable {
         for ref in refs(at: place) {
             let record = arena.record(ref)
             guard record.expiresAt != 0 else { continue }
-            // Not `isGone`: the check above knows only the keys' own deadlines, and all copies must decide alike.
+            // Avoid `isGone`, which also considers the deadlines of hash fields. The early return above ignores those,
+            // and all copies must remove the same entries.
             guard max(record.expiresAt, record.staleUntil) <= wall else {
                 earliest = min(earliest, max(record.expiresAt, record.staleUntil))
                 continue
@@ -164,8 +165,8 @@ extension CacheTable {
         return held.count > countMax ? Array(held.prefix(countMax)) : held
     }
 
-    /// The expected number of entries in `hashes` of the 2^32 index hashes, plus a margin, so that one pass covers a
-    /// bucket.
+    /// How many entries to collect at once from a range that is `hashes` wide, out of 2^32. It is the expected number
+    /// plus a margin, so that one pass usually covers a digest bucket.
     private func stepEntries(at place: Int, hashes: UInt64, _ countMax: Int) -> Int {
         let expected = Int((UInt64(partitions[place].index.count) * hashes) >> 32)
         return max(1, min(expected + expected / 4 + 16, countMax))

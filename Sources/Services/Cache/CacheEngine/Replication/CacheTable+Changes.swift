@@ -23,7 +23,7 @@ extension CacheTable {
         return parts.inOrder
     }
 
-    /// Nil if a later change has superseded this one.
+    /// The content to replicate for `change`, or nil if a later change has superseded it.
     private func content(of change: CacheChange) -> ReplicaEntry.Content? {
         switch change.kind {
         case .put:

@@ -5,13 +5,15 @@ import Structures
 /// Replicates trees between copies. A change travels as an edit (Cache rule 26), which applies only to its exact base
 /// version (rule 27). A copy that lacks a large tree pulls it in parts (rule 28).
 extension CacheTable {
-    /// A tree without a base goes into the stream whole up to this length. A longer one is pulled.
+    /// A tree that cannot be replicated as edits is sent whole, up to this many bytes. Followers fetch a longer one in
+    /// parts.
     private static let streamedBytesMax = 1 << 20
 
     /// Encodes a tree's change for other nodes, and empties its journal.
     func publish(_ record: CacheRecord) -> ReplicaEntry.Content {
         let tree = record.tree
-        // A log's reader cannot pull a tree, and the log's base may lack another key that an edit starts from.
+        // Records of a durable database must be self-contained. A node that replays the log cannot fetch a tree from a
+        // peer, and may lack another key that an edit starts from.
         let isDurable = record.database.isDurable
         guard let journal = tree.elements.journal.take(), let base = journal.base,
             !isDurable || base.keyHash == keyHash(record)
@@ -33,7 +35,8 @@ extension CacheTable {
         return ref != 0 && arena.record(ref).flags.hasTree ? TreeEntry(arena.record(ref)) : nil
     }
 
-    /// Edits a tree in place. Digests compare only versions, so an edit of any other base would never be noticed.
+    /// Edits a tree in place, but only if its version is exactly `base`. Digests compare only versions, so they would
+    /// never reveal an edit that was applied to the wrong contents.
     mutating func applyEdit(
         _ entry: ReplicaEntry, _ base: Journal.Base, _ bytes: [UInt8], at place: Int, now: UInt64
     ) -> Bool {

@@ -84,7 +84,8 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    /// Dequeues the next place whose peer is no longer busy, or returns nil. The caller must step that replica.
+    /// Dequeues the index of the next replica whose peer is no longer busy, or returns nil. The caller must tick that
+    /// replica.
     package mutating func next() -> Int? {
         for (peer, places) in waiting where !busy.contains(peer) {
             guard let place = places.first else { continue }

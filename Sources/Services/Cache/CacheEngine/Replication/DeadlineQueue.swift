@@ -1,6 +1,6 @@
 import HeapModule
 
-/// A queue with at most one deadline per place. A pure core.
+/// A queue with at most one deadline per *place*, which is the index of a replica on its loop. A pure core.
 ///
 /// Postponing a deadline costs nothing until the old one is due, when the place is requeued. An earlier deadline is
 /// queued at once, and the old entry is skipped.

@@ -2,8 +2,8 @@ import Cluster
 
 /// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
 ///
-/// Each acknowledgement of too much pressure is answered with one round of evictions. The drops bring new
-/// acknowledgements, so the rounds go on until the follower fits, even if no client writes.
+/// A follower reports its memory use in each acknowledgement. A report over the budget triggers one round of evictions.
+/// The follower acknowledges those too, so the rounds go on until it is within its budget, even if no client writes.
 struct FollowerRelief {
     /// Milliseconds between two rounds for one follower.
     static let interval: UInt64 = 10
@@ -12,15 +12,15 @@ struct FollowerRelief {
 
     private struct Follower {
         let node: NodeID
-        /// The loop's evictable bytes when the pressure passed 100. Nil while the follower fits.
+        /// The loop's evictable bytes when the follower went over its budget. Nil while it is within its budget.
         var bytesAtStart: Int?
         var isDue = false
         /// The earliest time of its next round, in monotonic milliseconds.
         var nextAt: UInt64 = 0
     }
 
-    /// For each follower, the last records that were under way after its latest round. Until it has acknowledged them,
-    /// its pressure is stale, and a follower that lags would cost a round every `interval`.
+    /// For each follower, the records that it must acknowledge before the next round of evictions. Until then its
+    /// reported memory use is out of date, so a slow follower would otherwise trigger a round every `interval`.
     var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
     /// The earliest time of any round.
@@ -29,7 +29,8 @@ struct FollowerRelief {
     /// When `takeRound` next has work, in monotonic milliseconds.
     var nextDeadline: UInt64 { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .max) }
 
-    /// Notes an acknowledgement, and returns whether it asks for a round. `bytes` is the loop's evictable size.
+    /// Records the memory use that a follower has reported, and returns whether it calls for a round of evictions.
+    /// `bytes` is the loop's evictable size.
     mutating func note(_ pressure: UInt8, of node: NodeID, bytes: @autoclosure () -> Int) -> Bool {
         let isPressed = pressure > MemoryLimits.fullPressure
         guard let index = followers.firstIndex(where: { $0.node == node }) else {

@@ -57,7 +57,7 @@ extension ReplicaHost {
         replicas.isEmpty ? 0 : ask(place(of: partition.home)) { $0.copiesMax }
     }
 
-    /// Whether the reign has yet to ask a node that may hold newer data.
+    /// Whether the partition's primary has yet to ask a node that may hold newer data.
     package func isPartial(_ partition: PartitionID) -> Bool {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.record?.isPartial ?? false }
     }

@@ -3,7 +3,7 @@ import Reactor
 package import Replication
 
 extension ReplicaHost {
-    /// The holdings of this loop, or nil before the first view of the cluster.
+    /// A summary of the partition copies that this loop holds, or nil before the first view of the cluster.
     package var holdings: ReplicaHoldings? {
         loop.assertInLoop()
         guard !replicas.isEmpty else { return nil }

@@ -23,7 +23,8 @@ extension ReplicaHost {
         surrenderExcess()
     }
 
-    /// Answers the pressure that a follower has acknowledged: at once, or as soon as its next round is due.
+    /// Handles the memory use that a follower has reported. If it is too high, this node evicts now or in the next
+    /// round.
     func note(_ pressure: UInt8, of node: NodeID) {
         guard relief.note(pressure, of: node, bytes: shard.evictableBytes) else { return }
         relieveFollower()
@@ -55,8 +56,9 @@ extension ReplicaHost {
         }
     }
 
-    /// A node far over its budget gives up copies, largest first. It sheds only half of the excess, because they take a
-    /// moment to go. It needs two looks in a row, because a list that is being renamed is briefly charged twice.
+    /// Gives up copies, largest first, if the node is far over its budget. It aims at only half of the excess, because
+    /// their memory takes a moment to be freed. Two checks in a row must find an excess, because a list that is being
+    /// renamed is briefly charged twice.
     private func surrenderExcess() {
         let pressure = Int(shard.pressure)
         let hasExcess = pressure > MemoryLimits.pressureMax
@@ -66,7 +68,8 @@ extension ReplicaHost {
         let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
         var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2
         let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }
-        // Groups go last: their keys cannot be loaded again.
+        // The partitions of databases 8 to 15 go last, because applications cannot reload their keys like cached
+        // values.
         let ranks = replicas.indices.map { partition(at: $0).group == nil ? counts[$0] : 0 }
         for place in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
             step(place) { $0.surrender(&$1, at: $2) }

@@ -5,11 +5,12 @@ import Replication
 /// A copy answers reads only under a lease from its primary (Cache rule 40). This is the shell around `ReadLeases`. It
 /// also holds back messages that must not arrive before the values they announce.
 extension ReplicaHost {
-    /// Effects that wait for the copies of cache partitions.
+    /// Side effects of writes, such as keyspace events, that are held back until the writes have reached the copies.
     struct HeldEffects {
         var byToken: [WriteToken: [(effect: () -> Void, bytes: Int)]] = [:]
         var bytes = 0
-        /// Requests never have such a token: its top bits would name a loop that does not exist.
+        /// The last token given to an effect. These never collide with those of requests, whose top bits are a loop's
+        /// index.
         var lastToken: UInt64 = 1 << 63
 
         /// Once this many bytes are held, further effects run at once.
@@ -23,8 +24,8 @@ extension ReplicaHost {
         return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
     }
 
-    /// True for one input in eight. All keys of a request get the same answer, and the hash keeps a client that takes
-    /// turns with others from being sampled always or never.
+    /// Whether the current request is sampled, which holds for one in eight of the loop's inputs. The input count is
+    /// hashed, because otherwise a client that alternates with others might be sampled always or never.
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {

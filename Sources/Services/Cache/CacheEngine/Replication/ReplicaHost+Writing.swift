@@ -31,7 +31,8 @@ extension ReplicaHost: ReplicaService {
         note(dirty: place)
     }
 
-    /// The fast path for a steady stream. Returns false if the message needs the general path.
+    /// The fast path for records and acknowledgements in normal operation. Returns false if the message needs the
+    /// general path.
     func takeSteadily(_ message: SteadyMessage, from sender: CopyID) -> Bool {
         switch message {
         case .record(let record, let position):
@@ -42,7 +43,7 @@ extension ReplicaHost: ReplicaService {
             else { return false }
             shard.merge(time: time)
             endTurn()
-            // The copy may have evicted entries of other partitions.
+            // Applying the record may have evicted entries of other partitions, so replicate those removals.
             commitDrops()
         case .acknowledge(let position, _):
             let place = place(of: position.partition)

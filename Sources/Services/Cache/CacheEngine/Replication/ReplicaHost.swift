@@ -29,7 +29,7 @@ package final class ReplicaHost: @unchecked Sendable {
             copiesWanted = view.map { min($0.copies, $0.order.nodes.count) } ?? 1
         }
     }
-    /// Whether the other nodes do not count this one among them: their roster lacks it, or its clock is astray.
+    /// Whether the other nodes exclude this one, because it is not in their roster or its clock is too far off.
     @safe @exclusivity(unchecked) package private(set) var isOutside = false
     /// The roster has no other node.
     @safe @exclusivity(unchecked) package private(set) var isAlone = false
@@ -38,15 +38,15 @@ package final class ReplicaHost: @unchecked Sendable {
     @safe @exclusivity(unchecked) var replicas: [PartitionReplica] = []
     @safe @exclusivity(unchecked) private(set) var reviews: [Review]
     @safe @exclusivity(unchecked) var stores: [any ReplicaStore] = []
-    /// Memory for the directives of the next step.
+    /// An array that the next step reuses for its directives, to avoid an allocation.
     @safe @exclusivity(unchecked) private var spareDirectives: [ReplicaDirective] = []
     private(set) var soloCount = 0
     private let orphans = Atomic(0)
-    /// See `PartitionReplica.isOrphan`. From any loop.
+    /// The number of partitions led here whose newest data may be only on absent nodes. Safe to read from any loop.
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
     /// The saved states of the partitions loaded at startup, held until the replicas exist.
     var savedStates: [PartitionID: SavedReplicaState]
-    /// The durable groups whose homes are on this loop, once the cluster has switched them on.
+    /// The durable databases whose home partitions are on this loop. Empty until the cluster has switched them on.
     var groups: [PartitionID: DurableHost] = [:]
     let loopCount: Int
     private var timer: LoopTimer?
@@ -58,7 +58,7 @@ package final class ReplicaHost: @unchecked Sendable {
     // See `+Memory`.
     var memorySeenAt: UInt64 = 0
     var excessSeenAt: UInt64 = 0
-    /// The last look found the node far over its budget.
+    /// Whether the last memory check found the node far over its budget.
     var hadExcess = false
     var relief = FollowerRelief()
     // See `+Reads`.
@@ -84,7 +84,7 @@ package final class ReplicaHost: @unchecked Sendable {
 
     @safe @exclusivity(unchecked) var outbox = PeerOutbox(.replication, linkForLong: .control)
     private var published: [RecordMessage.Told] = []
-    /// Places that have written in this turn.
+    /// The indices of the replicas that were written to in this turn.
     @safe @exclusivity(unchecked) private var dirty: [Int] = []
     @safe @exclusivity(unchecked) private var isDirty: [Bool]
     private var isEnding = false
@@ -92,7 +92,7 @@ package final class ReplicaHost: @unchecked Sendable {
 
     @safe @exclusivity(unchecked) package var observer: (any ReplicaObserver)?
 
-    /// The state of a replica after its last review.
+    /// A cached summary of a replica's state, updated whenever the replica reviews its role.
     struct Review {
         var isServing = false
         var leavesTombstones = true
@@ -103,7 +103,7 @@ package final class ReplicaHost: @unchecked Sendable {
         var isOrphan = false
         var steadyRoute: ReplicaRoute?
         var compared = PartitionReplica.Compared()
-        /// `PartitionReplica.leaseGiver`, as an index of `readLeases`.
+        /// The index in `readLeases` of the node that grants this copy's read lease (`PartitionReplica.leaseGiver`).
         var leaseGiver: Int?
     }
 
@@ -213,7 +213,7 @@ extension ReplicaHost {
     private func learnt(_ item: RecordMessage.Told) {
         guard !replicas.isEmpty else { return }
         let place = place(of: item.partition)
-        // Most records are already known, because all are shown again whenever a member comes or goes.
+        // Most records are already known, because all are delivered again whenever a member joins or leaves.
         guard !ask(place, { $0.record == item.record }) else { return }
         step(place) { $0.learnt(item.record, &$1, at: $2) }
     }
@@ -241,7 +241,8 @@ extension ReplicaHost {
 
     // MARK: Stalls
 
-    /// Requests that arrived together share one check, because a stall between them makes none of them older.
+    /// Checks for a stall once per input. Requests that arrived together share the check, because all of them were
+    /// received before any stall between them.
     func lookForStallAfterInput() {
         if inputSeen != loop.inputCount { lookForStall() }
     }
@@ -257,7 +258,8 @@ extension ReplicaHost {
         mistrust(idle: idle)
     }
 
-    /// `idle` is how long this loop itself stalled, in milliseconds.
+    /// Stops serving after a stall, until this node has caught up with its peers. `idle` is how long this loop itself
+    /// stalled, in milliseconds.
     private func mistrust(idle: UInt64) {
         // A lone node keeps trusting itself: it has no peers to catch up with, and a pause would end refresh leases.
         if isAlone, !isOutside { return }
@@ -306,7 +308,7 @@ extension ReplicaHost {
         for group in groups.values { group.advanceAtEndOfTurn() }
         tell()
         isTicking = false
-        // libuv runs a timer that is due at once before it looks at any socket.
+        // After a full batch, wait 1 ms. libuv would run a timer without a delay before it polls any socket.
         setTimer(now: ranAt, delayMin: count == Self.duePerTurnMax ? 1 : 0)
     }
 
@@ -354,7 +356,8 @@ extension ReplicaHost {
         return (directives, replica.nextDeadline, replica.revision != revision)
     }
 
-    /// Passes on what a review may have changed. Plain writes and acknowledgements cause none.
+    /// Updates the host and the shard after a replica has reviewed its role. Plain writes and acknowledgements never
+    /// trigger a review.
     private func noteReview(at place: Int) {
         let partition = partition(at: place)
         let before = reviews[place]

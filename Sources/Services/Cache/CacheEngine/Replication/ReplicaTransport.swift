@@ -19,7 +19,7 @@ package protocol ReplicaTransport: AnyObject, Sendable {
 /// An input from the first loop to a loop's replicas. Inputs arrive in order.
 package enum ReplicaInput: Sendable {
     case view(ReplicationView)
-    /// Records that have replaced this node's earlier ones.
+    /// Partition records that are newer than the ones this node had.
     case learnt([RecordMessage.Told])
     /// A frame's payload, and the positions of the messages about this loop's partitions.
     case messages([UInt8], [Range<Int>], from: CopyID)

@@ -23,7 +23,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
     /// Increases whenever `partitions` may have changed.
     package private(set) var revision: UInt64 = 0
 
-    /// To be handed over at the end of the turn.
+    /// The inputs for each loop, which are handed over at the end of the turn.
     private var inputs: [[ReplicaInput]] = []
     private var messages: [PeerMessage] = []
     private var isEnding = false

@@ -109,7 +109,8 @@ package struct SnapshotBlock: Hashable, Sendable {
 
 /// The origin and format of a snapshot.
 package struct SnapshotHeader: Hashable, Sendable {
-    /// The latest format. Only a file that may hold structures has it, so that earlier releases can read all others.
+    /// The latest format version. It is used only for files that may hold structures, so that earlier releases can read
+    /// all other files.
     package static let format: UInt32 = 2
 
     /// The cluster's seed. Under another seed, the keys belong to other partitions.

@@ -2,7 +2,7 @@ package import Reactor
 
 /// A snapshot file being written. It replaces the previous one once it is complete. All calls block.
 final class SnapshotFile: @unchecked Sendable {
-    // Used by one thread at a time, which hands it on with the work.
+    // Used by one thread at a time: each file operation finishes before the next one starts.
 
     private let draft: DraftFile
     private var blocks: UInt64 = 0

@@ -11,7 +11,7 @@ package struct SnapshotTally: Hashable, Sendable {
     package internal(set) var unfitting = 0
     /// The number of never-evicted entries among `unfitting`.
     package internal(set) var keptUnfitting = 0
-    /// Entries from a time that this machine's clock has not reached.
+    /// Entries that were skipped because their versions are in the future by this machine's clock.
     package internal(set) var ahead = 0
 
     mutating func add(_ other: SnapshotTally) {

@@ -13,7 +13,7 @@ package final class SnapshotRun: @unchecked Sendable {
 
     package enum Outcome: Sendable {
         case written(bytes: Int)
-        /// The previous snapshot is still there.
+        /// Writing failed. The previous snapshot is still on disk.
         case failed(reason: String)
         case cancelled
     }
@@ -127,7 +127,7 @@ package final class SnapshotRun: @unchecked Sendable {
     }
 }
 
-/// A loop's part of a run.
+/// Walks one loop's shard for a `SnapshotRun`.
 private final class SnapshotPart: @unchecked Sendable {
     // Used on the shard's loop only, except for `goOn`.
 

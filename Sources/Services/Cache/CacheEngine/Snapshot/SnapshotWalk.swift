@@ -23,7 +23,8 @@ package struct SnapshotWalk: Sendable {
     private var stage: Stage
     /// The contents of the next block.
     private var things = SnapshotItems()
-    /// This partition's long structures, frozen until their parts are written. The last one is written first.
+    /// Copies of this partition's long structures, held until all their parts are written. The last one is written
+    /// first.
     private var trees: [(version: Version, entry: TreeEntry)] = []
     private var treePosition = 0
     package private(set) var isDone = false

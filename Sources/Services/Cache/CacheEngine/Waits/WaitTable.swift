@@ -15,10 +15,10 @@ package struct WaitTarget: Hashable, Sendable {
 
 /// The waits of blocked clients for the keys of one shard. A pure core.
 ///
-/// A wait takes nothing: it ends with a hint that a try is worthwhile. Waits for one target form a line, ordered by the
-/// time at which their clients blocked, so a renewed wait keeps its place. A change wakes one wait for each element.
-/// Waking all would send every worker after one job. A woken client may have left, though, so the line is checked again
-/// after `followUpTime`.
+/// Waking a client removes no element: it only tells the client to try its command again. Waits for one target form a
+/// line, ordered by the time at which their clients blocked, so a renewed wait keeps its place. A change wakes one wait
+/// for each element. Waking all would send every worker after one job. A woken client may have left, though, so the
+/// line is checked again after `followUpTime`.
 ///
 /// Times are monotonic milliseconds unless stated otherwise.
 struct WaitTable {
@@ -33,7 +33,7 @@ struct WaitTable {
     private struct Ticket {
         /// When the client blocked, by the wall clock of its node.
         let since: UInt64
-        /// Breaks ties, and tells a wait from an earlier one with its id.
+        /// A sequence number that breaks ties, and distinguishes this wait from an earlier one with the same id.
         let arrival: UInt64
         let id: ID
 
@@ -46,10 +46,12 @@ struct WaitTable {
     }
 
     private var waits: [ID: Wait] = [:]
-    /// By the hash of the key, so that an edit can look its key up without copying it. No line is empty.
+    /// The lines of waiting clients, none of them empty. They are indexed by key hash, so a lookup need not copy the
+    /// key.
     private var lines: [UInt64: OrderedTable<WaitTarget, Deque<Ticket>>] = [:]
     private var changed = OrderedTable<UInt64, Void>()
-    /// All waits last equally long, so these are sorted. Those of waits that have ended are skipped.
+    /// The deadlines in arrival order, which is also time order because all waits last equally long. The deadline of a
+    /// wait that has already ended is skipped.
     private var deadlines: Deque<(time: UInt64, ticket: Ticket)> = []
     private var followUps: Deque<(time: UInt64, hash: UInt64)> = []
     private var latestArrival: UInt64 = 0
@@ -59,7 +61,7 @@ struct WaitTable {
     /// client that has left.
     static let waitTime: UInt64 = 1_000
     static let followUpTime: UInt64 = 20
-    /// Clients beyond these limits poll.
+    /// The limits on the number and memory of waits. A client that does not fit has to poll instead.
     static let countMax = 16_384
     static let bytesMax = 32 << 20
     /// Bytes of bookkeeping for one target.
@@ -134,7 +136,7 @@ struct WaitTable {
         return wakes
     }
 
-    /// Ends the waits that have expired, and follows up on earlier wakes.
+    /// Ends the waits that have expired, and rechecks the keys for which clients were recently woken.
     mutating func tick(now: UInt64, supply: (WaitTarget) -> Int) -> [Wake] {
         while let followUp = followUps.first, followUp.time <= now {
             followUps.removeFirst()

@@ -76,7 +76,7 @@ package final class WaitingRoom {
         }
     }
 
-    /// An answer may start another wait, so the room is put in order first.
+    /// Answers the woken waits. It updates its own state first, because an answer may start another wait.
     private func perform(_ wakes: [WaitTable.Wake]) {
         let due = wakes.map { (answer: answers.removeValue(forKey: $0.id), target: $0.target) }
         settle()
