@@ -114,7 +114,8 @@ struct PrimaryRequest: Sendable {
         if exchange.isAnswerable, !answer(exchange, by: coordinator) { whole.ask(exchange, by: coordinator) }
     }
 
-    /// Runs the request here. Returns false if it is a probe that found no fresh value.
+    /// Runs the request on this node. Returns false, without responding, if a `?refresh=` request was tried as a plain
+    /// read (`isProbe`) and found no fresh value.
     func answer(_ exchange: HTTPExchange, by coordinator: Coordinator) -> Bool {
         guard isProbe else {
             action.answer(exchange, on: coordinator.shard, coordinator.node)

@@ -85,8 +85,8 @@ extension CacheShard {
 
     private var leaseBytesMax: Int { account.budget / account.shards / Self.leasesFraction }
 
-    /// Stores a waiter until it can be answered. Its memory counts against the same limit as request bodies that are
-    /// still arriving.
+    /// Stores a waiter until it can be answered, or answers `.overloaded` if there is no room. Its memory counts
+    /// against the same limit as request bodies that are still arriving.
     private func park(_ waiter: any RefreshWaiter, _ key: Span<UInt8>) {
         let number = latestWaiter
         let charge = waiter.footprint + key.count + ParkedWaiter.overhead

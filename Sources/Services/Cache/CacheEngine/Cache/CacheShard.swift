@@ -38,7 +38,7 @@ package actor CacheShard: LoopActor {
     private static let upkeepSoonInterval: UInt64 = 2
     /// Entries checked for expiry in one step, and as many for their tags. That takes well under a millisecond.
     private static let expiryVisits = 2_000
-    /// The most tag stamps that one step discards (see `TagStamps.foldSome`).
+    /// The most tag stamps that one step merges into `TagStamps.floor` (see `TagStamps.foldSome`).
     private static let tagFolds = 1_000
     /// A step is busy if more than one in this many visits found an expired entry, since more are likely to follow.
     private static let busyFraction = 10

@@ -20,7 +20,7 @@ extension CacheTable {
 
     // MARK: Kept entries
 
-    /// Entries that eviction may visit in the partition at `place`.
+    /// The number of evictable entries in the partition at index `place`.
     func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
 
     /// How many bytes of never-evicted memory are added if an entry of this shape replaces the one at `ref`. For a new
@@ -49,8 +49,8 @@ extension CacheTable {
         throw .full
     }
 
-    /// Refuses a write if the database's log is short of disk space. Every change is logged, so even one that needs no
-    /// memory takes disk space until the next compaction.
+    /// Refuses a write if the database's log is short of disk space, unless the running batch has already written.
+    /// Every change is logged, so even one that needs no memory takes disk space until the next compaction.
     @inline(__always)
     mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
         guard databases[database.index].isDiskShort, !batch.hasWritten else { return }

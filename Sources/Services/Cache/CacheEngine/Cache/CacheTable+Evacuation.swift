@@ -10,8 +10,8 @@ extension CacheTable {
         return evacuate(units: units)
     }
 
-    /// Moves up to `units` records from the page being evacuated to other pages of its class. The last one frees the
-    /// page. Returns how many it moved, at least one.
+    /// Moves up to `units` records from the page being emptied to other pages of its size class, and frees the page
+    /// once it is empty. Gives up if the other pages are full. Returns the number of moves attempted.
     mutating func evacuate(units: Int) -> Int {
         var spent = 0
         let sizeClass = arena.evacuatingClass

@@ -8,8 +8,7 @@ package final class StoredTree {
     static let flatMax = 1 << 10
 
     var elements: Elements
-    /// For a hash, the earliest and latest deadlines of its fields. They are cached here because every lookup needs
-    /// them.
+    /// For a hash, a copy of the expiry times in its header, which every lookup needs.
     var fieldTimes = FieldTimes()
 
     init(_ elements: Elements) { self.elements = elements }

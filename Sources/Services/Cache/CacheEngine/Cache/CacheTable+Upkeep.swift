@@ -8,7 +8,7 @@ extension CacheTable {
     private static let upkeepEvacuations = 256
     /// Upkeep compacts pages when more than an eighth of their space is free.
     private static let slackFraction = 8
-    /// The free space that a class keeps after compaction, in 64ths.
+    /// Compaction lets a size class keep some free space: this many 64ths of the space in its non-full pages.
     private static let slackKept = 4
 
     /// Removes entries past all their deadlines, resuming where the last call stopped and visiting at most `visits`

@@ -66,8 +66,8 @@ package struct CacheTable: ~Copyable {
     let copies: PartitionCopies
     /// The number of evictable entries in partitions with another primary. This node must not evict or expire them.
     var foreignCount = 0
-    /// The numbers of cache partitions that this node leads as primary, and that it follows with a complete copy:
-    /// `ownPartitions + followedPartitions <= partitions.cacheCount`.
+    /// `ownPartitions` counts the cache partitions whose primary is this node. `followedPartitions` counts the others
+    /// of which it has a complete copy. `ownPartitions + followedPartitions <= partitions.cacheCount`.
     var ownPartitions: Int
     var followedPartitions = 0
     /// The indices of the partitions that had no room for a replicated entry.
@@ -90,7 +90,7 @@ package struct CacheTable: ~Copyable {
     var hasTouchedStructure = false
     /// Whether trees journal their changes, which replication needs.
     var keepsJournals = true
-    /// The most that `use.trees` has been since memory was last given back.
+    /// The peak of `use.trees` since `trimIfFreed` last returned memory to the kernel.
     var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
     /// The keys that expired or were evicted, for keyspace events. Nil while there is no listener.

@@ -1,8 +1,9 @@
 import Reactor
 import Structures
 
-/// The earliest and latest deadlines of a hash's fields, in milliseconds since 1970. They are stored at the end of the
-/// hash's header, and the table reads nothing else of it. `FieldDeadlines` describes the rest of the layout.
+/// When a hash's first field expires, and when all of them have, in milliseconds since 1970. Both times are stored at
+/// the end of the hash's header, and the table reads nothing else of it. `FieldDeadlines` describes the rest of the
+/// layout.
 package struct FieldTimes: Equatable, Sendable {
     /// The earliest deadline. Zero if no field has one, in which case the header is short.
     package var first: UInt64 = 0

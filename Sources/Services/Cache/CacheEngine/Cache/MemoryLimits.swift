@@ -34,7 +34,8 @@ package struct MemoryLimits: Sendable {
     /// The largest budget whose `limit` fits into `bytes`.
     static func budgetMax(within bytes: Int) -> Int { bytes / (overdraftFraction + 1) * overdraftFraction }
 
-    /// The most bytes that incoming request bodies may take by having entries evicted.
+    /// The cache evicts entries to make room for incoming request bodies, up to this many bytes in total. A body may
+    /// exceed this limit if no other is arriving.
     var arrivingMax: Int { budget / 4 }
 
     /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.

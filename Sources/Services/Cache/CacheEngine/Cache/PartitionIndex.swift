@@ -79,8 +79,9 @@ struct PartitionIndex: ~Copyable {
         }
     }
 
-    /// Shrinks the table, sizing it for its fullest region. Deleting in hash order empties one end and leaves the other
-    /// full. A table sized by the entry count would pack that end into one long run, which each removal would shift.
+    /// Shrinks the table if that is worthwhile. A large table is sized for its fullest region, because deleting in hash
+    /// order empties one end and leaves the other full. Sizing it by the entry count would pack that end into one long
+    /// run, which each removal would shift.
     private mutating func shrink() {
         guard count > Self.harmlessRun else { return resize() }
         guard count.isMultiple(of: SlotTable.window) else { return }

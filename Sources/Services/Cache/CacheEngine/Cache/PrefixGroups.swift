@@ -30,7 +30,7 @@ package struct PrefixGroups: Sendable {
     /// All keys that are added must start with `prefix`.
     package init(behind prefix: [UInt8]) { length = prefix.count }
 
-    /// `size` is that of the value, and `footprint` all the memory of the entry.
+    /// Counts one entry. `size` is the size of its value, and `footprint` is the total memory that the entry uses.
     package mutating func add(_ key: [UInt8], size: Int, footprint: Int) {
         count += 1
         let end = key[length...].firstIndex { $0 == UInt8(ascii: ":") || $0 == UInt8(ascii: "/") }

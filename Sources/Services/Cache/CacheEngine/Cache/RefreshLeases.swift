@@ -106,7 +106,7 @@ package struct RefreshLeases: Sendable {
 
     let limits: Limits
     let secret: HashSecret
-    /// The flight of each key, by the key's hash.
+    /// Maps a key's hash to its load in progress, as an index into `flights`.
     var flightOfKey: [UInt64: Int] = [:]
     var flights = SlotList<Flight>()
     /// When leases expire, by flight.

@@ -13,8 +13,8 @@ package struct ScanCursor: Hashable, Sendable {
         self.hash = hash
     }
 
-    /// Translates a client's cursor for `database`. For a durable database, the client's cursor holds the number of the
-    /// matching cache partition, which is replaced with that of the durable partition.
+    /// Converts a client's cursor to the one used to scan `database`. Clients see only cache partition numbers, so for
+    /// a durable database this substitutes the number of its durable partition.
     package func `in`(_ database: DatabaseID) -> ScanCursor {
         guard database.isDurable, partition == database.shown.index else { return self }
         return ScanCursor(partition: database.partitions.lowerBound, hash: hash)

@@ -18,7 +18,7 @@ struct SlotTable: ~Copyable {
     /// The tail gets one extra slot for every `tailFraction` slots of capacity.
     private static let tailFraction = 16
     /// The number of slots in each sample of `countAtPeakLoad`. A lookup also switches from linear to binary search
-    /// after this many slots.
+    /// after at most this many slots.
     static let window = 256
     private static let samples = 16
 

@@ -27,7 +27,7 @@ package struct TagStamps: TagLookup, Sendable {
     private static let countMin = 64
     /// Bytes that a tag costs at worst.
     private static let tagBytesMax = 54
-    /// The most old stamps that one invalidation discards, after the limit was lowered.
+    /// The most old stamps that one invalidation merges into `floor`, after the limit was lowered.
     private static let foldsMax = 64
 
     /// How many tags have a stamp of their own.
@@ -71,7 +71,8 @@ package struct TagStamps: TagLookup, Sendable {
         min(countMax, max(countMin, budget / budgetFraction / shards / tagBytesMax))
     }
 
-    /// Changes the limit on the number of tags. Stamps over the limit are discarded gradually, oldest first.
+    /// Changes the limit on the number of tags. Stamps over the limit are gradually merged into `floor`, oldest first.
+    /// That invalidates every tagged entry up to their time, whatever its tags.
     package mutating func setLimit(_ countMax: Int) {
         precondition(countMax > 0, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)

@@ -66,10 +66,10 @@ package struct DurableCore<Waiter> {
     private var calledAt: UInt64?
     /// Since when this node has needed to load the database but has been unable to claim its log.
     private var stuckSince: UInt64?
-    /// Since when this node has been the primary without any call to the log failing.
+    /// Since when the log has answered every call with this node as the primary. Nil until the first such answer.
     private var answeredSince: UInt64?
-    /// The last read of the log failed, most likely because another node has claimed it. The current epoch must be
-    /// fetched before the next read.
+    /// Whether the current epoch must be fetched before the next read, because another node may have claimed the log.
+    /// Set when a call fails or this node stops being the primary.
     private var needsEpoch = false
     /// Since when this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?

@@ -24,8 +24,8 @@ package struct RecordEstimate {
 }
 
 extension CacheTable {
-    /// The bytes that `change` adds to the log. For a structure edited under the same key, only the edits are logged.
-    /// Any other value is logged whole.
+    /// Estimates the bytes that `change` adds to the log. For a long structure (a tree) edited under the same key, only
+    /// the edits are logged. Any other value is logged whole.
     fileprivate func bytesToLog(for change: CacheChange) -> Int {
         let ref = ref(of: change.keyHash, at: partitions.place(of: change.partition))
         guard ref != 0 else { return 0 }

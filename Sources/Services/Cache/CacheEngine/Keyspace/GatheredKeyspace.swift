@@ -68,8 +68,9 @@ package final class GatheredKeyspace: Keyspace {
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
-    /// Reserves memory for all changes, which are spread over `tables` tables. Returns nil if they do not fit.
-    /// Otherwise returns the bytes reserved, which the caller must release once the changes are stored.
+    /// Checks that all changes fit, and reserves memory for them unless `evicts` is set. They are spread over `tables`
+    /// tables. Returns nil if they do not fit. Otherwise returns the bytes reserved, which the caller must release once
+    /// the changes are stored.
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
         guard !isCut else { return nil }
         guard hasAdded else { return 0 }

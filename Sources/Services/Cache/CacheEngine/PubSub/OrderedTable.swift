@@ -9,7 +9,7 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private var entries: [Entry?] = []
     private var places: [Key: Int] = [:]
 
-    /// The table is not compacted while it has fewer gaps than this.
+    /// The table is compacted only when it has more gaps than this, and more gaps than entries.
     private static var gapsMin: Int { 8 }
 
     var count: Int { places.count }

@@ -23,7 +23,8 @@ extension ReplicaHost: ReplicaService {
         if reviews[place].isServing {
             replicas[place].wrote(record, behind: before, token: token, demand: demand, at: moment)
         } else {
-            // The loop stalled between `route` and this call. The receipt keeps a retry from running it again.
+            // The loop stalled after `route`, so this node no longer serves the partition. The write has already run.
+            // Record its outcome, so that a retry does not run it again.
             replicas[place].executed(record, behind: before)
             ended.append((token, .refused(.reignLost)))
         }
