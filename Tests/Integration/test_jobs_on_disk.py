@@ -11,6 +11,7 @@ from http_client import BrokenAnswer, Connection
 from waiting import wait_until
 
 JSON = {"Content-Type": "application/json"}
+PARTIAL_BODIES = "job partition 15: the table bodies was read only in part\n"
 PAGE = 4_096
 
 
@@ -113,7 +114,7 @@ def test_salvage_keeps_the_jobs_around_damaged_pages(node):
         problem = post(connection, "/v1/queues/mail/lease", max=500).json()
     assert problem["code"] == "storage_failed" and "tribe jobs salvage" in problem["detail"]
     done = jobs(node, "salvage")
-    assert done.stdout == f"{len(ids) - gone} jobs salvaged, {gone} lost\n", done.stderr
+    assert done.stdout == f"{len(ids) - gone} jobs salvaged, {gone} lost\n{PARTIAL_BODIES}", done.stderr
     leased = lease_all(node)
     assert len(leased) == len(ids) - gone and set(leased) < set(ids)
     with Connection(node.http_port) as connection:
@@ -149,7 +150,7 @@ def test_salvage_keeps_rules_schedules_and_the_limits_of_keys(node):
         return sizes
 
     before = work()
-    assert jobs(node, "salvage").stdout.endswith(f"{gone} lost\n")
+    assert jobs(node, "salvage").stdout.endswith(f"{gone} lost\n{PARTIAL_BODIES}")
     # The salvage replays the lease that ran into the damage, and its jobs hold their slots until it expires.
     with Connection(node.http_port) as connection:
         wait_until(lambda: not connection.request("GET", "/v1/queues/mail").json()["counts"]["leased"], "no lease", 30)
