@@ -50,8 +50,9 @@ def test_reads_and_writes_of_many_parts_answer_in_order(cluster):
         return reply.decode() if isinstance(reply, bytes) else reply if isinstance(reply, int | Error) else None
 
     for node in cluster.nodes:
-        with group(node) as redis, Connection(node.port) as client:
+        with group(node) as redis:
             assert plain(redis.pipeline(commands)[1:]) == expected
+        with Connection(node.port) as client:
             assert post(client, "/db/8/pipeline", commands).json()[1:] == [{"result": each} for each in expected]
 
 
