@@ -3,7 +3,7 @@ import contextlib
 import hashlib
 
 import pytest
-from durable_groups import ask, durable, group, primary
+from durable_groups import ask, durable, figure, group, primary
 from http_client import Connection
 from job_clusters import running
 from node_requests import run
@@ -54,6 +54,37 @@ def test_reads_and_writes_of_many_parts_answer_in_order(cluster):
             assert plain(redis.pipeline(commands)[1:]) == expected
         with Connection(node.port) as client:
             assert post(client, "/db/8/pipeline", commands).json()[1:] == [{"result": each} for each in expected]
+
+
+@pytest.mark.parametrize("front", ["resp", "rest"])
+@pytest.mark.parametrize("commands, appends_max", [
+    ([("LPUSH", "recent", "a"), ("LTRIM", "recent", 0, 9)], 1),
+    ([("LPUSH", "recent", "a"), ("LTRIM", "recent", 0, 9)] * 200, 2),
+    ([("MSET", "a", 1, "b", 2), ("MGET", "a", "b"), ("DEL", "a", "b")] * 100, 1)], ids=["pair", "pairs", "several keys"])
+def test_a_pipeline_shares_its_syncs(cluster, front, commands, appends_max):
+    owner = primary(cluster)
+    counts = []
+    with group(owner) as redis, Connection(owner.port) as client:
+        # A loop may end its turn between two commands, so the best of several tries counts.
+        for _ in range(5):
+            before = figure(owner, "tribe_group_appends_total")
+            if front == "resp":
+                assert not any(isinstance(reply, Error) for reply in redis.pipeline(commands))
+            else:
+                assert all("result" in reply for reply in post(client, "/db/8/pipeline", commands).json())
+            counts.append(figure(owner, "tribe_group_appends_total") - before)
+    assert 1 <= min(counts) <= appends_max
+
+
+def test_a_batch_of_large_changes_is_logged_in_several_records(cluster, remote):
+    ask(remote, ("SET", "original", "x" * 10**6))
+    owner = primary(cluster)
+    before = figure(owner, "tribe_group_appends_total")
+    with group(remote) as redis:
+        assert redis.pipeline([("COPY", "original", f"copy{number}") for number in range(40)]) == [1] * 40
+        # A part stops after 4 MiB of changes, which is five copies.
+        assert figure(owner, "tribe_group_appends_total") - before >= 8
+        assert redis.call("DEL", *(f"copy{number}" for number in range(40))) == 40
 
 
 def test_a_batch_waits_for_a_slow_reader_and_ends_with_its_connection(remote):

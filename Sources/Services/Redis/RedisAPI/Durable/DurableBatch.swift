@@ -35,6 +35,13 @@ final class DurableBatch: @unchecked Sendable {
     private static let partSizes = 16...1_024
     /// Plain commands share a sync by themselves. In a batch, each long GET between two writes would cost another.
     private static let plainInARowMax = 16
+    private static let measuredWritesMax = 4
+
+    /// Whether a measured command may follow commands in flight, instead of waiting for them and beginning a batch. A
+    /// few writes may, so that LPUSH and LTRIM share a sync. More could hold up the primary.
+    static func mayFollowUnbatched(_ plan: CommandPlan, after measuredWrites: Int) -> Bool {
+        plan.hasOneKey && !plan.has(.readonly) && measuredWrites < measuredWritesMax
+    }
 
     /// Nil unless the database is durable.
     init?(in database: DatabaseID, executor: CommandExecutor) {

@@ -12,15 +12,11 @@ extension RESPConnection {
         let number: Int
     }
 
-    /// So many measured writes may follow commands in flight, so that LPUSH and LTRIM share a sync. More could hold up
-    /// the primary.
-    private static let measuredWritesMax = 4
-
     /// Whether a single-key command of a durable database may be submitted by itself, behind those in flight.
     func admitsToPipeline(_ plan: CommandPlan) -> Bool {
         guard durableBatch == nil else { return false }
         guard plan.isMeasured, coordinator.mayUseProtocolNine else { return true }
-        guard hasOrder, !plan.has(.readonly), measuredWrites < Self.measuredWritesMax else { return false }
+        guard hasOrder, DurableBatch.mayFollowUnbatched(plan, after: measuredWrites) else { return false }
         measuredWrites += 1
         return true
     }

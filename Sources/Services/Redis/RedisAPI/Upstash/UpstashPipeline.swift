@@ -35,6 +35,8 @@ final class UpstashPipeline: @unchecked Sendable {
     /// Its commands count as in flight, and are sent once `goOn` has to wait.
     private var durableBatch: DurableBatch?
     private var batched: [(command: Command, number: Int)] = []
+    /// The measured single-key writes that have started since the pipeline was last idle.
+    private var measuredWrites = 0
     private var window = ScriptWindow()
     /// The next step is taken when a reply comes.
     private var isWaiting = false
@@ -89,7 +91,8 @@ final class UpstashPipeline: @unchecked Sendable {
         else { return .alone }
         if database.isDurable, case let plan = table.plans[place], plan.takes(arguments.count) {
             let isPlain = plan.hasOneKey && !plan.isMeasured
-            if !isPlain || durableBatch != nil, executor.mayBatch(table.commands[place], arguments) {
+            let mayFollow = underWay > 0 && DurableBatch.mayFollowUnbatched(plan, after: measuredWrites)
+            if durableBatch != nil || !(isPlain || mayFollow), executor.mayBatch(table.commands[place], arguments) {
                 return .batch(bytes: arguments.byteCount, isPlain: isPlain)
             }
         }
@@ -160,6 +163,7 @@ final class UpstashPipeline: @unchecked Sendable {
             // A copy might show a key as it stood before a write that is under way.
             let mayAskCopy = isRead && !hasWritesUnderWay
             if !isRead { hasWritesUnderWay = true }
+            if !isRead, command.isMeasured { measuredWrites += 1 }
             let bound = front.executor.bind(queued, requester.caller)
             front.executor.runAtPrimaries(bound.command, bound.list, isRead: mayAskCopy, completion: completion)
         }
@@ -193,6 +197,7 @@ final class UpstashPipeline: @unchecked Sendable {
         if underWay == 0 {
             hasWritesUnderWay = false
             isBarred = false
+            measuredWrites = 0
             scriptTags = []
             window.ended(at: EventLoop.nanoseconds, weight: weight)
         }
