@@ -43,6 +43,19 @@ def test_every_type_survives_a_crash_of_all_nodes(start_cluster, nodes, loops):
     assert ask(first, ("DBSIZE",)) == [0]
 
 
+@pytest.mark.parametrize("loops", [1, 4])
+def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_write(start_cluster, loops):
+    node = start_cluster(1, settings=durable(loops=loops))["n1"]
+    weights = [word for number in range(20) for word in (f"weight{number}", -number)]
+    total_weight = "local sum = 0 for n = 0, 19 do sum = sum + redis.call('GET', 'weight' .. n) end return sum"
+    for reader, expected in [(("SORT_RO", "list", "BY", "weight*", "LIMIT", 0, 2), [b"19", b"18"]),
+                             (("EVAL", total_weight, 0), -190)]:
+        ask(node, ("FLUSHALL",))
+        replies = ask(node, ("MULTI",), ("INCR", "count"), ("SELECT", 5), ("RPUSH", "list", *range(20)),
+                      ("MSET", *weights), reader, ("EXEC",))
+        assert replies[-1] == [1, OK, 20, OK, expected]
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("fault", ["kill", "stop", "pause"])
 def test_a_failover_loses_doubles_and_reorders_nothing(three, fault):

@@ -6,14 +6,20 @@ import Testing
 @testable import RedisAPI
 
 struct TransactionPlanTests {
-    /// The partition of a key is its first byte.
-    private func plan(_ lines: [String], watching: [String] = []) throws(CommandError) -> TransactionPlan {
+    private static let durable = PartitionID(rawValue: UInt16(PartitionID.durable.lowerBound))
+
+    /// The partition of a key is its first byte, and keys that begin with 8 are durable.
+    private func plan(
+        _ lines: [String], watching: [String] = [], isSingleNode: Bool = false
+    ) throws(CommandError) -> TransactionPlan {
         let commands = lines.map { line in
             let list = ArgumentList(line.split(separator: " ").map { Array($0.utf8) })
             return QueuedCommand(command: CommandTable.shared.command(named: list.arguments[0])!, list: list)
         }
         let watched = watching.map { WatchedKey(Array($0.utf8), stamp: nil) }
-        return try TransactionPlan(commands, watched) { PartitionID(rawValue: UInt16($0[0])) }
+        return try TransactionPlan(commands, watched, isSingleNode: isSingleNode) {
+            $0[0] == UInt8(ascii: "8") ? Self.durable : PartitionID(rawValue: UInt16($0[0]))
+        }
     }
 
     private func partitions(_ plan: TransactionPlan) -> [String] {
@@ -35,6 +41,16 @@ struct TransactionPlanTests {
         let plan = try plan(["set a1 1", "mset b 1 a2 2", "get a1"])
         let places = plan.parts.map { $0.places.map { "\($0.command)\($0.share.map { ".\($0)" } ?? "")" } }
         #expect(places == [["0", "1.1", "2"], ["1.0"]])
+    }
+
+    @Test(arguments: ["sort_ro b by w*", "eval return 0"])
+    func aSingleNodeRunsTheCacheAsOnePartIfACommandMayReachAnyKey(_ line: String) throws {
+        let lines = ["set a 1", "set 8 1", "rename b c", line]
+        let plan = try plan(lines, isSingleNode: true)
+        #expect(plan.parts.map(\.partition) == [TransactionPlan.wholeCache, Self.durable])
+        #expect(plan.parts.map { $0.places.map(\.command) } == [[0, 2, 3], [1]])
+        #expect(throws: CommandError.crossSlot) { _ = try self.plan(lines) }
+        #expect(try self.plan(["set a 1", "set 8 1", "del b"], isSingleNode: true).parts.count == 3)
     }
 
     @Test func atomicWorkAcrossPartitionsIsRefused() throws {

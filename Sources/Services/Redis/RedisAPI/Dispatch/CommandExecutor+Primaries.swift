@@ -95,7 +95,7 @@ extension CommandExecutor {
         }
 
         do throws(CommandError) {
-            let plan = try TransactionPlan(commands, watched) { shard.partition(of: $0) }
+            let plan = try TransactionPlan(commands, watched, isSingleNode: !hasOthers) { shard.partition(of: $0) }
             PartedTransaction(commands, watched, plan, requester, executor: self, completion: completion).run()
         } catch {
             if !watched.isEmpty {

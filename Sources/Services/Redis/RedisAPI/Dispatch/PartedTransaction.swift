@@ -66,14 +66,31 @@ final class PartedTransaction: @unchecked Sendable {
             }
             for index in parts {
                 let part = plan.parts[index]
-                let work = CommandWork(transaction: part.commands, watched: watched)
-                executor.submit(part.partition, isRead: false, work) { [self] ending in
-                    received(Reply(ending), of: part)
+                run(part) { [self] reply in
+                    received(reply, of: part)
                     countdown.arrive()
                 }
             }
         case .everyNode(let command):
             ask(command) { [self] in runRound(number + 1) }
+        }
+    }
+
+    /// Calls `completion` with an outcome of `CommandWork`.
+    private func run(_ part: TransactionPlan.Part, completion: @escaping @Sendable (Reply) -> Void) {
+        guard plan.joinsCache, part.partition == TransactionPlan.wholeCache else {
+            let work = CommandWork(transaction: part.commands, watched: watched)
+            return executor.submit(part.partition, isRead: false, work) { completion(Reply($0)) }
+        }
+        // A second node may have joined during an earlier round.
+        guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }
+
+        Transaction(part.commands, watched: [], requester, executor: executor, scriptsReachAll: true).run { outcome in
+            switch outcome {
+            case .done(let replies, _): completion(.array(replies))
+            case .watchedKeyChanged: completion(.nullArray)
+            case .refused(let error): completion(.error(error))
+            }
         }
     }
 

@@ -9,6 +9,9 @@ import RedisCommands
 /// Consecutive parts that begin with the same command, as in a bulk write, share a round, since they would take a
 /// hundred times as long in sequence. So do the parts of a split command like MSET. A command on all keys, such as
 /// FLUSHALL, gets its own round, after which partitions begin new parts.
+///
+/// A single node needs a plan too if the transaction uses a durable database. Its scripts and SORT patterns may still
+/// reach any key of the cache, so for them the whole cache counts as one partition.
 struct TransactionPlan: Sendable {
     /// The work for one partition.
     struct Part: Sendable {
@@ -32,6 +35,11 @@ struct TransactionPlan: Sendable {
         case everyNode(Int)
     }
 
+    /// Stands for all partitions that are not durable, if `joinsCache` is set.
+    static let wholeCache = PartitionID(rawValue: 0)
+
+    /// The commands for databases that are not durable form one part, which a `Transaction` runs on all loops.
+    let joinsCache: Bool
     private(set) var parts: [Part] = []
     private(set) var rounds: [Round] = []
     /// Commands over several partitions, by number.
@@ -47,8 +55,12 @@ struct TransactionPlan: Sendable {
     /// Throws if a command needs keys of several partitions at once. Also throws if the transaction reaches beyond the
     /// partition of its watched keys, because the watch could not be checked atomically.
     init(
-        _ commands: [QueuedCommand], _ watched: [WatchedKey], partitionOf: (Span<UInt8>) -> PartitionID
+        _ commands: [QueuedCommand], _ watched: [WatchedKey], isSingleNode: Bool = false,
+        partitionOf: (Span<UInt8>) -> PartitionID
     ) throws(CommandError) {
+        joinsCache =
+            isSingleNode && watched.isEmpty
+            && commands.contains { $0.mayReachAllLoops && !$0.database.hasOnePartition }
         if let key = watched.first?.key {
             add([], to: partitionOf(key.span))
             rounds = [.parts(0..<1)]
@@ -85,6 +97,9 @@ struct TransactionPlan: Sendable {
         _ queued: QueuedCommand, _ number: Int, _ partitionOf: (Span<UInt8>) -> PartitionID
     ) throws(CommandError) {
         let partitions = queued.command.partitions(of: queued.list.arguments, partitionOf)
+        if joinsCache, !partitions.contains(where: \.isDurable) {
+            return add([(queued, Place(command: number, share: nil))], to: Self.wholeCache)
+        }
         // A script without keys can be run anywhere.
         if partitions.count <= 1 {
             let partition = partitions.first ?? parts.last?.partition ?? PartitionID(rawValue: 0)
