@@ -35,6 +35,26 @@ struct ReplyCodecTests {
         #expect(json.bytes == expected.bytes)
     }
 
+    @Test func packingChangesNeitherAReplyNorItsEncoding() throws {
+        let packable: [Reply] = [
+            .array([]), .array([.bytes([]), .text("b")]), .set([.text("a")]), .map([.text("a"), .text("b")]),
+            .pairs([.text("a"), .double(1.5), .text("b"), .double(-.infinity)]),
+        ]
+        let others = Self.replies + [.array([.text("a"), .null]), .pairs([.double(1), .double(2)])]
+        let bytes = ReplyCodec.encode(.array(packable + others))
+        let packed = try ReplyCodec.decode(bytes, packsItems: true)
+        #expect(ReplyCodec.encode(packed) == bytes)
+        for version in [RESPVersion.two, .three] {
+            #expect(wire(packed, version) == wire(.array(packable + others), version))
+        }
+
+        let items: [Reply] = if case .array(let items) = packed { items } else { [] }
+        #expect(items.prefix(packable.count).count { if case .strings = $0 { true } else { false } } == packable.count)
+        for length in bytes.indices {
+            #expect(throws: WireFault.self) { try ReplyCodec.decode(Array(bytes.prefix(length)), packsItems: true) }
+        }
+    }
+
     @Test(arguments: replies.indices) func everyPrefixOfAReplyIsRefused(_ index: Int) {
         let bytes = ReplyCodec.encode(Self.replies[index])
         for length in bytes.indices {

@@ -32,10 +32,11 @@ extension CommandError {
 }
 
 extension Reply {
-    init(_ ending: Forwarder.Ending) {
+    /// - Parameter packsItems: see `ReplyCodec.decode`.
+    init(_ ending: Forwarder.Ending, packsItems: Bool = false) {
         switch ending {
         case .answered(.done(let outcome)):
-            do throws(WireFault) { self = try ReplyCodec.decode(outcome.bytes) } catch {
+            do throws(WireFault) { self = try ReplyCodec.decode(outcome.bytes, packsItems: packsItems) } catch {
                 self = .error(.peerUnreadable)
             }
         case .answered(.refused(let refusal)): self = .error(CommandError(refusal))

@@ -46,9 +46,11 @@ enum ReplyCodec {
         return count == reader.remaining ? 5 : nil
     }
 
-    static func decode(_ bytes: [UInt8]) throws(WireFault) -> Reply {
+    /// - Parameter packsItems: the reply is an array of replies that go straight to a client. Each that has only
+    ///   strings and scores becomes a `StringList`, which saves an allocation for each string.
+    static func decode(_ bytes: [UInt8], packsItems: Bool = false) throws(WireFault) -> Reply {
         var reader = WireReader(bytes.span)
-        let reply = try read(&reader, depth: 0)
+        let reply = try read(&reader, depth: 0, packsItems: packsItems)
         try reader.finish()
         return reply
     }
@@ -91,7 +93,7 @@ enum ReplyCodec {
         case .set(let items): write(.set, items, to: &writer)
         case .pairs(let items): write(.pairs, items, to: &writer)
         case .keyed(let items): write(.keyed, items, to: &writer)
-        case .strings(let list): write(list.unpacked, to: &writer)
+        case .strings(let list): write(list, to: &writer)
         case .verbatim(let text): write(.verbatim, Array(text.utf8).span, to: &writer)
         case .error(let error): write(.error, Array(error.text.utf8).span, to: &writer)
         }
@@ -112,7 +114,22 @@ enum ReplyCodec {
         for item in items { write(item, to: &writer) }
     }
 
-    private static func read(_ reader: inout WireReader, depth: Int) throws(WireFault) -> Reply {
+    private static func write(_ list: StringList, to writer: inout WireWriter) {
+        let tag: Tag =
+            switch list.shape {
+            case .array: .array
+            case .set: .set
+            case .map: .map
+            case .pairs: .pairs
+            }
+        writer.append(tag.rawValue)
+        writer.append(UInt32(list.count))
+        list.forEach(string: { write(.bytes, $0, to: &writer) }, score: { write(.double($0), to: &writer) })
+    }
+
+    private static func read(
+        _ reader: inout WireReader, depth: Int, packsItems: Bool = false
+    ) throws(WireFault) -> Reply {
         switch try reader.word(Tag.self) {
         case .ok: return .ok
         case .line: return .line(try text(&reader))
@@ -121,7 +138,7 @@ enum ReplyCodec {
         case .double: return .double(Double(bitPattern: try reader.number()))
         case .null: return .null
         case .nullArray: return .nullArray
-        case .array: return .array(try items(&reader, depth: depth + 1))
+        case .array: return .array(try items(&reader, depth: depth + 1, arePacked: packsItems))
         case .map: return .map(try items(&reader, depth: depth + 1))
         case .set: return .set(try items(&reader, depth: depth + 1))
         case .pairs: return .pairs(try items(&reader, depth: depth + 1))
@@ -131,13 +148,47 @@ enum ReplyCodec {
         }
     }
 
-    private static func items(_ reader: inout WireReader, depth: Int) throws(WireFault) -> [Reply] {
+    private static func items(
+        _ reader: inout WireReader, depth: Int, arePacked: Bool = false
+    ) throws(WireFault) -> [Reply] {
         let count = Int(try reader.number(UInt32.self))
         // Each item takes at least one byte.
         guard depth <= depthMax, count <= reader.remaining else { throw .tooLong }
         var items: [Reply] = []
-        for _ in 0..<count { items.append(try read(&reader, depth: depth)) }
+        for _ in 0..<count {
+            var ahead = reader
+            if arePacked, let list = try stringList(&ahead) {
+                reader = ahead
+                items.append(.strings(list))
+            } else {
+                items.append(try read(&reader, depth: depth))
+            }
+        }
         return items
+    }
+
+    /// Returns nil for any reply but an aggregate of strings and scores.
+    private static func stringList(_ reader: inout WireReader) throws(WireFault) -> StringList? {
+        var list: StringList
+        switch try reader.word(Tag.self) {
+        case .array: list = StringList(.array)
+        case .set: list = StringList(.set)
+        case .map: list = StringList(.map)
+        case .pairs: list = StringList(.pairs)
+        case .ok, .line, .integer, .bytes, .double, .null, .nullArray, .verbatim, .error, .keyed: return nil
+        }
+
+        for index in 0..<(try reader.number(UInt32.self)) {
+            let tag = try reader.word(Tag.self)
+            if tag == .bytes {
+                list.append(try reader.span(Int(try reader.number(UInt32.self))))
+            } else if tag == .double, index % 2 == 1 {
+                list.append(score: Double(bitPattern: try reader.number()))
+            } else {
+                return nil
+            }
+        }
+        return list
     }
 
     private static func bytes(_ reader: inout WireReader) throws(WireFault) -> [UInt8] {

@@ -94,7 +94,7 @@ final class DurableBatch: @unchecked Sendable {
 
         let work = takesAllCommands ? CommandWork(batch: part) : CommandWork(pipeline: part)
         executor.submit(partition, isRead: !work.isChange, work) { [self] ending in
-            let outcome = Reply(ending)
+            let outcome = Reply(ending, packsItems: true)
             if case .error(let error) = outcome { return refuseRest(error, completion: completion) }
             guard let replies = BatchRun.replies(in: outcome, areTimed: takesAllCommands),
                 (1...part.count).contains(replies.count)
