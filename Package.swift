@@ -161,7 +161,7 @@ let package = Package(
         tests(of: "Node"),
 
         .target(name: "StockLua", path: "Tests/Fuzz/StockLua", linkerSettings: [.linkedLibrary("lua5.1")]),
-        fuzzers(of: ["Host", "JobEngine", "RedisCommands", "StockLua"]),
+        fuzzers(of: ["RedisAPI", "MetricsAPI", "JobEngine", "StockLua"]),
     ]
 )
 

@@ -1,0 +1,34 @@
+import Web
+
+@testable import MetricsAPI
+@testable import MetricsEngine
+
+/// The figures that a node sends to its peers, which then add them up.
+struct FuzzReports: FuzzSubject {
+    static let name = "reports"
+
+    var seeds: [[UInt8]] {
+        var series = SeriesFigures(key: SeriesKey(.gauge, "x"), total: Tally(count: 1), value: -1.5, time: 9)
+        for time: UInt64 in [1, 20_000, 40_000] { series.run.fail(at: time) }
+        var family = MetricFamily("f", .counter, "help")
+        family.add(5, ("a", "b"))
+        family.add(0.25)
+
+        var report = NodeReport()
+        report.series = [series]
+        report.hasRuns = true
+        report.families = [family]
+        return [report.bytes(.everything)]
+    }
+
+    func run(_ input: [UInt8]) -> Bool {
+        guard let report = try? NodeReport(reading: input) else { return false }
+        let series = SeriesFigures.merged([report.series, report.series])
+        check(series.count == Set(report.series.map(\.key)).count)
+        for run in series.map(\.run) { check(!run.isFailing(at: 50_000) || run.hasFailed(at: 50_000)) }
+
+        let families = MetricFamily.merged([report.families, report.families])
+        check(families.count == Set(report.families.map(\.name)).count)
+        return true
+    }
+}
