@@ -1,7 +1,8 @@
 /// Memory for one table's records: blocks of about fifty sizes in 64 KiB pages, within one reserved address range.
 ///
-/// A ref is a 32-bit offset in 16-byte units, so resolving it takes one addition and refs can address 64 GiB. Page 0 is
-/// never handed out, so no ref is zero. Pages are taken lowest first and returned to the kernel when empty.
+/// A *ref* identifies a block. It is a 32-bit offset in 16-byte units, so resolving it takes one addition and refs can
+/// address 64 GiB. Page 0 is never handed out, so no ref is zero. Pages are taken lowest first and returned to the
+/// kernel when empty.
 ///
 /// A page belongs to one size class until it is empty. A class keeps its pages with free blocks in eight lists by
 /// fullness, and allocates from the fullest so that the emptiest drain. Pages that do not drain are evacuated by the
@@ -29,14 +30,14 @@ struct CacheArena: ~Copyable {
     let pages: PageTable
     /// The pages with free blocks, indexed by size class.
     private var shelves: [PageShelf]
-    /// One bit per class that has a page's worth of free blocks, and so could give up a page.
+    /// One bit per size class, set if the class has a page's worth of free blocks and so could give up a page.
     private var roomyClasses: UInt64 = 0
     /// One bit per page, set while the page is in use.
     private var taken: ZeroedWords
     /// The search for a free page starts at this word of `taken`, because all earlier words are full.
     private var lowestRoom = 0
     private(set) var pageCount = 0
-    /// The page being evacuated, or zero for none.
+    /// The page that is being emptied by moving its records to other pages (*evacuation*), or zero for none.
     private(set) var evacuating: UInt32 = Self.noPage
 
     /// Reserves addresses, not memory. `bytes` is rounded down to pages.
@@ -80,7 +81,7 @@ struct CacheArena: ~Copyable {
         classes.bytes(sizeClass(of: ref))
     }
 
-    /// Whether the next block of the class takes a new page.
+    /// Whether allocating a block of this size class would need a new page.
     @inline(__always)
     func needsPage(_ sizeClass: Int) -> Bool {
         shelves[sizeClass].filledLevels == 0
@@ -201,8 +202,8 @@ struct CacheArena: ~Copyable {
 }
 
 extension CacheArena {
-    /// The class with the most free bytes among those that can spare a page. `slack` is the free space that a class may
-    /// keep, in 64ths of its non-full pages.
+    /// The size class with the most free bytes among those that can spare a page. `slack` is the free space that a
+    /// class may keep, in 64ths of the space in its non-full pages.
     func roomiestClass(slack: Int) -> Int? {
         var best: Int?
         var bestBytes = 0
@@ -220,8 +221,8 @@ extension CacheArena {
         return best
     }
 
-    /// Stops allocating from a class's emptiest page. Its records stay until they are moved or freed, and the last one
-    /// releases the page. Returns false if the page was already empty and has been released.
+    /// Stops allocating from a size class's emptiest page. The page is released once all its records have been moved or
+    /// freed. Returns false if the page was already empty and has been released.
     mutating func beginEvacuation(of sizeClass: Int) -> Bool {
         precondition(evacuating == Self.noPage)
         let number = shelves[sizeClass].emptiest

@@ -3,7 +3,7 @@ package import Cluster
 /// One change of one entry, for replication to read.
 package struct CacheChange: Equatable, Sendable {
     package enum Kind: UInt8, Sendable {
-        /// Written, or given new deadlines.
+        /// The entry was written, or given new deadlines.
         case put
         case deleted
         case expired
@@ -16,11 +16,13 @@ package struct CacheChange: Equatable, Sendable {
 
     /// XXH3 of the key under the cluster's seed. Zero for `cleared`.
     package let keyHash: UInt64
-    /// The version of the write or delete. For an entry that the table removed on its own, that entry's version.
+    /// The version of the write or delete. If the entry expired, or was evicted or invalidated, this is the entry's own
+    /// version.
     package let version: Version
     package let partition: PartitionID
     package let kind: Kind
-    /// Whether a tombstone keeps the version, so that an older one cannot come back (Cache rule 19).
+    /// Whether the removal leaves a tombstone at `version`, so that an older copy cannot bring the key back
+    /// (Cache rule 19).
     package let leavesTombstone: Bool
 }
 

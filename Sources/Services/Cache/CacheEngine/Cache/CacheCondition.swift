@@ -5,9 +5,9 @@ package enum CacheCondition: Sendable {
     case always
     case ifAbsent
     case ifPresent
-    /// `If-Match`: present, with one of these versions.
+    /// `If-Match`: the entry must exist and have one of these versions.
     case ifVersion([Version])
-    /// `If-None-Match`: absent, or with none of these versions.
+    /// `If-None-Match`: the entry must be absent, or have none of these versions.
     case ifNotVersion([Version])
 
     /// Whether the condition is met. `current` is the entry's version, or nil if the key has no fresh entry.
@@ -24,7 +24,7 @@ package enum CacheCondition: Sendable {
 
 package enum ConditionOutcome: Equatable, Sendable {
     case holds
-    /// `current` is the entry's version, or nil if it is absent.
+    /// The condition is not met. `current` is the entry's version, or nil if the entry is absent.
     case fails(current: Version?)
 }
 
@@ -46,7 +46,7 @@ package enum RemoveOutcome: Equatable, Sendable {
 package enum CacheFault: Error, Equatable, Sendable {
     /// The kernel refused address space for the arena, perhaps because of `ulimit -v` or `vm.overcommit_memory` = 2.
     case noAddressSpace(bytes: Int)
-    /// The entry alone is larger than the budget.
+    /// The entry by itself is larger than the cache's whole memory budget.
     case tooLarge
     /// The cache is full, and eviction is either turned off or cannot free enough memory right now.
     case full

@@ -2,7 +2,8 @@ import Cluster
 import Reactor
 package import Replication
 
-/// The tag stamps of a node. Cache rule 24 demands that every loop knows all of them, since any entry may have a tag.
+/// Gives replication access to the node's tag stamps, which record when each tag was last invalidated. Every loop must
+/// know all stamps, since any entry may have any tag (Cache rule 24).
 extension CacheDirectory: TagBook {
     private var first: CacheShard { shards[0] }
 
@@ -12,8 +13,8 @@ extension CacheDirectory: TagBook {
         self.first.assumeIsolated { $0.tags.excerpt(besides: other, from: first) }
     }
 
-    /// Ignores stamps that are too far in the future, which would invalidate all writes until then (Cache rule 15:
-    /// clocks that run ahead are refused).
+    /// Passes another node's tag stamps to every shard. Ignores stamps that are too far in the future, which would
+    /// invalidate all writes until then (Cache rule 15: clocks that run ahead are refused).
     package func learnTags(_ excerpt: TagExcerpt) {
         let excerpt = excerpt.upTo(milliseconds: first.loop.now + HybridClock.aheadMax)
         for shard in shards {

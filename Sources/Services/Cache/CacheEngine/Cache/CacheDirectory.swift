@@ -5,7 +5,7 @@ package import Reactor
 package struct CacheDirectory: Sendable {
     package let shards: [CacheShard]
     package let account: MemoryAccount
-    /// Seeds the placement of keys; the same on every node of a cluster.
+    /// The seed of the hash that assigns keys to partitions. It is the same on every node of a cluster.
     package let seed: PlacementSeed
     /// The largest budget that the reserved address space can hold.
     package let memoryMax: Int
@@ -43,7 +43,8 @@ package struct CacheDirectory: Sendable {
         }
     }
 
-    /// The address space for each shard: the whole budget plus the overdraft, since all keys may land in one shard.
+    /// The address space for each shard. It covers the whole budget and any brief excess over it, since all keys may
+    /// land in one shard.
     private static func reservation(memory: Int) -> Int {
         min(64 << 30, max(1 << 30, memory * 2))
     }

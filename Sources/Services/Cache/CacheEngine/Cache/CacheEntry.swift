@@ -8,7 +8,7 @@ package struct CacheEntry: ~Escapable {
     /// The entry is past its `expiresAt`, and is kept for readers that accept stale values.
     package let isStale: Bool
 
-    /// The function that returns the entry must declare its real lifetime.
+    /// The lifetime is only nominally immortal: the function that returns the entry must declare the real one.
     @_lifetime(immortal)
     init(_ record: CacheRecord, isStale: Bool) {
         self.record = record
@@ -53,16 +53,17 @@ package struct CacheEntry: ~Escapable {
 
     var hasTree: Bool { record.flags.hasTree }
 
-    /// The entry, if it is a structure that is too long to be saved in one piece.
+    /// The entry as a `TreeEntry` if it is a structure that is too long to be saved in one piece, otherwise nil.
     package var inParts: TreeEntry? { hasTree && valueLength > TreeEntry.partBytes ? TreeEntry(record) : nil }
 
-    /// The value, whether inline or in a blob.
+    /// The value's bytes, whether they are stored in the record or in a separate blob.
     package var value: Span<UInt8> {
         @_lifetime(copy self)
         get { unsafe _overrideLifetime(record.value, copying: self) }
     }
 
-    /// The value's blob, if it has one. The caller may keep the blob while it sends the value, so it needs no copy.
+    /// The blob that holds a large value, or nil if the value is not in one. The caller may keep the blob while it
+    /// sends the value, which avoids a copy.
     package var blob: Blob? {
         guard record.flags.hasBlob else { return nil }
         let blob = unsafe record.blob.takeUnretainedValue()
@@ -87,6 +88,6 @@ package struct CacheEntry: ~Escapable {
     /// The memory that an entry uses, in bytes. `prefixBytes` is the size of the record up to its value.
     static func footprint(prefixBytes: Int, valueLength: Int) -> Int { prefixBytes + valueLength + indexShare }
 
-    /// The bytes per entry in an index that is four fifths full.
+    /// The index bytes per entry, assuming that the index is four fifths full.
     private static let indexShare = 10
 }

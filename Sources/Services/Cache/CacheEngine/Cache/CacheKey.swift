@@ -3,7 +3,7 @@ package import Reactor
 
 /// A key with its partition and hashes, computed once per request.
 package struct CacheKey: ~Escapable {
-    /// The longest name, excluding the database prefix.
+    /// The maximum length of a key in bytes, excluding its database prefix.
     package static let lengthMax = 32 << 10
     package static var storedLengthMax: Int { lengthMax + DatabaseID.prefixBytes }
 
@@ -17,7 +17,7 @@ package struct CacheKey: ~Escapable {
     let database: DatabaseID
     /// The key's hash in this table. It depends on the table's secret, so clients cannot craft collisions.
     let hash: UInt64
-    /// XXH3 of the hash tag, or of the whole key if it has none, under `seed`.
+    /// XXH3, under `seed`, of the key's hash tag (the part in `{}`), or of the whole key if it has none.
     private let placementHash: UInt64
     private let hasTag: Bool
     private let seed: UInt64
@@ -36,7 +36,8 @@ package struct CacheKey: ~Escapable {
         hash = secret.hash(bytes)
     }
 
-    /// XXH3 of the key under the cluster's seed, the same on every node: for digests and changes.
+    /// XXH3 of the key under the cluster's seed. It is the same on every node, so digests and replicated changes use it
+    /// to identify the key.
     @inline(__always)
     var sharedHash: UInt64 { Self.unreserved(hasTag ? XXH3.hash(bytes, seed: seed) : placementHash) }
 

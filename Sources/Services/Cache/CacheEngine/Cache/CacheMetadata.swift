@@ -1,12 +1,13 @@
 /// When an entry stops being fresh and when it is removed, in milliseconds since 1970.
 package struct Deadlines: Equatable, Sendable {
-    /// The latest deadline that fits in 48 bits, in the year 10889.
+    /// The latest deadline that fits in 48 bits. It falls in the year 10889.
     package static let latest: UInt64 = 1 << 48 - 1
     package static let none = Deadlines()
 
     /// A plain get misses from this time on. 0 means never.
     package let expiresAt: UInt64
-    /// Until this time the entry is kept for readers that accept stale values. With 0, it ends at `expiresAt`.
+    /// Until this time the entry is kept for readers that accept stale values. If it is 0, the entry is removed at
+    /// `expiresAt`.
     package let staleUntil: UInt64
 
     package init(expiresAt: UInt64 = 0, staleUntil: UInt64 = 0) {
@@ -28,7 +29,7 @@ package struct CacheMetadata: ~Escapable {
     /// The value's content type, which may be any bytes. Empty if there is none.
     package let contentType: Span<UInt8>
     package let contentEncoding: Span<UInt8>
-    /// Ids of tags, as `TagLookup` knows them.
+    /// The ids of the entry's tags, by which `TagLookup` finds out whether a tag has been invalidated.
     package let tags: Span<UInt64>
 
     @_lifetime(copy contentType, copy contentEncoding, copy tags)

@@ -7,11 +7,11 @@ struct CachePage: BitwiseCopyable {
     var level = PageShelf.offShelf
     /// Blocks in use.
     var used: UInt16 = 0
-    /// Blocks below this one were handed out at least once; those above are untouched memory.
+    /// The index of the first block that has never been handed out. Memory from this block on is untouched.
     var fresh: UInt16 = 0
-    /// The head of the list of freed blocks, in units from the start of the page.
+    /// The head of the list of freed blocks, as an offset from the start of the page in 16-byte units.
     var freeHead = Self.noBlock
-    /// The neighbouring pages in its list, or zero for none.
+    /// The neighbouring pages in this page's `PageShelf` list, or zero for none.
     var previous: UInt32 = 0
     var next: UInt32 = 0
 
@@ -20,7 +20,8 @@ struct CachePage: BitwiseCopyable {
     }
 }
 
-/// The pages of an arena, by number. A view of memory that the arena has mapped.
+/// The bookkeeping for all of an arena's pages, indexed by page number. It is a view of memory that the arena has
+/// mapped.
 @safe
 struct PageTable {
     static let entryBytes = MemoryLayout<CachePage>.stride
@@ -56,11 +57,11 @@ struct PageShelf {
     /// Lets `level(used:)` multiply instead of divide. It equals 2^16 x 8 / blocksPerPage, rounded down.
     private let levelFactor: Int
     private var heads: InlineArray<8, UInt32> = .init(repeating: CacheArena.noPage)
-    /// A bit per level that has pages.
+    /// One bit per fullness level, set if that level's list has any pages.
     private(set) var filledLevels: UInt8 = 0
     /// The free blocks in all pages of the class, except a page being evacuated.
     var freeBlocks = 0
-    /// Pages with room.
+    /// The number of pages that have free blocks.
     private(set) var pageCount = 0
 
     init(blocksPerPage: Int) {

@@ -11,9 +11,9 @@ struct CachePartition: ~Copyable {
     /// If a client began to WATCH an absent key before this hybrid clock time, the key counts as changed. It may have
     /// been created and deleted while another node was the primary.
     var watchesBrokenAt: UInt64 = 0
-    /// The number of tombstones, which the digest also covers. Only a replicated table has any.
+    /// The number of tombstones. Like entries, they are included in `digest`. Only a replicated table has any.
     var tombstones = 0
-    /// Entries that are never evicted.
+    /// The number of entries that are never evicted.
     var kept = 0
     /// The number of entries in each database. Element 0 is an exception, and holds the sum of all other elements. The
     /// array is empty while only database 0 is used.
@@ -44,8 +44,8 @@ struct CachePartition: ~Copyable {
 }
 
 /// The partitions of one table: those whose number modulo `loopCount` is `loop`. A partition's index in this set is
-/// called its *place*. The durable partitions come last. Each of them belongs to a cache partition, its *home*, and
-/// stays empty unless that partition is on this loop.
+/// called its *place*. The partitions of durable databases come last. Each of those is tied to a cache partition, its
+/// *home*, and stays empty unless the home is on this loop.
 @safe
 struct PartitionSet: ~Copyable {
     let loop: Int

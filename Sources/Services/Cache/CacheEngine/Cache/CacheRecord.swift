@@ -17,7 +17,8 @@ import Structures
 ///     .. key
 ///     .. value, or the reference to its blob or tree (8 bytes, unaligned)
 ///
-/// This type is a pointer, valid until the block is freed or moved. Only CacheTable and CacheArena create or keep one.
+/// This type is a pointer, valid until the block is freed or moved. Only `CacheTable` and `CacheArena` may create or
+/// keep a `CacheRecord`.
 @safe
 struct CacheRecord {
     static let headerBytes = 32
@@ -90,7 +91,7 @@ struct CacheRecord {
         store(next, 0)
     }
 
-    /// Copies the whole block to another of the same size.
+    /// Copies the whole block to another block of the same size.
     func copy(to other: CacheRecord, bytes: Int) {
         unsafe other.base.copyMemory(from: base, byteCount: bytes)
     }
@@ -180,7 +181,7 @@ struct CacheRecord {
         write(key, at: keyOffset)
     }
 
-    /// The value, whether inline or in a blob. Empty for a tree.
+    /// The value's bytes, whether inline or in a blob. Empty if the value is a long structure (a `StoredTree`).
     var value: Span<UInt8> {
         @_lifetime(borrow self)
         get {
@@ -214,7 +215,7 @@ struct CacheRecord {
 
     var tree: StoredTree { unsafe Unmanaged<StoredTree>.fromOpaque(reference).takeUnretainedValue() }
 
-    /// Retains the tree until `releaseTree`.
+    /// Stores a reference to `tree` as the value, and retains the tree until `releaseTree`.
     func writeTree(_ tree: StoredTree) {
         valueLength = 0
         store(unsafe Int(bitPattern: Unmanaged.passRetained(tree).toOpaque()), keyOffset + keyLength)
@@ -222,7 +223,7 @@ struct CacheRecord {
 
     func releaseTree() { unsafe Unmanaged<StoredTree>.fromOpaque(reference).release() }
 
-    /// Retains the blob until `releaseBlob`.
+    /// Stores a reference to `blob` as the value, and retains the blob until `releaseBlob`.
     func writeBlob(_ blob: Blob) {
         valueLength = blob.count
         store(unsafe Int(bitPattern: Unmanaged.passRetained(blob).toOpaque()), keyOffset + keyLength)
@@ -232,7 +233,7 @@ struct CacheRecord {
         unsafe blob.release()
     }
 
-    // MARK: Changing a part
+    // MARK: Changing part of a value
 
     /// Whether a value of this length can be written in place: it must fit, and the blob must not have been shared.
     func canHold(_ length: Int, blockBytes: Int) -> Bool {
@@ -273,7 +274,7 @@ struct CacheRecord {
 // MARK: - State
 
 extension CacheRecord {
-    /// The bytes charged for the blob.
+    /// The bytes that the value's blob counts against the memory budget.
     var blobBytes: Int {
         unsafe blob._withUnsafeGuaranteedRef { $0.capacity } + Blob.overhead
     }

@@ -2,9 +2,11 @@ package import Cluster
 import Reactor
 import Structures
 
-/// Long structures on their way into or out of a backup, a part at a time.
+/// The long structures (such as lists and hashes) that are being exported to a backup or loaded from one, a part at a
+/// time.
 struct BackupTrees {
-    /// Copies of the structures that backups are reading, by the reader's ticket. Later writes do not change them.
+    /// Copies of the structures that are being exported, by the ticket that identifies the reader. Later writes do not
+    /// change the copies.
     var outgoing: [UInt64: TreeEntry] = [:]
     var incoming: [PartitionID: TreeEntry] = [:]
     /// When a part was last transferred, in monotonic milliseconds.
@@ -25,7 +27,8 @@ extension CacheShard {
         case lost
     }
 
-    /// A part of the structure under `key`, as it was when the reader with this `ticket` asked for the first part.
+    /// Returns the part of the entry under `key` that begins at element `start`. All parts show the entry as it was
+    /// when the reader with this `ticket` asked for the first part. A string or a short structure comes in one part.
     package func export(_ key: Span<UInt8>, ticket: UInt64, from start: Int, bytesMax: Int) -> ExportedPart {
         backupTrees.usedAt = loop.monotonicNow
         if start == 0 {
@@ -49,7 +52,7 @@ extension CacheShard {
         package let partition: PartitionID
         package let hasTags: Bool
         package let key: [UInt8]
-        /// The entry is exempt from eviction and has not expired.
+        /// Whether the entry is exempt from eviction and has not expired.
         package let isKept: Bool
         package let database: DatabaseID
     }
@@ -65,7 +68,7 @@ extension CacheShard {
             isKept: parts.isKept && (expiresAt == 0 || expiresAt > time), database: DatabaseID(of: parts.key))
     }
 
-    /// See `EntryCodec.madeDurable`.
+    /// Rewrites an encoded entry so that its key belongs to the durable database of the same number.
     package static func madeDurable(_ entry: [UInt8]) -> [UInt8] { EntryCodec.madeDurable(entry) }
 
     /// Stores the entry unless its key already has a value, which would be newer. Returns false if the entry is

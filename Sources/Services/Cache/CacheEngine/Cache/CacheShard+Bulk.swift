@@ -3,16 +3,18 @@ import Reactor
 
 /// Operations on all entries of a shard. They run in steps, so that requests get a turn in between.
 extension CacheShard {
-    /// The gap between this shard's partition numbers.
+    /// The difference between two consecutive partition numbers of this shard.
     private var partitionStride: Int { box.contents.table.settings.loopCount }
-    /// Entries that one step looks at, unless a single partition has more. An empty partition counts as two.
+    /// The number of entries that one step visits, unless a single partition has more. An empty partition counts as two
+    /// entries.
     private static let stepEntries = 512
 
-    /// Removes all current entries, and calls `completion` on this loop once their memory is free. They become
-    /// invisible at once, and modifying one cannot bring it back. Entries written meanwhile stay. `isWhole` is false if
-    /// this node stopped being the primary of a partition, as it briefly does after a stall.
+    /// Removes all current entries, and calls `completion` on this loop once their memory is free. The entries become
+    /// invisible at once, and a later change to a key cannot bring its old value back. Entries written meanwhile stay.
+    /// `isWhole` is false if the removal ended early because this node stopped being the primary of a partition, as it
+    /// briefly does after a stall.
     ///
-    /// - Parameter database: nil for all of them.
+    /// - Parameter database: the database to empty, or nil for all databases.
     package func removeAll(of database: DatabaseID? = nil, completion: @escaping @Sendable (_ isWhole: Bool) -> Void) {
         // Only database 0 has refresh leases.
         if (database ?? .zero) == .zero { voidLeases(prefix: []) }
@@ -30,7 +32,7 @@ extension CacheShard {
         return count
     }
 
-    /// Continues a removal, partition by partition.
+    /// Continues `removeAll` from partition `first` on, and lets other work run after about `stepEntries` entries.
     private func clear(
         _ database: DatabaseID?, before version: Version, from first: Int,
         completion: @escaping @Sendable (_ isWhole: Bool) -> Void

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// The answer to a request for a refresh lease.
+/// The answer to a request for a refresh lease, which gives one caller the right to load a missing or stale value.
 package enum RefreshOutcome: Sendable {
     /// This caller should load the value. A stale value may be available meanwhile.
     case granted(LeaseToken)
@@ -19,17 +19,17 @@ package enum RefreshOutcome: Sendable {
 
 /// A caller that asked for a lease and may have to wait for another caller's load.
 package protocol RefreshWaiter: Sendable {
-    /// Whether its client is gone, or about to go, so that a lease would be wasted on it.
+    /// Whether the waiter's client has disconnected or is about to, so that a lease would be wasted on it.
     var isLeaving: Bool { get }
 
-    /// The bytes that the caller holds while it waits.
+    /// The bytes of memory that the caller's request occupies while it waits.
     var footprint: Int { get }
 
     /// Registers `run` to be called if the client leaves before the answer. Called on the shard's loop. `run` may be
     /// called on any loop, but never from within this call.
     func whenLeaving(_ run: @escaping @Sendable () -> Void)
 
-    /// Called once, on the shard's loop.
+    /// Delivers the outcome to the waiter. Called once, on the shard's loop.
     func answer(_ outcome: RefreshOutcome, on shard: isolated CacheShard)
 }
 
@@ -46,11 +46,11 @@ struct ParkedWaiter: Sendable {
 
 /// Stampede control: performs the directives of `RefreshLeases`.
 extension CacheShard {
-    /// A shard's leases and waiters may use its share of the budget divided by this number.
+    /// A shard's leases and waiters may use at most `1 / leasesFraction` of the shard's share of the memory budget.
     static let leasesFraction = 16
 
-    /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered now or later, once. Times in
-    /// milliseconds.
+    /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered exactly once, now or later. `lease` is
+    /// how long the lease lasts and `wait` how long the caller may wait, both in milliseconds.
     package func requestLease(
         _ key: Span<UInt8>, lease: UInt64, wait: UInt64, loadName: Span<UInt8> = Span(), waiter: any RefreshWaiter
     ) {
@@ -78,7 +78,7 @@ extension CacheShard {
         settleLeases()
     }
 
-    /// Whether a caller is loading the key, and there is no stale value for the others.
+    /// Whether a caller is loading the key and there is no stale value, so that other callers would have to wait.
     package func isAwaited(_ key: Span<UInt8>) -> Bool {
         leases.flight(of: key) != nil && !withEntry(key, allowStale: true, isCounted: false) { _ in }
     }
@@ -106,7 +106,7 @@ extension CacheShard {
         return parked
     }
 
-    /// Frees the place of a waiter whose client has left. Does nothing if it is no longer waiting.
+    /// Removes a waiter whose client has left, and answers it with a miss. Does nothing if it is no longer waiting.
     private func cancelWaiter(_ number: UInt64) {
         guard let parked = unpark(number) else { return }
         leases.cancelWaiter(RefreshLeases.WaiterID(number))
@@ -149,8 +149,8 @@ extension CacheShard {
 
     /// Ends the lease on `key`, because a value was stored.
     ///
-    /// - Parameter answersLater: answer the waiters in a later call, because their next requests need state that this
-    ///   call is using.
+    /// - Parameter answersLater: whether to defer the answers to the waiters. Set it if the caller is still using state
+    ///   that the waiters' next requests would need.
     func endRefreshLease(of key: Span<UInt8>, answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
         perform(leases.stored(key), answersLater: answersLater)
@@ -219,7 +219,8 @@ extension CacheShard {
         tellLater { $0.answerNow(parked, outcome) }
     }
 
-    /// Checks again whether the client has left, because the answer was deferred.
+    /// Delivers a deferred answer. If it grants a lease to a client that has left meanwhile, the lease is given up
+    /// instead.
     private func answerNow(_ parked: ParkedWaiter, _ outcome: RefreshOutcome) {
         guard case .granted(let token) = outcome, parked.waiter.isLeaving else {
             return parked.waiter.answer(outcome, on: self)

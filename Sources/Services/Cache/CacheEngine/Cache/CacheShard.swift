@@ -4,8 +4,9 @@ package import Replication
 
 /// The cache of one event loop: the shell around its table, its clock, its tag stamps and its refresh leases.
 ///
-/// It is pinned to its loop, so a request already on that loop enters without a hop. It makes no decisions: its cores
-/// decide what is stored, evicted or leased.
+/// The actor is pinned to its loop, so a request already on that loop enters without a thread hop. It makes no
+/// decisions itself: its pure cores, such as `CacheTable` and `RefreshLeases`, decide what is stored, evicted or
+/// leased.
 package actor CacheShard: LoopActor {
     package nonisolated let loop: EventLoop
 
@@ -26,21 +27,23 @@ package actor CacheShard: LoopActor {
     var latestWaiter: UInt64 = 0
     /// The work waiting for reserved partitions, by ticket.
     var parked: [PartitionReservations.Ticket: @Sendable (isolated CacheShard) -> Void] = [:]
-    /// The tickets that are ready to run.
+    /// The tickets whose partitions have become free, so that their work in `parked` is ready to run.
     var granted: [PartitionReservations.Ticket] = []
     var isGranting = false
     var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
-    /// Milliseconds between bounded steps of upkeep (expiry, eviction and compaction). The shorter interval follows a
-    /// busy step.
+    /// Milliseconds between bounded steps of upkeep (expiry, eviction and compaction). `upkeepSoonInterval` applies
+    /// after a step that suggests more work is waiting.
     private static let upkeepInterval: UInt64 = 100
     private static let upkeepSoonInterval: UInt64 = 2
-    /// Entries checked for expiry in one step, and as many for their tags. That takes well under a millisecond.
+    /// The number of entries that one step of upkeep checks for expiry. It checks as many again for invalidated tags.
+    /// That takes well under a millisecond.
     private static let expiryVisits = 2_000
     /// The most tag stamps that one step merges into `TagStamps.floor` (see `TagStamps.foldSome`).
     private static let tagFolds = 1_000
-    /// A step is busy if more than one in this many visits found an expired entry, since more are likely to follow.
+    /// A step of upkeep counts as busy if more than `1 / busyFraction` of its visits removed an entry, since more
+    /// expired or invalidated entries are then likely to follow.
     private static let busyFraction = 10
 
     package init(
@@ -73,7 +76,7 @@ package actor CacheShard: LoopActor {
     /// The number of entries in the shard, including expired ones that have not been removed yet.
     package var entryCount: Int { box.contents.table.entries }
 
-    /// The version of a change that happens now.
+    /// Returns a new version from the hybrid clock, for a change that happens now.
     package func stamp() -> Version { box.contents.clock.stamp(now: loop.now) }
 }
 
@@ -107,7 +110,8 @@ extension CacheShard {
         return key
     }
 
-    /// This shard's statistics for a database. A standby counts the keys that it has read from the log.
+    /// This shard's statistics for a database. On a standby, which only follows a durable database's log, they count
+    /// the keys that it has read from the log so far.
     package func statistics(of database: DatabaseID) -> DatabaseStatistics {
         var generator = SystemRandomNumberGenerator()
         let state = box.contents.table.databases[database.index]
@@ -124,7 +128,7 @@ extension CacheShard {
 package enum ShardPutOutcome: Sendable {
     case stored(Version, isNew: Bool)
     case failed(current: Version?)
-    /// The refresh lease that the put relied on is not in force.
+    /// The refresh lease that the put relied on is no longer valid.
     case leaseVoid
 }
 
@@ -152,8 +156,8 @@ extension CacheShard {
         }
     }
 
-    /// Checks `condition` against the fresh entry under `key`, or its absence. Use it synchronously before a change
-    /// that takes no condition.
+    /// Checks `condition` against the fresh entry under `key`, or against its absence. To make any change conditional,
+    /// call this right before the change, without suspending in between.
     package func check(_ condition: CacheCondition, _ key: Span<UInt8>) -> ConditionOutcome {
         if case .always = condition { return .holds }
         let current = box.contents.facts(of: key, now: loop.now)?.version
@@ -183,8 +187,8 @@ extension CacheShard {
         return outcome
     }
 
-    /// Merges `excerpt`, which at once invalidates all older entries with its tags, however many there are. Also
-    /// advances the clock, so that later writes are newer than its stamps.
+    /// Merges the tag invalidations in `excerpt`, which at once voids all older entries with those tags, however many
+    /// there are. Also advances the clock, so that later writes are newer than these invalidations.
     package func learn(_ excerpt: TagExcerpt) {
         limitTags()
         box.contents.tags.merge(excerpt)
@@ -219,7 +223,7 @@ extension CacheShard {
         upkeepTimer = timer
     }
 
-    /// Notifies the watcher if a step of upkeep has changed entries.
+    /// Calls `upkeepWatcher` if upkeep has changed entries, so that replication can pass the changes on.
     func settleUpkeep() {
         if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
     }

@@ -8,7 +8,7 @@ package struct CacheStatistics: Equatable, Sendable {
     package internal(set) var tagBytes = 0
     /// The memory used by the shard's refresh leases.
     package internal(set) var leaseBytes = 0
-    /// Fresh values found by `get`.
+    /// The number of times that `get` found a fresh value.
     package internal(set) var hits: UInt64 = 0
     package internal(set) var misses: UInt64 = 0
     /// Stale values served to readers that accept them.

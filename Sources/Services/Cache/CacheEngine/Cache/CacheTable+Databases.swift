@@ -18,7 +18,7 @@ extension CacheTable {
         if database != .zero { partitions.change(place) { $0.tally(database, change) } }
     }
 
-    // MARK: Kept entries
+    // MARK: Never-evicted entries
 
     /// The number of evictable entries in the partition at index `place`.
     func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
@@ -49,8 +49,9 @@ extension CacheTable {
         throw .full
     }
 
-    /// Refuses a write if the database's log is short of disk space, unless the running batch has already written.
-    /// Every change is logged, so even one that needs no memory takes disk space until the next compaction.
+    /// Refuses a write if the database's log is short of disk space, unless the running script or transaction has
+    /// already written. Every change is logged, so even a change that needs no memory takes disk space until the next
+    /// compaction.
     @inline(__always)
     mutating func checkDisk(of database: DatabaseID) throws(CacheFault) {
         guard databases[database.index].isDiskShort, !batch.hasWritten else { return }
@@ -100,7 +101,7 @@ extension CacheTable {
         _ = leaveTombstone(keyHash, version, at: place)
     }
 
-    /// The version of the latest flush of `database` that the partition remembers.
+    /// The version of the latest flush of `database` that the partition still has a tombstone for, or zero if none.
     func flushedThrough(_ database: DatabaseID, at place: Int) -> Version {
         copies[place].tombstones.version(of: database.flushHash) ?? .zero
     }
@@ -122,13 +123,14 @@ struct DatabaseState {
     var expiring = 0
     /// Entries older than this version have been flushed and count as absent. Set only in a single-node cluster.
     var clearedAt = Version.zero
-    /// Set once the durable database with the same number has replaced this one.
+    /// Whether writes that add data are refused. Set once the durable database with the same number has replaced this
+    /// in-memory database.
     var refusesGrowth = false
     /// Whether the log of this durable database is short of disk space.
     var isDiskShort = false
 }
 
-/// One shard's part of a database, for INFO.
+/// One shard's statistics for a database, for the INFO command.
 package struct DatabaseStatistics: Sendable {
     package let entries: Int
     /// Entries with a deadline.
@@ -138,7 +140,8 @@ package struct DatabaseStatistics: Sendable {
 }
 
 extension DatabaseID {
-    /// Key hash 0 marks a cleared partition, and 1 is given to keys whose own hash is reserved.
+    /// The lowest key hash of a flush tombstone. Key hash 0 marks a cleared partition, and 1 is given to keys whose own
+    /// hash is reserved.
     private static let flushHashMin: UInt64 = 2
     static var flushHashEnd: UInt64 { flushHashMin + UInt64(count) }
 

@@ -1,7 +1,8 @@
 import Cluster
 import Reactor
 
-/// The keys of entries that expired or were evicted, for keyspace events. A `CacheChange` has only a key's hash.
+/// The keys of entries that expired or were evicted. Keyspace events need the keys, and a `CacheChange` has only their
+/// hashes.
 package struct Departures: Sendable {
     package fileprivate(set) var keys: [(key: [UInt8], isEvicted: Bool)] = []
     fileprivate var byteCount = 0

@@ -1,5 +1,6 @@
 extension CacheTable {
-    /// Takes the emptiest page of a class out of use, and begins to move what is in it.
+    /// Stops allocating from the emptiest page of a size class, and moves up to `units` of its records to other pages.
+    /// Returns the units of work done.
     mutating func beginEvacuation(of sizeClass: Int, units: Int) -> Int {
         guard arena.beginEvacuation(of: sizeClass) else {
             counts.evacuatedPages += 1

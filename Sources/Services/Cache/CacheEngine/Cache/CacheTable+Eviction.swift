@@ -1,25 +1,26 @@
 import Cluster
 
 extension CacheTable {
-    /// The work that one put may do to make room. One unit, about 0.3 µs, is an eviction candidate checked or a record
-    /// moved.
+    /// The most work that one put may do to make room. One unit of work, about 0.3 µs, is checking one eviction
+    /// candidate or moving one record.
     static let roomUnits = 512
-    /// The work that a put may do to make room for another request that was refused.
+    /// The units of work that a put may spend on making room for another request, which was refused for lack of memory.
     static let wantedUnits = 32
     /// The most entries requeued before one is evicted regardless of its frequency. Without this limit, the first
     /// eviction after a long run of hits would walk the main queue three times.
     private static let visitsMax = 64
-    /// When a follower is short of memory, each round of eviction removes one in this many entries.
+    /// When a follower is short of memory, each round of eviction removes `1 / shareFraction` of the evictable entries
+    /// in the partitions that it follows.
     private static let shareFraction = 100
-    /// `isEmptierThanCopies` holds when the partitions that this node leads average less than this percentage of the
-    /// entries in those that it follows. A smaller difference may be random.
+    /// The threshold for `isEmptierThanCopies`, which holds when the partitions that this node leads have on average
+    /// less than this percentage of the entries in the partitions that it follows. A smaller difference may be random.
     private static let emptierPercent = 95
 
     /// Makes room for `blobBytes` and a block of `sizeClass`, if given, or throws to refuse the put. Returns true if
     /// entries may have been evicted or moved, which invalidates refs.
     ///
-    /// Any shortfall after `roomUnits` of work becomes an overdraft, up to the account's limit, for later calls to work
-    /// off.
+    /// If room is still lacking after `roomUnits` of work, the put may exceed the budget, up to the account's limit.
+    /// Later calls then evict the excess.
     @inline(__always)
     mutating func makeRoom(for sizeClass: Int?, blobBytes: Int, now: UInt64) throws(CacheFault) -> Bool {
         guard account.isShort(of: blobBytes + pageCost(for: sizeClass)) else { return false }
@@ -46,7 +47,7 @@ extension CacheTable {
         return true
     }
 
-    /// The next write may not raise the node's memory use above this.
+    /// The most bytes that the node may be using after the next write.
     var usedMax: Int {
         let limits = account.limits
         guard batch.enforces(.budget) else { return limits.ceiling }
@@ -67,16 +68,17 @@ extension CacheTable {
         return isEmptierThanCopies && account.mayDeferEviction(extra: extra) ? 0 : evict(units: units, now: now)
     }
 
-    /// Whether this node has already evicted more than the other primaries. If so, it goes over its budget, which makes
-    /// them evict too. Otherwise the node with the least room would evict its own keys for every node's writes.
+    /// Whether this node has already evicted more than the other primaries, judging by how full its own partitions are
+    /// compared with those that it follows. If so, it goes over its budget, which makes the other primaries evict too.
+    /// Otherwise the node with the least room would evict its own keys for every node's writes.
     private var isEmptierThanCopies: Bool {
         let own = queues.evictableCount - foreignCount
         return followedPartitions > 0
             && own * followedPartitions * 100 < foreignCount * ownPartitions * Self.emptierPercent
     }
 
-    /// Evicts one entry and returns how many it checked. Entries of other primaries are always requeued, so it gives up
-    /// after `units` of them.
+    /// Evicts one entry and returns the number of candidates checked. Entries whose primary is another node are
+    /// requeued instead, and the search gives up after `units` of those.
     private mutating func evict(units: Int, now: UInt64) -> Int {
         guard queues.evictableCount > foreignCount else { return 0 }
         var kept = 0
@@ -91,9 +93,9 @@ extension CacheTable {
         return kept + foreign
     }
 
-    /// Evicts a hundredth of the entries in `followed`, whose follower is short of memory (Cache rule 22: only
-    /// primaries evict). Stops at `floor` evictable bytes. Returns the number evicted, or nil if nothing may be
-    /// evicted.
+    /// Evicts a hundredth of the entries in the partitions `followed`, on behalf of a follower that is short of memory
+    /// (Cache rule 22: only primaries evict). Stops once only `floor` evictable bytes are left. Returns the number
+    /// evicted, or nil if nothing may be evicted.
     mutating func evictShare(of followed: [PartitionID], floor: Int, now: UInt64) -> Int? {
         var wanted = [Bool](repeating: false, count: partitions.count)
         var entries = 0
@@ -169,7 +171,7 @@ extension CacheTable {
         settleGhosts()
     }
 
-    /// Charges the account for the growth of the ghost table.
+    /// Charges the memory account for the growth of `ghosts`, the table of recently evicted keys.
     mutating func settleGhosts() {
         let growth = ghosts.bytes - use.ghosts
         guard growth != 0 else { return }

@@ -2,7 +2,7 @@ package import Cluster
 import Reactor
 
 /// Changes part of a value, in place if its block or blob has room, so that setting a bit costs the same in a large
-/// bitmap as in a small one. A blob that was shared with readers is first copied into a private one.
+/// bitmap as in a small one. If the blob has been shared with readers, it is copied first.
 extension CacheTable {
     /// A growing blob gets spare capacity of a quarter of its length, up to this many bytes.
     static let blobSlackMax = 1 << 20

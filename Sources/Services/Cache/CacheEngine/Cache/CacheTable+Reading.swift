@@ -29,7 +29,7 @@ extension CacheTable {
         return CacheEntry(record, isStale: isStale)
     }
 
-    /// Counts lookups that did not come through `get`.
+    /// Adds hits and misses to the statistics, for lookups that did not go through `get`.
     mutating func count(hits: Int, misses: Int) {
         counts.hits &+= UInt64(hits)
         counts.misses &+= UInt64(misses)
@@ -64,9 +64,9 @@ extension CacheTable {
         return !record.isInvalid(tags) && !isVoid(record)
     }
 
-    /// Shows entries from `cursor` on, ordered by partition and hash. Returns the next cursor, or nil at the end. An
-    /// entry that exists throughout a scan is shown exactly once, whatever else changes. Keys with the same hash are
-    /// shown together, so a step may slightly exceed its limits.
+    /// Passes entries to `show` from `cursor` on, ordered by partition and hash. Returns the next cursor, or nil at the
+    /// end. An entry that exists throughout a scan is shown exactly once, whatever else changes. Keys with the same
+    /// hash are shown together, so a step may slightly exceed its limits.
     package mutating func scan<Tags: TagLookup & ~Copyable>(
         from cursor: ScanCursor, _ scope: ScanScope = .all, of database: DatabaseID = .zero, limits: ScanLimits,
         allowStale: Bool = false, now: UInt64, tags: borrowing Tags, _ show: (borrowing CacheEntry) -> Void
@@ -89,8 +89,9 @@ extension CacheTable {
         }
     }
 
-    /// Collects refs from the first non-empty partition in scope, at or after the cursor. An empty partition counts as
-    /// a visit. Partitions without entries of `database` are skipped.
+    /// Fills `collected` with refs from the first non-empty partition in `scope`, at or after the cursor, and returns
+    /// the next cursor. An empty partition uses up one of the `visits`. Partitions without entries of `database` are
+    /// skipped.
     mutating func step(
         from cursor: ScanCursor, _ scope: ScanScope, of database: DatabaseID? = nil, entriesMax: Int, visits: inout Int
     ) -> ScanCursor? {

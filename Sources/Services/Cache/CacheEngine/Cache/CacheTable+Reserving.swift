@@ -25,7 +25,8 @@ struct RoomNeed {
         return pages * CacheArena.pageCost + blobBytes
     }
 
-    /// The size of a blob that must be allocated. A value that arrived as a blob is charged already.
+    /// The bytes that must be allocated outside the record, for a blob or a long structure. A value that arrived as a
+    /// blob needs none, because it has been charged already.
     static func blobBytes(_ shape: RecordShape, _ value: CacheValue) -> Int {
         guard shape.hasBlob, case .bytes(let bytes) = value else { return value.isTree ? value.count : 0 }
         return bytes.count + Blob.overhead
@@ -34,8 +35,8 @@ struct RoomNeed {
 
 /// Reserves room for several entries before writing any, so that either all or none are stored.
 ///
-/// The room is charged to the account atomically with respect to other shards. While it is reserved, writes do not make
-/// room themselves.
+/// The room is charged to the memory account in one atomic step, so other shards cannot take it. While room is
+/// reserved, the writes themselves do not evict.
 extension CacheTable {
     /// Reserves room for the key-value pairs that follow the command name in `words`, and returns the bytes charged.
     /// Throws if they do not all fit.
@@ -67,8 +68,8 @@ extension CacheTable {
         return need.bytes(tables: 1)
     }
 
-    /// The bytes needed given the table's current state: existing entries keep their blocks if the size class matches,
-    /// and free blocks are reused.
+    /// The bytes needed to store the key-value pairs in `words`, given the table's current state. Existing entries keep
+    /// their blocks if the size class matches, and free blocks are reused.
     private func exactNeed(forPairsOf words: Arguments) -> Int {
         var blocks = [Int](repeating: 0, count: arena.classes.count)
         var bytes = 0

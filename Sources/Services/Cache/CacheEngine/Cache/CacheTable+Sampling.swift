@@ -4,12 +4,13 @@ extension CacheTable {
     /// The number of neighbouring entries to pick from. A random start favours entries that follow a large gap between
     /// hashes, and this many neighbours even out the bias.
     private static let sampleMax = 64
-    /// Slots looked at for one sample. An index is at least a third full, so this is more than enough for 64 entries.
+    /// The most index slots visited for one sample. An index is at least a third full, so this is more than enough for
+    /// 64 entries.
     private static let sampleVisits = 2_048
     /// Sampling gives up after this many samples without a live entry.
     private static let samplesMax = 16
 
-    /// Shows a random entry. Returns false if the samples held no live entry.
+    /// Passes a random entry to `show`. Returns false if the samples held no live entry.
     ///
     /// It picks a partition, weighted by its number of entries. It then picks one of 64 neighbours from a random hash
     /// on, or one of all entries if there are at most 64. So the choice is uniform in tables of up to about 30,000

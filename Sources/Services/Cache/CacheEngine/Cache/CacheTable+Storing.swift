@@ -3,7 +3,7 @@ import Reactor
 import Structures
 
 extension CacheTable {
-    /// Stores an entry in place of the one at `ref`, or as a new one if that is zero.
+    /// Stores an entry in place of the entry at `ref`, or as a new entry if `ref` is zero.
     mutating func write(
         _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         over ref: UInt32, now: UInt64, version: Version
@@ -42,8 +42,8 @@ extension CacheTable {
         }
     }
 
-    /// Replaces the value of a record without blob or extras, if the size class stays the same. Otherwise does nothing
-    /// and returns false.
+    /// Overwrites a string value in place, if its record has no blob or extras and the size class stays the same.
+    /// Otherwise does nothing and returns false.
     @inline(__always)
     mutating func rewrite(_ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, version: Version) -> Bool {
         let record = arena.record(ref)
@@ -68,8 +68,8 @@ extension CacheTable {
         (value.count <= UInt32.max || value.isTree) && shape.bytes + value.count <= account.budget
     }
 
-    /// Rewrites an entry into a new block, keeping its metadata. It relies on the overdraft instead of making room,
-    /// which might evict or move the entry.
+    /// Rewrites an entry into a new block, keeping its metadata. It may briefly exceed the memory budget instead of
+    /// making room, because making room might evict or move this very entry.
     mutating func rebuild(
         _ key: borrowing CacheKey, _ ref: UInt32, _ value: CacheValue, _ deadlines: Deadlines, version: Version
     ) throws(CacheFault) {
@@ -145,7 +145,8 @@ extension CacheTable {
         copies.change(place) { $0.byKeyHash.replace(PartitionCopy.indexHash(keyHash), ref, with: new) }
     }
 
-    /// Writes a whole record. Pass the replaced entry's `flags` to keep its eviction state, or `live` for a new entry.
+    /// Writes a whole record. For `flags`, pass those of the replaced entry to keep its eviction state, or `.live` for
+    /// a new entry.
     private mutating func fill(
         _ ref: UInt32, _ key: borrowing CacheKey, _ value: CacheValue, _ metadata: CacheMetadata,
         _ shape: RecordShape, _ version: Version, flags old: RecordFlags
@@ -209,7 +210,7 @@ extension CacheTable {
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .put, leavesTombstone: false))
     }
 
-    /// The key's hash for digests and changes, which is the same on every node.
+    /// The hash that identifies the key in digests and replicated changes. It is the same on every node.
     func keyHash(of key: Span<UInt8>) -> UInt64 { CacheKey.unreserved(XXH3.hash(key, seed: settings.seed)) }
 
     func keyHash(_ record: CacheRecord) -> UInt64 { keyHash(of: record.key) }

@@ -2,13 +2,15 @@ package import Cluster
 import Reactor
 package import Structures
 
-/// Boxes a structure that is too large for its record. Exactly one record refers to it.
+/// Boxes a structure (hash, list, set, sorted set or stream) that is too large to be stored inside its record. Such a
+/// structure is called a *tree*. Exactly one record refers to each box.
 package final class StoredTree {
-    /// A structure of up to this many bytes is its record's value, and is saved and replicated like a string.
+    /// A structure of up to this many bytes is stored directly as its record's value, and is saved and replicated like
+    /// a string.
     static let flatMax = 1 << 10
 
     var elements: Elements
-    /// For a hash, a copy of the expiry times in its header, which every lookup needs.
+    /// For a hash, a copy of the field expiry times from its header, cached here because every lookup needs them.
     var fieldTimes = FieldTimes()
 
     init(_ elements: Elements) { self.elements = elements }
@@ -19,7 +21,7 @@ extension CacheTable {
     /// Memory is returned to the kernel once this many bytes of trees have been freed.
     private static let trimBytes = 32 << 20
 
-    /// See `Keyspace.edit`. Returns whether anything changed.
+    /// Lets `body` change the structure under `key`, as `Keyspace.edit` describes. Returns whether anything changed.
     package mutating func edit<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ kind: ValueKind, growth: Int, now: UInt64, version: Version,
         tags: borrowing Tags, _ body: (inout Elements) -> Void
@@ -62,7 +64,8 @@ extension CacheTable {
         return true
     }
 
-    /// Changes a tree in place and charges for it. False if `body` changed nothing.
+    /// Lets `body` change the tree at `ref` in place, and charges the memory account for the growth. Returns false if
+    /// `body` changed nothing.
     mutating func editTree(_ ref: UInt32, _ body: (inout Elements) -> Void) -> Bool {
         let record = arena.record(ref)
         let tree = record.tree
@@ -104,7 +107,8 @@ extension CacheTable {
         try write(key, .bytes(flat.span), metadata, over: ref, now: now, version: version)
     }
 
-    /// Attaches a tree to a record. Unless its journal names a base version, it must be replicated in full.
+    /// Attaches a tree to a record. Unless the tree's journal of edits names a base version, the tree must be
+    /// replicated in full.
     mutating func adopt(_ tree: StoredTree, into record: CacheRecord) {
         let hasJournal = keepsJournals || record.database.isDurable
         tree.elements.journal = hasJournal ? tree.elements.journal ?? Journal(base: nil) : nil
@@ -126,7 +130,7 @@ extension CacheTable {
         Allocator.trim()
     }
 
-    // MARK: Keeping
+    // MARK: Never-evicted entries
 
     /// Whether an entry is exempt from eviction. That applies to all entries of databases 8 to 15, and to any structure
     /// without a deadline, because it may be a queue.
@@ -135,7 +139,7 @@ extension CacheTable {
         database.hasOnePartition || (kind != ValueKind.bytes.rawValue && expiresAt == 0)
     }
 
-    /// Moves an entry whose kind or deadline has changed into the queue that it now belongs in.
+    /// Moves an entry into or out of the never-evicted queue, if a change to its kind or deadline requires that.
     @inline(__always)
     mutating func settleKeeping(_ key: borrowing CacheKey, _ ref: UInt32) {
         let record = arena.record(ref)

@@ -33,8 +33,8 @@ extension CacheTable {
         return removed
     }
 
-    /// Like `expireSome`, for entries that were deleted by tag. It has its own cursor, since it has to look at every
-    /// partition, which would delay expiry.
+    /// Like `expireSome`, but removes entries with an invalidated tag. This sweep has its own cursor, because it has to
+    /// visit every partition, which would delay expiry.
     mutating func dropSomeInvalid<Tags: TagLookup & ~Copyable>(tags: borrowing Tags, visits: Int) -> Int {
         var left = visits
         var removed = 0
@@ -83,7 +83,7 @@ extension CacheTable {
 
     /// Hides every entry that was written before `version`. `clear` frees their memory later, one partition at a time.
     ///
-    /// - Parameter database: nil for all but the durable ones.
+    /// - Parameter database: the database to hide, or nil for all databases that are not durable.
     package mutating func voidAll(of database: DatabaseID? = nil, before version: Version) {
         for index in 0..<DatabaseID.count where database == nil || database?.index == index {
             databases[index].clearedAt = max(databases[index].clearedAt, version)
@@ -103,9 +103,9 @@ extension CacheTable {
         if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
     }
 
-    /// Does the background work that no request triggers: continues resizing indexes, sheds memory over the budget,
-    /// compacts pages, and returns memory. Call it every few milliseconds when there is time. Returns true if work
-    /// remains.
+    /// Does the background work that no request triggers: continues resizing indexes, evicts while memory is over the
+    /// budget, compacts pages, and returns memory to the kernel. Call it every few milliseconds when there is time.
+    /// Returns true if work remains.
     package mutating func maintain(now: UInt64) -> Bool {
         for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
             if partitions[upkeepPlace].index.isMoving {

@@ -3,11 +3,11 @@ import Reactor
 
 /// Walks one partition at a time, for scans over the keys of all nodes.
 extension CacheTable {
-    /// Shows a partition's entries with their hashes, from `hash` on, until `show` returns false. Returns the hash to
-    /// resume at, or nil at the end. An entry that exists throughout the walk is shown exactly once. Keys with the same
-    /// hash are shown together.
+    /// Passes a partition's entries and their hashes to `show`, from `hash` on, until `show` returns false. Returns the
+    /// hash to resume at, or nil at the end. An entry that exists throughout the walk is shown exactly once. Keys with
+    /// the same hash are shown together.
     ///
-    /// Entries are ordered by the hash that all nodes share, so any copy can continue the walk.
+    /// Entries are ordered by a hash that is the same on all nodes, so any node with a copy can continue the walk.
     ///
     /// - Parameter allowStale: also show values that are kept as stale. A walk that deletes or saves needs those.
     package mutating func walk<Tags: TagLookup & ~Copyable>(
@@ -60,7 +60,7 @@ extension CacheShard {
         box.contents.table.entries(of: database, in: partition)
     }
 
-    /// A name in the partition drawn at random; see `CacheTable.sample`.
+    /// A random key of the partition, without its database prefix. See `CacheTable.sample`.
     package func randomKey(
         of partition: PartitionID, in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator
     ) -> [UInt8]? {

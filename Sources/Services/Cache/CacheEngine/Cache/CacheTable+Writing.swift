@@ -91,7 +91,7 @@ extension CacheTable {
         let (sum, isOverflow) = number.addingReportingOverflow(amount)
         guard !isOverflow else { throw .overflow }
         let text = DecimalText(sum)
-        // With a long key the value is a blob, however short it is.
+        // With a long key, even a short value is stored in a blob, so `hasBlob` must be checked.
         if !record.flags.hasBlob, record.keyOffset + record.keyLength + text.count <= arena.blockBytes(of: ref) {
             book(key, ref, version, record.deadlines)
             record.writeValue(text.span)

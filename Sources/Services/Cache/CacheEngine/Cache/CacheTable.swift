@@ -2,12 +2,9 @@ package import Cluster
 package import Reactor
 import Structures
 
-/// The entries of one event loop.
-///
-/// A key's partition has an index (`PartitionIndex`) from hash to ref; a ref names a block in the arena (`CacheArena`)
-/// with the whole entry in it (`CacheRecord`), or all but the value if that is large (`Blob`). Records are linked into
-/// the two queues of S3-FIFO (`EvictionQueues`). Nothing else points to a record, so it can be moved: see
-/// `CacheTable+Evacuation`.
+/// The cache entries of one event loop. Each partition has an index (`PartitionIndex`) from key hash to *ref*, the
+/// address of a block in the arena (`CacheArena`). The block holds the entry (`CacheRecord`), except for a large value
+/// (`Blob`). Only the indexes and the S3-FIFO queues (`EvictionQueues`) point to a record, so it can be moved.
 ///
 /// The table is a pure core. The caller supplies versions and the time (`now`, in milliseconds since 1970). Changes
 /// collect in `changes` until the shell has read them. Each call does a bounded amount of work and leaves the rest to
@@ -33,7 +30,7 @@ package struct CacheTable: ~Copyable {
         /// The cluster's seed, for placement and digests.
         package let seed: UInt64
         package let secret: HashSecret
-        /// The arena's address space in bytes, at most 64 GiB. Unused space costs nothing.
+        /// The arena's address space in bytes, at most 64 GiB. Unused address space costs no memory.
         package let reservation: Int
         package let policy: Policy
 
@@ -70,10 +67,11 @@ package struct CacheTable: ~Copyable {
     /// of which it has a complete copy. `ownPartitions + followedPartitions <= partitions.cacheCount`.
     var ownPartitions: Int
     var followedPartitions = 0
-    /// The indices of the partitions that had no room for a replicated entry.
+    /// The indices of the partitions that had no room for a replicated entry, so that their copies here are incomplete.
     var overfull: Set<Int> = []
     var queues = EvictionQueues()
-    /// The number of eviction candidates skipped in a row. Once it covers the main queue, eviction tries the small one.
+    /// The number of eviction candidates skipped in a row. Once it reaches the length of the main queue, eviction tries
+    /// the small queue.
     var skippedInARow = 0
     var ghosts = GhostQueue()
     /// The memory that this table has charged to the account.
@@ -81,14 +79,14 @@ package struct CacheTable: ~Copyable {
     var counts = CacheStatistics()
     var removals = RemovalTimes()
     var hotKeys = HotKeys()
-    /// Room for the current writes is already reserved; see `CacheTable+Reserving`.
+    /// Whether room for the current writes is already reserved; see `CacheTable+Reserving`.
     var hasReservedRoom = false
-    /// The current write comes from a backup.
+    /// Whether the current write restores an entry from a backup.
     var isRestoring = false
     var batch = WriteBatch()
-    /// A command has edited, stored, replaced or removed a structure since this was last reset.
+    /// Whether a command has edited, stored, replaced or removed a structure since this flag was last reset.
     var hasTouchedStructure = false
-    /// Whether trees journal their changes, which replication needs.
+    /// Whether long structures (trees) record their edits in a journal, so that replication can send only the edits.
     var keepsJournals = true
     /// The peak of `use.trees` since `trimIfFreed` last returned memory to the kernel.
     var treeBytesPeak = 0
@@ -97,13 +95,15 @@ package struct CacheTable: ~Copyable {
     var departures: Departures?
     /// A scratch buffer for refs collected from an index.
     var collected: [UInt32] = []
-    /// The block index at which the current evacuation resumes.
+    /// The index of the block at which the emptying of the current page resumes; see `CacheTable+Evacuation`.
     var evacuationPlace = 0
-    /// The state of each database, indexed by its number.
+    /// The state of each database, indexed by `DatabaseID.index`.
     var databases = [DatabaseState](repeating: DatabaseState(), count: DatabaseID.storedCount)
-    /// The latest `clearedAt` of any database, so that newer entries need only one comparison.
+    /// The latest `clearedAt` (the version of a flush) of any database. An entry that is newer than this was not
+    /// flushed, which `isVoid` can tell with one comparison.
     var clearedAt = Version.zero
-    /// The bytes and entries of `queues.kept` that the account knows about.
+    /// The size and number of never-evicted entries as last reported to the memory account. `unloggedReported` is the
+    /// part of the size that is outside durable databases.
     var keptReported = 0
     var keptEntriesReported = 0
     var unloggedReported = 0
@@ -179,7 +179,7 @@ package struct CacheTable: ~Copyable {
         partitions[partitions.place(of: partition)].digest[bucket]
     }
 
-    /// Call after reading `changes`.
+    /// Empties `changes`. Call it after reading them.
     package mutating func clearChanges() {
         changes.clear()
     }
@@ -204,7 +204,7 @@ package struct CacheTable: ~Copyable {
 
     /// The ref of the entry with this key, or zero. An expired, invalidated or flushed entry is dropped first.
     ///
-    /// With `isRead`, a follower only hides such an entry, because only the primary may remove it.
+    /// With `isRead`, a follower treats such an entry as absent but keeps it, because only the primary may remove it.
     @inline(__always)
     mutating func find<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, isRead: Bool = false, now: UInt64, tags: borrowing Tags
@@ -227,7 +227,8 @@ package struct CacheTable: ~Copyable {
         return ref
     }
 
-    /// Drops an entry that a lookup found to be dead.
+    /// Drops an entry that a lookup found to be expired, invalidated or flushed. A read on a follower leaves it in
+    /// place.
     private mutating func end(
         _ ref: UInt32, _ key: borrowing CacheKey, _ cause: CacheChange.Kind, _ version: Version, isRead: Bool
     ) {
@@ -254,7 +255,7 @@ package struct CacheTable: ~Copyable {
         if leavesTombstone { _ = leaveTombstone(keyHash, version, at: place) }
     }
 
-    /// Removes an entry without logging a change.
+    /// Removes an entry without adding to `changes`.
     mutating func takeOut(_ ref: UInt32, _ hash: UInt32, _ keyHash: UInt64, _ place: Int) {
         let record = arena.record(ref)
         tally(record, -1, at: place)
@@ -316,7 +317,8 @@ package struct CacheTable: ~Copyable {
         account.charge(growth)
     }
 
-    /// Counts blob bytes that enter or leave the table. It does not charge them, because each blob is already charged.
+    /// Counts blob bytes that enter or leave the table. Total memory use stays the same, because a blob is charged for
+    /// as long as it exists.
     mutating func holdBlobs(_ bytes: Int) {
         use.blobs += bytes
         account.hold(bytes)

@@ -5,8 +5,8 @@ import Structures
 package enum CacheValue: ~Escapable {
     /// Bytes that the table copies.
     case bytes(Span<UInt8>)
-    /// Kept by reference if it is too large for a record, otherwise copied. The blob must be complete and charged to
-    /// the table's account.
+    /// A blob that the table keeps by reference if it is too large for a record, and otherwise copies. The blob must be
+    /// complete and charged to the table's account.
     case blob(Blob)
     /// A long structure. The `StoredTree` must not belong to a record yet.
     case tree(StoredTree)

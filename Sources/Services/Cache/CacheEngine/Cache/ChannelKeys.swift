@@ -1,7 +1,8 @@
 package import Cluster
 import Reactor
 
-/// The keys in which Tribe keeps the events of channels. Reading them counts as neither a hit nor a miss.
+/// The internal keys under which Tribe's channels service stores its events. Reading them counts as neither a hit nor a
+/// miss.
 package enum ChannelKeys {
     package static let names = ["tribe:channels:log", "tribe:channels:keys"]
     package static var database: DatabaseID { DatabaseID.all[number] }

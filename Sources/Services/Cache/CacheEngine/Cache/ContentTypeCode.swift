@@ -1,7 +1,7 @@
 /// Common content types, stored as a four-bit code that takes no extra space. Other types are stored in full.
 enum ContentTypeCode {
-    /// The type names, indexed by code. Code 0 means no type. The numbers live in memory only and may change with a
-    /// release.
+    /// The type names, indexed by code. Code 0 means no type. The codes are never saved or sent, so a release may
+    /// change them.
     private static let names: [StaticString] = [
         "", "application/json", "text/plain", "application/octet-stream", "application/x-www-form-urlencoded",
         "text/html", "application/json; charset=utf-8", "text/plain; charset=utf-8", "text/html; charset=utf-8",

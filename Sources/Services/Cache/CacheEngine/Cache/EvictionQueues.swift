@@ -56,8 +56,9 @@ struct RecordQueue {
 /// The queues of S3-FIFO (Yang et al., SOSP 2023, "FIFO queues are all you need for cache eviction").
 ///
 /// New entries join the small queue, which holds a tenth of the bytes. An entry accessed at least twice before it
-/// reaches the end moves to the main queue; the others are evicted and leave a ghost. A key that returns while its
-/// ghost lasts goes straight to the main queue. There an entry is requeued once per access, up to three times.
+/// reaches the end moves to the main queue. Other entries are evicted and leave a *ghost*, a fingerprint of the key. A
+/// key that returns while its ghost lasts goes straight to the main queue. There an entry is requeued once per access,
+/// up to three times.
 ///
 /// So the many keys that are read only once (a scan, the tail of a Zipf distribution) pass through a tenth of the
 /// memory. Unlike in exact LRU, a hit only sets two bits in the record and moves nothing.
@@ -88,7 +89,7 @@ struct EvictionQueues {
         main.count == 0 || (small.count > 0 && small.bytes * Self.smallFraction > bytes)
     }
 
-    /// `bytes` is the size of the record and its blob.
+    /// Appends the record to the main, small or never-evicted queue. `bytes` is the size of the record and its blob.
     mutating func append(_ ref: UInt32, isMain: Bool, bytes: Int, _ arena: borrowing CacheArena) {
         let record = arena.record(ref)
         record.flags.isMain = isMain

@@ -1,11 +1,11 @@
 import Reactor
 import Structures
 
-/// When a hash's first field expires, and when all of them have, in milliseconds since 1970. Both times are stored at
-/// the end of the hash's header, and the table reads nothing else of it. `FieldDeadlines` describes the rest of the
-/// layout.
+/// When a hash's first field expires, and when its last field does, in milliseconds since 1970. Both times are stored
+/// at the end of the hash's header, and they are the only part of the header that the table reads. `FieldDeadlines`
+/// describes the rest of the layout.
 package struct FieldTimes: Equatable, Sendable {
-    /// The earliest deadline. Zero if no field has one, in which case the header is short.
+    /// The earliest deadline of any field. Zero if no field has a deadline, in which case the header omits both times.
     package var first: UInt64 = 0
     /// The latest deadline if every field has one, otherwise zero. The key expires at this time.
     package var end: UInt64 = 0
@@ -26,7 +26,8 @@ package struct FieldTimes: Equatable, Sendable {
         if header.count == Self.headerBytes { read(header) }
     }
 
-    /// Reads a hash stored as one `ElementRun`, in which a short element has a one-byte length prefix.
+    /// Reads the times from a hash that is stored as one `ElementRun`. The header is the first element, and has a
+    /// one-byte length prefix.
     @inline(__always)
     init(flat run: Span<UInt8>) {
         if run.count > Self.headerBytes, run[0] == Self.headerBytes { read(run.extracting(1..<Self.headerBytes + 1)) }
@@ -57,7 +58,7 @@ extension CacheTable {
     /// The most keys in `dueHashes`. A later round of `expireSome` finds the rest.
     static let dueHashesMax = 1_000
 
-    /// Call it after the value of a record has changed.
+    /// Updates the cached field deadlines of a hash. Call it after the value of a record has changed.
     @inline(__always)
     mutating func noteFieldTimes(of record: CacheRecord) {
         guard record.flags.kind == ValueKind.hash.rawValue else { return }

@@ -1,14 +1,15 @@
-/// The keys recently evicted from the small queue for having fewer than two accesses.
+/// The keys recently evicted from S3-FIFO's small queue for having fewer than two accesses. Each is called a *ghost*.
 ///
-/// A table of fingerprints, as in the S3-FIFO authors' own cache. A bucket has eight 32-bit slots: 16 bits of hash and
-/// 16 of insertion time, counted in ghosts. A slot older than the window counts as empty, and a full bucket drops its
-/// oldest. At 5.3 bytes per entry, one new key in ten thousand is a false positive, which only makes that key skip the
-/// small queue. The table is created at the first eviction, and recreated empty when the cache has doubled or shrunk to
-/// a quarter.
+/// This is a table of fingerprints, as in the S3-FIFO authors' own cache. A bucket has eight 32-bit slots: 16 bits of
+/// hash and 16 of insertion time, on a clock that advances with insertions. A slot older than the window
+/// (`windowPercent`) counts as empty, and a full bucket drops its oldest slot. At 5.3 bytes per entry, one new key in
+/// ten thousand is a false positive, which only makes that key skip the small queue. The table is created at the first
+/// eviction, and recreated empty when the cache has doubled or shrunk to a quarter.
 struct GhostQueue: ~Copyable {
     private static let bucketSlots = 8
     private static let bucketWords = 4
-    /// Entries per bucket: three quarters of the slots. The rest absorb uneven hashing.
+    /// The number of cache entries allowed for per bucket: three quarters of its slots. The other slots absorb uneven
+    /// hashing.
     private static let bucketEntries = 6
     /// How many evicted keys are remembered (the window), as a percentage of all entries. It matches the main queue's
     /// share.
@@ -78,7 +79,8 @@ struct GhostQueue: ~Copyable {
         return false
     }
 
-    /// The current tick. It advances by `windowTicks` for as many insertions as the main queue has entries.
+    /// The current time in ticks. It advances by `windowTicks` while as many ghosts are inserted as the main queue has
+    /// entries.
     private var now: UInt16 {
         let tick = max(entries * Self.windowPercent / 100 / Self.windowTicks, 1)
         return UInt16(truncatingIfNeeded: inserted / UInt64(tick))

@@ -4,14 +4,15 @@ import Reactor
 /// Finds the most frequently read keys of one loop, in constant memory. A pure core.
 ///
 /// This is Space-Saving (Metwally, Agrawal and El Abbadi, 2005), split into small sets by hash: a new key replaces the
-/// lowest-ranked key of its set and inherits that rank, so it has time to prove itself. Only its own reads count.
+/// lowest-ranked key of its set and inherits that rank, so that it is not replaced again at once. The reported count
+/// includes only the key's own reads.
 ///
-/// The first reads of each minute are all counted, which makes a quiet cache exact. After that, reads are sampled at
-/// growing, irregular gaps, and a read between two samples costs one decrement.
+/// The first reads of each minute are all counted, so the counts are exact for a quiet cache. After that, reads are
+/// sampled at growing, irregular gaps, and a read between two samples costs one decrement.
 package struct HotKeys: Sendable {
     package struct Item: Equatable, Sendable {
         package let key: [UInt8]
-        /// Hits in this minute and the one before.
+        /// The key's hits in the current minute and the previous minute.
         package let reads: UInt32
     }
 
@@ -24,7 +25,8 @@ package struct HotKeys: Sendable {
         var readsBefore: UInt32 = 0
     }
 
-    /// Longer keys are not tracked. With `listMax`, this keeps a list within one message between nodes.
+    /// The length of the longest key that is tracked, in bytes. Together with `listMax`, this keeps a list of hot keys
+    /// within one message between nodes.
     static let keyMax = 512
     package static let listMax = 100
     private static let setCount = 32
@@ -34,13 +36,15 @@ package struct HotKeys: Sendable {
     private static let gapMax: UInt32 = 256
 
     private var slots = [Slot](repeating: Slot(), count: setCount * setSize)
-    /// Minutes since 1970, and the reads in that minute.
+    /// The current minute, counted from 1970. `total` is the number of reads in that minute.
     private var minute: UInt64 = 0
     private var total: UInt32 = 0
-    /// The number of reads that the next sample stands for, and how many of them are still to come.
+    /// `gap` is the number of reads that the next sample stands for, and `countdown` how many of them are still to
+    /// come.
     private var gap: UInt32 = 1
     private var countdown: UInt32 = 1
-    /// State of a xorshift generator. Regular gaps would keep hitting the same key of a repeating pattern.
+    /// The state of the xorshift generator that varies the gaps. Regular gaps would keep sampling the same key of a
+    /// repeating pattern.
     private var noise: UInt32 = 1
 
     @inline(__always)

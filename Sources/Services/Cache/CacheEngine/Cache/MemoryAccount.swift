@@ -3,8 +3,9 @@ import Synchronization
 
 /// The byte budget of a node's cache, shared by its shards and by the bodies of requests in flight.
 ///
-/// Everything that grows with use is charged: pages, index tables, ghosts, digests and blobs. A blob is charged for its
-/// whole lifetime, so a value that a slow client is still reading counts after the table has dropped it.
+/// Everything that grows with use is charged: pages, index tables, fingerprints of evicted keys, digests and blobs. A
+/// blob is charged for its whole lifetime, so a value that a slow client is still reading counts even after the table
+/// has dropped it.
 package final class MemoryAccount: MemoryBudget {
     /// How long room is held for a refused request, in milliseconds: twice the `Retry-After` that the client gets.
     private static let wantedFor: UInt64 = 2_000
@@ -13,12 +14,12 @@ package final class MemoryAccount: MemoryBudget {
     private static let wantedFactor = 8
 
     package let shards: Int
-    /// Counts replies that did not fit in the budget but could not be dropped. They stay out of `used`, where one large
-    /// reply could make the node give up its copies.
+    /// Counts the bytes of replies that did not fit in the budget but could not be dropped. They are not included in
+    /// `used`, because one large reply could then make the node give up its copies of partitions.
     package let owed = MemoryDebt()
     private let budgetBytes: Atomic<Int>
     private let usedBytes = Atomic<Int>(0)
-    /// The part of `usedBytes` that is in tables. The rest is bodies on their way in or out.
+    /// The part of `usedBytes` that is in tables. The rest belongs to request and reply bodies in flight.
     private let heldBytes = Atomic<Int>(0)
     /// The part of `heldBytes` that belongs to entries that are never evicted.
     private let keptBytes = Atomic<Int>(0)
@@ -31,7 +32,8 @@ package final class MemoryAccount: MemoryBudget {
     private let keptEntries = Atomic<Int>(0)
     /// The part of `usedBytes` that clients are still sending.
     private let arrivingBytes = Atomic<Int>(0)
-    /// The largest recently refused request. Shards make room for it, so that a retry succeeds.
+    /// The size of the largest request that was recently refused for lack of memory. Shards make room for it, so that a
+    /// retry succeeds.
     private let wantedBytes = Atomic<Int>(0)
     private let wantedUntil = Atomic<UInt64>(0)
     private let valueBytesMax: Atomic<Int>
@@ -56,7 +58,7 @@ package final class MemoryAccount: MemoryBudget {
         set { valueBytesMax.store(newValue, ordering: .relaxed) }
     }
 
-    /// Whether any table has held a structure.
+    /// Whether any table has ever held a hash, list, set, sorted set or stream.
     package var hasHeldStructures: Bool { structuresSeen.load(ordering: .relaxed) }
 
     func noteStructure() {
@@ -73,8 +75,8 @@ package final class MemoryAccount: MemoryBudget {
     /// Memory use as a percentage of the budget, capped at 255.
     var pressure: UInt8 { limits.pressure(of: used) }
 
-    /// The pressure that this node reports as a follower. It is capped when eviction cannot help, or the primaries
-    /// would empty the cache in vain.
+    /// The memory use that this node reports to its primaries, as a percentage of the budget. It is capped at 100 when
+    /// eviction cannot free enough memory, or the primaries would empty the cache in vain.
     var acknowledgedPressure: UInt8 {
         let pressure = pressure
         return pressure <= MemoryLimits.fullPressure || canEvictionHelp ? pressure : MemoryLimits.fullPressure
@@ -89,7 +91,8 @@ package final class MemoryAccount: MemoryBudget {
 
     private var bodies: Int { used - heldBytes.load(ordering: .relaxed) }
 
-    /// Reserves memory for a body. Shards do not ask first: they make room and then call `charge`.
+    /// Reserves memory for a request or reply body, or returns false if it does not fit. Shards do not use this: they
+    /// make room first and then call `charge`.
     package func reserve(_ bytes: Int) -> Bool {
         let (_, used) = usedBytes.wrappingAdd(bytes, ordering: .relaxed)
         if used <= limits.limit { return true }
@@ -115,9 +118,9 @@ package final class MemoryAccount: MemoryBudget {
 
     package var arriving: Int { arrivingBytes.load(ordering: .relaxed) }
 
-    /// Reserves memory for an incoming body. All such bodies share a part of the budget, but a lone one may exceed it,
-    /// or a small full cache could never take a large value. Beyond that they get only free memory that is not held for
-    /// a refused request.
+    /// Reserves memory for an incoming request body. Together, such bodies may use `MemoryLimits.arrivingMax`. A lone
+    /// body may exceed that share, or a small full cache could never take a large value. Any other body beyond the
+    /// share gets only free memory that is not held for a refused request.
     package func reserveArriving(_ bytes: Int, held: Int, expected: Int) -> Bool {
         let arriving = arrivingBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
         let used = usedBytes.wrappingAdd(bytes, ordering: .relaxed).newValue
@@ -142,7 +145,7 @@ package final class MemoryAccount: MemoryBudget {
         arrivingBytes.wrappingSubtract(bytes, ordering: .relaxed)
     }
 
-    /// Asks the shards to make room for a refused request, if it fits the budget at all.
+    /// Asks the shards to make room for a refused request of this size, unless it is larger than the whole budget.
     func want(_ bytes: Int) {
         guard bytes <= budget else { return }
         wantedBytes.max(bytes, ordering: .relaxed)
@@ -184,7 +187,8 @@ package final class MemoryAccount: MemoryBudget {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// Adjusts the size and number of never-evicted entries. `bytes` is without their indexes.
+    /// Adjusts the size and number of never-evicted entries. `bytes` excludes their index slots, and `unlogged` is the
+    /// part of `bytes` that is outside durable databases.
     func keep(_ bytes: Int, entries: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
         keptBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
@@ -196,7 +200,8 @@ package final class MemoryAccount: MemoryBudget {
         keptEntries.wrappingAdd(entries, ordering: .relaxed)
     }
 
-    /// Whether there are never-evicted entries that only a snapshot saves.
+    /// Whether there are never-evicted entries outside durable databases. No log covers those, so only a snapshot saves
+    /// them.
     package var hasUnloggedEntries: Bool { unloggedBytes.load(ordering: .relaxed) > 0 }
 
     /// The size of all never-evicted entries, including durable databases on other nodes. `keptMax` limits it.
@@ -211,8 +216,8 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     /// Whether an entry of a snapshot fits. A full cache is saved slightly over its budget, and evictable entries may
-    /// come first in the file, so never-evicted ones may load up to 125 % of the budget (Cache rule 36). Eviction pays
-    /// that back.
+    /// come first in the file, so never-evicted entries may load up to 125 % of the budget (Cache rule 36). Eviction
+    /// later brings memory use back within the budget.
     func hasRoomToLoad(_ bytes: Int, isKept: Bool) -> Bool {
         isKept ? used + bytes <= limits.loadingMax : !isShort(of: bytes)
     }
@@ -223,9 +228,9 @@ package final class MemoryAccount: MemoryBudget {
         used + extra + wantedBytes.load(ordering: .relaxed) > budget
     }
 
-    /// Whether a shard that holds `held` bytes must free memory before it takes `extra` more. While the budget
-    /// suffices, no shard has to. Over the budget, a shard must if it has more than its share of the evictable memory,
-    /// and every shard must once the overdraft is used up.
+    /// Whether a shard that holds `held` bytes must free memory before it takes `extra` more. No shard has to while the
+    /// node is within its budget. Over the budget, a shard must free memory if it has more than its share of the
+    /// evictable bytes. Above `MemoryLimits.limit`, every shard must.
     func mustShed(held: Int, extra: Int) -> Bool {
         guard isShort(of: extra) else { return false }
         let wanted = wantedBytes.load(ordering: .relaxed)
@@ -245,7 +250,7 @@ package struct MemoryUse: Equatable, Sendable {
     package internal(set) var tombstones = 0
     /// Large values that are stored outside their records.
     package internal(set) var blobs = 0
-    /// Long structures.
+    /// Long structures that are stored outside their records (`StoredTree`).
     package internal(set) var trees = 0
     /// The size of an empty table.
     package internal(set) var fixed = 0

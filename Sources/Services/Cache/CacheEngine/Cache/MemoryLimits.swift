@@ -1,5 +1,5 @@
-/// The thresholds that derive from the cache's budget. A *pressure* is a percentage of the budget; all others are
-/// bytes.
+/// The thresholds that derive from the cache's memory budget. A *pressure* is a percentage of the budget; all other
+/// thresholds are in bytes.
 ///
 ///     of the budget   beyond it
 ///      75 %           never-evicted entries get no additions                   `keptMax`
@@ -12,13 +12,16 @@
 package struct MemoryLimits: Sendable {
     package let budget: Int
 
-    /// Above this pressure, eviction is near and the primary has to see which keys are read.
+    /// Above this pressure, eviction is near, so a copy forwards some of its reads to show the primary which keys are
+    /// in use.
     static let samplingPressure: UInt8 = 90
-    /// Above this pressure, a follower's primaries evict for it (Cache rule 22: only primaries evict).
+    /// When a follower reports a pressure above this, its primaries evict on its behalf (Cache rule 22: only primaries
+    /// evict).
     static let fullPressure: UInt8 = 100
-    /// A node that stays above this pressure for a second gives up its largest copies (Cache rule 22).
+    /// A node that stays above this pressure for a second gives up its largest copies of other primaries' partitions
+    /// (Cache rule 22).
     static let pressureMax: UInt8 = 110
-    /// The status warns above this percentage of `keptMax`.
+    /// The node's status shows a warning once never-evicted entries exceed this percentage of `keptMax`.
     package static let keptWarningPercent = 90
 
     /// The bytes charged per never-evicted entry for its two index slots. Without this charge, many tiny keys would
@@ -50,7 +53,8 @@ package struct MemoryLimits: Sendable {
 
     package var limit: Int { budget + overdraft }
 
-    /// The limit for work that has already begun. Any higher, and nodes would give up copies.
+    /// The memory limit for a script or transaction that has already begun to write. Above it, the node would start
+    /// giving up its copies of partitions.
     package var ceiling: Int { budget + 2 * overdraft }
 
     var loadingMax: Int { percent(125) }

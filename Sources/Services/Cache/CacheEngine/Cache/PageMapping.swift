@@ -1,6 +1,7 @@
 import Glibc
 
-/// Anonymous memory straight from the kernel: zero until written, resident page by page, and given back the same way.
+/// Anonymous memory mapped straight from the kernel. It reads as zero until written, becomes resident page by page, and
+/// can be returned page by page.
 @safe
 enum PageMapping {
     /// The granularity of `release`: a multiple of every Linux page size on the supported machines.

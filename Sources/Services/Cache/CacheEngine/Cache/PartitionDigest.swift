@@ -3,8 +3,8 @@ import Cluster
 /// A checksum of a partition, in 256 buckets and a root. Copies with equal digests hold the same versions of the same
 /// keys, and the same tombstones (Cache rule 20: copies compare their digests every 10 s).
 ///
-/// Each bucket is the XOR of one word per entry and per tombstone, so adding and removing are the same operation, and
-/// order does not matter.
+/// Each bucket is the XOR of one 64-bit hash (a *word*) per entry and per tombstone, so adding and removing are the
+/// same operation, and order does not matter.
 struct PartitionDigest: ~Copyable {
     static let bucketCount = 256
 
@@ -39,14 +39,14 @@ struct PartitionDigest: ~Copyable {
         root ^= word
     }
 
-    /// An entry's word, the same on every node. Uses the MurmurHash3 finaliser (Appleby), so that flipping one bit of
-    /// the version flips half of the word's bits.
+    /// The hash that an entry contributes to its bucket, which is the same on every node. Uses the MurmurHash3
+    /// finaliser (Appleby), so that flipping one bit of the version flips half of the result's bits.
     static func word(_ keyHash: UInt64, _ version: Version) -> UInt64 {
         mix(keyHash ^ mix(version.time &+ UInt64(version.node) &* 0x9E37_79B9_7F4A_7C15))
     }
 
-    /// A tombstone's word. It is mixed again, because a plain complement would cancel out for two tombstones in one
-    /// bucket.
+    /// The hash that a tombstone contributes to its bucket. It mixes the entry's hash again, because a plain complement
+    /// would cancel out for two tombstones in one bucket.
     static func tombstoneWord(_ keyHash: UInt64, _ version: Version) -> UInt64 {
         mix(word(keyHash, version) ^ 0x9E37_79B9_7F4A_7C15)
     }

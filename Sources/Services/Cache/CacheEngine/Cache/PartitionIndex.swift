@@ -1,16 +1,17 @@
-/// The index of one partition, from hash to refs.
+/// The index of one partition. It maps a key's hash to refs, the addresses of records in the arena.
 ///
 /// It resizes incrementally, with two tables: hashes below `front` are in `table`, the others in `old`. Each change
 /// moves `moveVisits` slots from the front of `old` to the end of `table`'s contents, which is a sequential copy
-/// because both are sorted. The vacated memory is released at once. The index grows by 10/7 · 7/8 = 1.25 to a load of
-/// 0.7, so an entry costs 9.1 to 11.4 bytes, where doubling would cost up to 18.
+/// because both are sorted. The vacated memory is released at once. At a load of 7/8 the index grows by a factor of
+/// 1.25, to a load of 0.7. So an entry costs 9.1 to 11.4 bytes, where doubling would cost up to 18.
 struct PartitionIndex: ~Copyable {
-    /// Slots looked at in `old` per change.
+    /// The number of slots of `old` that each insertion or removal works through during a resize.
     static let moveVisits = 32
-    /// One past every hash.
+    /// The exclusive upper bound of all 32-bit hashes.
     static let hashEnd: UInt64 = 1 << 32
     private static let capacityMin = 8
-    /// An index with at most this many entries can always shrink safely: shifting them all takes about a microsecond.
+    /// An index with at most this many entries can always shrink safely. Even if they all end up in adjacent slots,
+    /// shifting them takes only about a microsecond.
     private static let harmlessRun = 1_024
 
     private(set) var count = 0
@@ -20,7 +21,7 @@ struct PartitionIndex: ~Copyable {
     private(set) var front = Self.hashEnd
     /// The slot of `old` to be moved next.
     private var oldStart = 0
-    /// Slots moved since the beginning.
+    /// The total number of slots that resizing has moved so far.
     private(set) var moved: UInt64 = 0
 
     var bytes: Int { table.bytes + old.bytes }
@@ -42,7 +43,7 @@ struct PartitionIndex: ~Copyable {
         return Probe(index: table.lowerBound(hash), isOld: false, hash: hash)
     }
 
-    /// The next ref of the hash; zero when there are no more.
+    /// The next ref with the probe's hash, or zero when there are no more.
     @inline(__always)
     func next(_ probe: inout Probe) -> UInt32 {
         guard probe.index >= 0 else { return 0 }
@@ -103,8 +104,8 @@ struct PartitionIndex: ~Copyable {
         return index
     }
 
-    /// Grows the index to hold `total` refs in advance. Otherwise hashes that arrive in order would crowd one end of
-    /// it.
+    /// Grows the index in advance to hold `total` refs. Otherwise hashes that arrive in ascending order would crowd one
+    /// end of the table.
     mutating func reserve(_ total: Int) {
         move(visits: .max)
         guard count > 0, total * 8 > table.capacity * 7 else { return }
@@ -149,8 +150,8 @@ struct PartitionIndex: ~Copyable {
         oldStart = 0
     }
 
-    /// Moves everything at once to a table with a longer tail, after a tail overflowed. With random hashes this happens
-    /// only to small tables.
+    /// Moves everything at once to a table with a longer *tail* (the overflow slots at its end), after the tail has
+    /// filled up. With random hashes this happens only to small tables.
     private mutating func rebuild(adding extra: UInt64?) {
         var slots = extra.map { [$0] } ?? []
         slots.reserveCapacity(count)
@@ -174,8 +175,8 @@ struct PartitionIndex: ~Copyable {
         finishMove()
     }
 
-    /// Appends the refs of hashes from `start` on to `refs`, in hash order, never splitting a hash. Stops at
-    /// `entriesMax` refs or after `visits` slots. Returns the first hash that it did not reach.
+    /// Appends the refs of hashes from `start` on to `refs`, in hash order. Stops at `entriesMax` refs or after
+    /// `visits` slots, but never between two refs with the same hash. Returns the first hash that it did not reach.
     func collect(from start: UInt64, into refs: inout [UInt32], entriesMax: Int, visits: inout Int) -> UInt64 {
         if start < front, table.capacity > 0 {
             let last = isMoving ? table.home(of: UInt32(front - 1)) : table.capacity - 1
@@ -191,8 +192,8 @@ struct PartitionIndex: ~Copyable {
 }
 
 extension SlotTable {
-    /// `PartitionIndex.collect` for one table, up to slot `last` and the end of its run. Returns 2^32 when done. Visits
-    /// at least one slot, so that a scan always makes progress.
+    /// Implements `PartitionIndex.collect` for one table, up to slot `last` and any occupied slots that directly follow
+    /// it. Returns 2^32 when done. Visits at least one slot, so that a scan always makes progress.
     fileprivate func collect(
         from start: UInt64, notBefore first: Int = 0, to last: Int,
         into refs: inout [UInt32], entriesMax: Int, visits: inout Int

@@ -1,14 +1,14 @@
 /// Groups keys by prefix to show what fills the cache. A pure core.
 ///
-/// All keys start with a common prefix. A group extends it to the next `:` or `/`. A key without either is a group of
-/// its own. Once there are too many groups, new ones are ignored.
+/// All keys start with a common prefix. A group's prefix extends that up to the next `:` or `/`, and a key without
+/// either character is a group of its own. Once there are `groupsMax` groups, new groups are ignored.
 package struct PrefixGroups: Sendable {
     package struct Group: Equatable, Sendable {
         package let prefix: [UInt8]
         /// True if the group is a single key, and `prefix` is all of it.
         package fileprivate(set) var isKey: Bool
         package var keys = 0
-        /// The memory that its keys and values take.
+        /// The memory that the group's keys and values take.
         package var bytes = 0
     }
 

@@ -1,4 +1,4 @@
-/// Sixteen bits of a record's header.
+/// The 16-bit flags field of a record's header.
 struct RecordFlags: BitwiseCopyable {
     private(set) var rawValue: UInt16
 
@@ -33,7 +33,7 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 11, newValue) }
     }
 
-    /// The record has extras between its header and key.
+    /// The record has an extras section (stale deadline, tags, content type and encoding) between its header and key.
     var hasExtras: Bool {
         get { rawValue & 1 << 12 != 0 }
         set { set(1 << 12, newValue) }
@@ -51,7 +51,7 @@ struct RecordFlags: BitwiseCopyable {
         set { set(1 << 14, newValue) }
     }
 
-    /// The record has extras, a blob or a structure.
+    /// Whether the record has an extras section, or its value is a blob or a structure.
     @inline(__always)
     var isSpecial: Bool { rawValue & (0xF | 1 << 11 | 1 << 12) != 0 }
 

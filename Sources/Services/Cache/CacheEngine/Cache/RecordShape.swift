@@ -1,7 +1,7 @@
 /// The layout of a record, computed before its block is allocated.
 struct RecordShape {
-    /// A record with an inline value takes at most a quarter of a page. Larger ones would waste a fifth to a third of
-    /// the page, whereas a blob is sized to its value.
+    /// The largest record that stores its value inline: a quarter of a page. Larger records would waste a fifth to a
+    /// third of the page, whereas a blob is sized to its value.
     static let inlineMax = CacheArena.pageBytes / 4
 
     let typeCode: UInt8

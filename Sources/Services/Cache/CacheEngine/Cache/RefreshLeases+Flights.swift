@@ -6,7 +6,7 @@ extension RefreshLeases {
     struct Flight: Sendable {
         let key: [UInt8]
         let hash: UInt64
-        /// The number of flights that began before this one.
+        /// The number of flights that began before this one, which orders flights by age.
         let number: UInt64
         /// The tags of the stale value that the load will replace.
         let tags: [UInt64]
@@ -55,7 +55,8 @@ extension RefreshLeases {
         return maps + lists + partBytes + flights.count * Self.arrayHeaders
     }
 
-    /// The part of `byteCount` that is in use. The limit applies to this, because the tables never shrink.
+    /// The part of `byteCount` that is in use. The shard's limit on lease memory applies to this figure, because the
+    /// tables never shrink.
     package var heldBytes: Int {
         let flight = MemoryLayout<Flight?>.stride + Self.arrayHeaders
         return partBytes + flights.count * flight + waiters.count * MemoryLayout<Waiter?>.stride
@@ -75,7 +76,8 @@ extension RefreshLeases {
         return flights[flight].isOf(key) ? flight : nil
     }
 
-    /// The flight whose lease has this `token` and has not expired. Does not rely on `tick` having run.
+    /// The index of the flight whose lease has this `token`. Throws if there is none or the lease has expired, even if
+    /// `tick` has not noticed that yet.
     func flight(_ token: LeaseToken, _ key: Span<UInt8>, _ now: UInt64) throws(StaleLease) -> Int {
         guard let flight = flight(of: key), flights[flight].token == token, flights[flight].expiresAt > now else {
             throw StaleLease()
@@ -119,7 +121,7 @@ extension RefreshLeases {
         return moment.now + UInt64(lease.milliseconds)
     }
 
-    /// Passes a lease that ended without a value to the first waiter, or ends the flight if there is none.
+    /// Passes a lease that ended without storing a value to the first waiter. If nobody is waiting, ends the flight.
     mutating func passOn<Generator: RandomNumberGenerator>(
         _ flight: Int, at moment: Moment, using generator: inout Generator, _ directives: inout [Directive]
     ) {

@@ -1,6 +1,7 @@
 import Reactor
 
-/// The proof of a lease: 128 random bits, as 32 lower-case hexadecimal digits.
+/// The token that proves that a caller holds a refresh lease: 128 random bits, written as 32 lower-case hexadecimal
+/// digits.
 package struct LeaseToken: Hashable, Sendable {
     package static let length = 32
 

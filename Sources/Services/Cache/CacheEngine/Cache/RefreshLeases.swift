@@ -13,24 +13,18 @@ package import Reactor
 ///   new lease, whose load starts after the delete, and the others keep waiting (`invalidated`). So a key that is
 ///   deleted all the time is loaded at most once per delete, and is never stale.
 ///
-/// A tag has no list of its keys, so its leases cannot be voided directly. Instead a lease remembers the stamp at which
-/// it was granted, and a PUT settles it in four steps:
-///
-/// 1. Call `grant`, which refuses a void lease.
-/// 2. Compare that stamp with those of the partition and of the tags, both the new value's and the replaced entry's. If
-///    one voids the lease, call `giveUp` and answer 409.
-/// 3. Store the value.
-/// 4. Call `stored`.
+/// A tag has no list of its keys, so invalidating it cannot void their leases directly. Instead a lease remembers when
+/// it was granted, and the PUT that stores the value checks for later invalidations (see `grant`).
 ///
 /// The numbers of leases and waiters are limited. Past a limit the answer is an immediate miss, and the caller loads
 /// without stampede control. The shard limits their memory. No operation costs more for a key with many waiters: they
 /// are in a linked list, and their deadlines are in one heap for all keys.
 package struct RefreshLeases: Sendable {
     package struct Limits: Sendable {
-        /// Keys that are being loaded, per shard.
+        /// The most keys that may be loading at once, per shard.
         package var leasesMax = 65_536
         package var waitersPerKeyMax = 10_000
-        /// Waiters of all keys, per shard.
+        /// The most waiters for all keys together, per shard.
         package var waitersMax = 65_536
         /// The most deadlines that one `tick` handles. If more remain, the next tick is due at once.
         package var dueMax = 1_024
@@ -47,12 +41,12 @@ package struct RefreshLeases: Sendable {
         }
     }
 
-    /// A request with `refresh=` that found no fresh value.
+    /// An HTTP read with the `refresh=` parameter that found no fresh value.
     package struct Request: Sendable {
         package let waiter: WaiterID
         /// How long the caller may load if it gets the lease. Must be above zero.
         package let lease: Duration
-        /// When to stop waiting, in milliseconds of the loop's clock. Unless it is in the future, the caller does not
+        /// When to stop waiting, in milliseconds of the loop's clock. If that is not in the future, the caller does not
         /// wait.
         package let waitUntil: UInt64
         /// Whether the table has a stale value for the key.
@@ -71,11 +65,12 @@ package struct RefreshLeases: Sendable {
         }
     }
 
-    /// The time of an input.
+    /// The time at which a request or event is handled, on both of the shard's clocks.
     package struct Moment: Sendable {
         /// In milliseconds of the loop's clock, which never goes back.
         package let now: UInt64
-        /// A fresh stamp of the shard's hybrid clock. For a lease granted now, invalidations are compared with it.
+        /// A new version from the shard's hybrid clock. A lease granted now keeps it, so that invalidations after the
+        /// grant can be detected.
         package let stamp: Version
 
         package init(now: UInt64, stamp: Version) {
@@ -96,7 +91,7 @@ package struct RefreshLeases: Sendable {
     package enum Directive: Hashable, Sendable {
         /// The waiter now holds the lease and should load.
         case grant(WaiterID, LeaseToken)
-        /// Read the table again and answer with what is there.
+        /// A value was stored, so read the table again and answer the waiter with the key's current entry.
         case answerFresh(WaiterID)
         /// The waiter gets a miss, because it timed out or was dismissed.
         case answerMiss(WaiterID)
@@ -109,11 +104,11 @@ package struct RefreshLeases: Sendable {
     /// Maps a key's hash to its load in progress, as an index into `flights`.
     var flightOfKey: [UInt64: Int] = [:]
     var flights = SlotList<Flight>()
-    /// When leases expire, by flight.
+    /// When each lease expires, by its index in `flights`.
     var expiries = DeadlineHeap()
     var waiters = SlotList<Waiter>()
     var waiterOfID: [WaiterID: Int] = [:]
-    /// When waits time out, by waiter.
+    /// When each wait times out, by its index in `waiters`.
     var deadlines = DeadlineHeap()
     /// The total size of all flights' keys and tags.
     var partBytes = 0
@@ -150,8 +145,8 @@ extension RefreshLeases {
         }
         // On a hash collision, once in 2^64 pairs, the second key gets no stampede control.
         guard flights[flight].isOf(key) else { return otherwise }
-        // A repeat means that the answer with the lease was lost. Issue a new token, so that giving up the old one late
-        // cannot end this load.
+        // A repeated request means that the answer with the lease was lost. Issue a new token, so that a late attempt
+        // to give up the old token cannot end this load.
         let isRepeat = request.loadName != nil && request.loadName == flights[flight].loadName
         if isRepeat || (flights[flight].firstWaiter == nil && flights[flight].expiresAt <= moment.now) {
             flights[flight].loadName = request.loadName
@@ -166,6 +161,14 @@ extension RefreshLeases {
 
     /// Validates the lease on `key` against `token`. Returns the stamp at which it was granted, and the tags of the
     /// stale value that it will replace.
+    ///
+    /// A PUT under a lease takes four steps:
+    ///
+    /// 1. Call this method, which refuses a void lease.
+    /// 2. Compare the stamp with the key's tombstone and with the tags of both the new and the replaced value. If the
+    ///    key or a tag was invalidated since the grant, call `giveUp` and answer 409.
+    /// 3. Store the value.
+    /// 4. Call `stored`.
     package func grant(
         _ token: LeaseToken, on key: Span<UInt8>, now: UInt64
     ) throws(StaleLease) -> (stamp: Version, tags: [UInt64]) {
@@ -173,7 +176,7 @@ extension RefreshLeases {
         return (flight.grantedAt, flight.tags)
     }
 
-    /// A value was stored under `key`, with a lease or without.
+    /// Ends the lease on `key` and answers all its waiters, because a value was stored, with or without the lease.
     package mutating func stored(_ key: Span<UInt8>) -> [Directive] {
         guard let flight = flight(of: key) else { return [] }
         var directives: [Directive] = []
@@ -185,7 +188,7 @@ extension RefreshLeases {
         return directives
     }
 
-    /// `key` was deleted, or otherwise made void.
+    /// Voids the lease on `key` because the key was deleted or invalidated. The first waiter gets a new lease.
     package mutating func invalidated<Generator: RandomNumberGenerator>(
         _ key: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) -> [Directive] {

@@ -8,12 +8,12 @@ final class ShardBox {
     var reservations = PartitionReservations()
     /// Whether any partition is reserved. Checked before each access.
     var hasReservations = false
-    /// Whether any refresh lease exists. If so, code that changes a key must notify the leases.
+    /// Whether any refresh lease exists. If so, code that changes a key must end or void that key's lease.
     var hasLeases = false
     /// The partitions of which this node has just stopped being the primary. Their refresh leases are ended together in
     /// a later call to `endMovedLeases`.
     var reignsLost: Set<PartitionID> = []
-    /// Called when upkeep has changed entries of a replicated shard.
+    /// Called when background work, such as expiry or eviction, has changed entries of a replicated shard.
     var upkeepWatcher: (() -> Void)?
 
     init(_ contents: consuming ShardContents) {
@@ -22,12 +22,12 @@ final class ShardBox {
 }
 
 /// A shard's entries, tag stamps and clock. They form one value because each access needs all three, and separate
-/// properties would each cost an exclusivity check.
+/// properties would each cost one of Swift's run-time exclusivity checks.
 struct ShardContents: ~Copyable {
     var table: CacheTable
     var tags: TagStamps
     var clock: HybridClock
-    /// Set only while clients wait for keys of this shard.
+    /// The clients that a blocking command has left waiting for keys of this shard. Nil while there are none.
     var waitingRoom: WaitingRoom?
 
     /// Passes the entry under `key` to `body`, or returns false if there is none. `body` must not re-enter the shard.

@@ -1,7 +1,8 @@
-/// The block sizes of the arena: steps of 16 bytes up to 256, then about an eighth each, chosen so that a whole number
-/// of blocks fills a page. The last ones are halves and thirds of a page; only very long keys need those.
+/// The block sizes of the arena. They rise in steps of 16 bytes up to 256, and then by about an eighth each, chosen so
+/// that a whole number of blocks fills a page. The largest are a third, a half and a whole page; only very long keys
+/// need those.
 struct SizeClasses {
-    /// A record is at least a header and one byte of key.
+    /// The smallest block size. A record is at least a header and one byte of key.
     static let blockMin = 48
     static let stepMax = 256
 

@@ -8,10 +8,11 @@
 /// - a scan is a walk, its cursor is a hash, and equal hashes are neighbours;
 /// - growing is a sequential copy: the moved part is everything below one hash.
 ///
-/// There is no wrap-around. A tail after the last home takes the overflow, and the word after the tail is always empty,
-/// which ends every walk. At a load of 0.875, displacement falls off like e^(-0.27 d) (the queue of an M/D/1 server).
-/// So the 128-slot tail of a large table overflows about once in 10^15 tables, and the 10-slot tail of a small one now
-/// and then. `insert` reports the overflow, and the caller rebuilds.
+/// There is no wrap-around. Extra slots after the last home slot, the *tail*, take the overflow. The word after the
+/// tail is always empty, which ends every walk. At a load of 0.875, the chance that an entry is d slots from its home
+/// falls off like e^(-0.27 d) (the queue of an M/D/1 server). So the 128-slot tail of a large table overflows about
+/// once in 10^15 tables, and the 10-slot tail of a small table now and then. `insert` reports the overflow, and the
+/// caller rebuilds the table.
 struct SlotTable: ~Copyable {
     private static let tailMax = 128
     private static let tailMin = 8
@@ -34,7 +35,7 @@ struct SlotTable: ~Copyable {
         words = ZeroedWords(count: capacity == 0 ? 0 : capacity + tail + 1)
     }
 
-    /// The number of slots after the last home.
+    /// The number of overflow slots after the last home slot.
     var tail: Int { end - capacity }
 
     var bytes: Int { words.bytes }
@@ -83,7 +84,8 @@ struct SlotTable: ~Copyable {
         return low
     }
 
-    /// Estimates the count if the whole table were as full as its fullest sample. The samples include both ends.
+    /// Estimates how many entries the table would have if all of it were as full as the fullest of several sampled
+    /// regions. The samples include both ends of the table.
     func countAtPeakLoad() -> Int {
         var peak = 0
         for sample in 0..<Self.samples {
@@ -152,7 +154,7 @@ struct SlotTable: ~Copyable {
         words[gap] = 0
     }
 
-    /// Returns the memory below `index` to the kernel. It must not be read again.
+    /// Returns the memory of the slots below `index` to the kernel. Those slots must not be read again.
     mutating func release(below index: Int) {
         words.release(below: index)
     }

@@ -1,7 +1,7 @@
 import Replication
 
-/// Hashes a tag id with a keyed multiply-and-fold. Tag ids are not secret, so without the key a client that may
-/// invalidate tags could pick a million that collide.
+/// Hashes a tag id with a multiply-and-fold under a secret key. Tag ids are not secret, so without the key a client
+/// that may invalidate tags could pick a million tags that collide.
 struct TagScatter: Sendable {
     let key: UInt64
     /// The multiplier, which must be odd.
@@ -15,13 +15,13 @@ struct TagScatter: Sendable {
     }
 }
 
-/// An index entry: a place in the heap, plus twelve bits of the tag's hash, so that a lookup of an absent tag rarely
-/// touches the heap.
+/// A slot of a `TagSegment`'s index. It holds a position in the segment's min-heap, plus twelve bits of the tag's hash,
+/// so that a lookup of an absent tag rarely touches the heap.
 struct TagSlot: Sendable {
     static let placeMax = 0xf_fffe
     static let free = TagSlot(bits: 0)
 
-    /// The upper 12 bits are the fingerprint, and the lower 20 the place plus one. 0 means free.
+    /// The upper 12 bits are from the tag's hash, and the lower 20 are the heap position plus one. 0 means free.
     private var bits: UInt32
 
     private init(bits: UInt32) {
@@ -47,7 +47,8 @@ struct TagSlot: Sendable {
 struct TagSegment: Sendable {
     private let scatter: TagScatter
     private var heap: [TagStamp] = []
-    /// Uses linear probing. The count is a power of two, and the load is at most three quarters.
+    /// The index from tag to heap position, with linear probing. The slot count is a power of two, and the load is at
+    /// most three quarters.
     private var slots: [TagSlot] = []
 
     init(scatter: TagScatter) {
@@ -168,7 +169,8 @@ extension TagSegment {
     }
 
     /// Finds the index slot that points to heap position `place`. It does not read the heap, so it works during a sift.
-    /// Two slots may then briefly share a position, but never that of an entry that has yet to move.
+    /// Two slots may then briefly point to the same position, but never to the position of an entry that has yet to
+    /// move.
     private func slot(ofPlace place: Int, tag: UInt64) -> Int {
         var slot = home(tag)
         while slots[slot].place != place {
@@ -186,7 +188,8 @@ extension TagSegment {
         return slot
     }
 
-    /// Frees a slot and moves those after it back, as far as their homes allow (Knuth, volume 3, algorithm 6.4 R).
+    /// Frees a slot and shifts the following slots back, but never before their home slots (Knuth, volume 3, algorithm
+    /// 6.4 R).
     private mutating func free(_ slot: Int) {
         let mask = slots.count - 1
         var hole = slot

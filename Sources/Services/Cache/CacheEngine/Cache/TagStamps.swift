@@ -2,26 +2,26 @@ package import Cluster
 import Reactor
 package import Replication
 
-/// The stamp of each tag's latest invalidation, which every loop of every node must know (Cache rule 24).
+/// The time (*stamp*) of each tag's latest invalidation, which every loop of every node must know (Cache rule 24).
 ///
 /// An entry is void if its version is not later than the stamp of one of its tags. Only times are compared, and a tie
-/// voids the entry. The stamp is taken above the highest clock of all members, so every write acknowledged earlier is
-/// below it, and a node that knows the stamp has merged it and stamps above it. A write at exactly the stamp's time
-/// therefore raced with the invalidation, and a miss is the safe answer on every node. For the same reason a lease must
-/// be granted at a fresh stamp, because the clock's latest one may be the invalidation's own.
+/// voids the entry. A stamp is chosen above the clocks of all members, so every write acknowledged earlier is below it.
+/// A node that knows the stamp has advanced its clock, so its later writes are above it. A write at exactly the stamp's
+/// time therefore raced with the invalidation, and a miss is the safe answer on every node. For the same reason a
+/// refresh lease must be granted at a new clock time: the clock's latest time may be that of an invalidation.
 ///
 /// The number of tags is limited to a share of the node's budget. Past the limit, the lowest stamp is *folded*: it is
-/// forgotten and becomes the floor, which voids every tagged entry that is not later. Stamps are dropped lowest first,
-/// not in arrival order, because a node learns many old stamps late after a split. Arrival order would lift the floor
-/// over valid entries.
+/// forgotten, and its time becomes the *floor*. Every tagged entry up to the floor is void, whatever its tags. Stamps
+/// are dropped lowest first, not in arrival order, because a node learns many old stamps late after a split. Arrival
+/// order would raise the floor above valid entries.
 ///
 /// The tags are spread over 64 segments, so that growth copies a 64th at a time (a fraction of a millisecond at a
-/// million tags). A segment is a heap by stamp with an open-addressed index; a tag costs 16 bytes and 5 to 11 of
-/// index, at worst twice.
+/// million tags). A segment is a min-heap of stamps with an open-addressed index. A tag costs 16 bytes in the heap and
+/// 5 to 11 in the index, and at worst twice that much.
 package struct TagStamps: TagLookup, Sendable {
     package static let countMax = 1_000_000
     private static let segmentCount = 64
-    /// Tags may use the node's budget divided by this number.
+    /// Tag stamps may use at most `1 / budgetFraction` of the node's memory budget.
     private static let budgetFraction = 16
     /// Even the smallest node remembers this many tags.
     private static let countMin = 64
@@ -32,7 +32,7 @@ package struct TagStamps: TagLookup, Sendable {
 
     /// How many tags have a stamp of their own.
     package private(set) var count = 0
-    /// Bytes held, for the node's budget.
+    /// The memory in use, which is charged to the node's budget.
     package private(set) var byteCount: Int
     private var limit: Int
     private let scatter: TagScatter
@@ -41,9 +41,10 @@ package struct TagStamps: TagLookup, Sendable {
     private var lowest: [UInt64]
     /// Every tagged entry at or below this time is void. Stamps at or below it are removed lazily.
     private var floor: UInt64 = 0
-    /// The highest stamp of all. A later entry needs no tag check.
+    /// The highest stamp of all tags. An entry with a later version needs no tag check.
     private var newest: UInt64 = 0
-    /// For each group of tags whose ids share their top eight bits: the XOR of one word per tag, and the tag count.
+    /// A checksum and a count for each *group*, the tags whose ids share their top eight bits. The checksum is the XOR
+    /// of one hash per tag stamp.
     private var groups = Array(repeating: Group(), count: TagDigest.groupCount)
 
     private struct Group {
@@ -55,7 +56,8 @@ package struct TagStamps: TagLookup, Sendable {
         }
     }
 
-    /// `generator` makes the positions of tags unpredictable. It affects no result.
+    /// `generator` seeds the hash that places tags in the index, so that clients cannot craft collisions. It affects no
+    /// result.
     package init<Generator: RandomNumberGenerator>(countMax: Int = Self.countMax, using generator: inout Generator) {
         precondition(countMax > 0 && countMax <= TagSlot.placeMax, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)
@@ -78,7 +80,8 @@ package struct TagStamps: TagLookup, Sendable {
         limit = min(countMax, Self.countMax)
     }
 
-    /// Forgets up to `most` tags that exceed the limit or are covered by the floor. Returns false if there were none.
+    /// Forgets up to `most` of the oldest stamps, while there are too many or they are at or below `floor`. Each raises
+    /// `floor` to at least its own time. Returns false if there was nothing to forget.
     package mutating func foldSome(_ most: Int) -> Bool {
         for folded in 0..<most {
             let segment = lowestSegment
@@ -154,11 +157,11 @@ package struct TagStamps: TagLookup, Sendable {
 // MARK: - Between nodes
 
 extension TagStamps {
-    /// Nodes with equal digests have equal stamps.
+    /// Checksums of the stamps, for comparing them with another node's. Nodes with equal digests have equal stamps.
     package var digest: TagDigest { TagDigest(floor: floor, words: groups.map(\.word)) }
 
-    /// The stamps that a node with this digest may lack, from group `first` on. Includes as many groups as fit, and at
-    /// least one.
+    /// The stamps that a node with the digest `other` may lack, from tag group `first` on (see `groups`). Includes as
+    /// many groups as fit in `countMax` stamps, and at least one.
     package func excerpt(besides other: TagDigest, from first: Int, countMax: Int = TagExcerpt.countMax) -> TagExcerpt {
         var isChosen = Array(repeating: false, count: TagDigest.groupCount)
         var next = first

@@ -3,8 +3,8 @@ import Reactor
 import Replication
 import Structures
 
-/// A long structure outside any table, sent in parts to a peer, a snapshot or a backup. Sent whole, it would stall both
-/// loops and be limited to the size of a message.
+/// A long structure (such as a list or hash) outside any table, sent in parts to a peer, a snapshot or a backup.
+/// Sending it whole would stall the loops of both sender and receiver, and limit it to the size of a message.
 ///
 /// Later writes do not affect the sender's value, since `Elements` is copy-on-write. The receiver adds the parts in
 /// order.
@@ -13,10 +13,10 @@ package struct TreeEntry: ReplicaTree {
     private(set) var kind = ValueKind.bytes
     private(set) var deadlines = Deadlines.none
     private(set) var elements = Elements()
-    /// The number of elements once all parts are there.
+    /// The number of elements that the structure has once all parts have arrived.
     private var total = 0
 
-    /// Snapshots and backups cut longer structures into parts of this length.
+    /// Snapshots and backups cut longer structures into parts of this many bytes.
     package static let partBytes = 64 << 10
 
     /// Creates an empty entry, ready to receive parts.

@@ -1,8 +1,8 @@
 /// A fixed number of 64-bit words, initially zero. Large arrays are mapped from the kernel instead of the heap.
 ///
-/// Index tables of ten million slots come and go while requests are served. Clearing or freeing one in a single call
-/// would take milliseconds; the kernel hands out zero pages as they are touched, and a table that is being emptied from
-/// the front goes back to it piece by piece (`release(below:)`).
+/// Index tables of ten million slots are created and freed while requests are served. Clearing or freeing such a table
+/// in a single call would take milliseconds. Instead, the kernel hands out zero pages as they are touched, and a table
+/// that is being emptied from the front is returned to the kernel piece by piece (`release(below:)`).
 @safe
 struct ZeroedWords: ~Copyable {
     /// Arrays of at least this many words (256 KiB) use mapped pages.

@@ -15,7 +15,8 @@ extension CacheTable {
         changeCopy(place) { $0.byKeyHash.reserve(keys) }
     }
 
-    /// Takes out about `keysMax` entries. Returns whether any are left.
+    /// Removes about `keysMax` entries from the partition at `place`, without logging the removals. Returns whether any
+    /// entries are left.
     mutating func dropSome(at place: Int, keysMax: Int) -> Bool {
         var refs: [UInt32] = []
         var visits: Int = .max
@@ -27,7 +28,8 @@ extension CacheTable {
         return partitions[place].index.count > 0
     }
 
-    /// Takes the changes of durable databases and discards the others, which a node without followers does not need.
+    /// Takes the changes of durable databases and discards all other changes, which a node without followers does not
+    /// need.
     package mutating func takeDurableChanges() -> ShardChanges {
         defer { keepsJournals = false }
         changes.keepDurable()

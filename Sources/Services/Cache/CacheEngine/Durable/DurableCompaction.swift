@@ -14,7 +14,7 @@ struct DurableCompaction {
     private var tree: (entry: TreeEntry, version: Version, position: Int)?
     private var lane = DurableRecordWriter()
 
-    /// The most keys per step, and per read of the index.
+    /// The most keys that one `takeChunk` handles. `lookKeys` is how many are read from the index at a time.
     private static let stepKeysMax = 8_192
     private static let lookKeys = 256
 

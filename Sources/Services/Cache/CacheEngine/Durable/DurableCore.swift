@@ -2,13 +2,14 @@ package import Cluster
 import DequeModule
 package import Replication
 
-/// One node's part in a durable database. The primary of the home partition claims the log, loads it into the table,
-/// and holds every reply until the log has confirmed it (Group rules 1 to 4). A pure core: tell it what happens, then
-/// call `nextCall` and `takeEnded`.
+/// One node's part in a durable database. The database is served by the primary of a cache partition, called its
+/// *home*. That node claims the log, which shuts out earlier primaries, loads the log into the table, and holds every
+/// reply until the log has confirmed it (Group rules 1 to 4). This is a pure core: tell it what happens, then call
+/// `nextCall` and `takeEnded`.
 ///
 /// Requests run before their records are stored, so the table is ahead of the log. After any failure the core therefore
-/// drops all keys and loads again. The other owners of the home follow the log as standbys, which answer no requests
-/// but are ready to take over (Group rule 9).
+/// drops all keys and loads again. The other nodes with a copy of the home partition follow the log as *standbys*,
+/// which answer no requests but are ready to take over (Group rule 9).
 package struct DurableCore<Waiter> {
     /// Whether this node is the primary of the database's *home*: the cache partition whose primary serves the
     /// database.
@@ -46,8 +47,8 @@ package struct DurableCore<Waiter> {
     package var isWanted = false
     /// The latest answer from the log, with its data chunks removed.
     package private(set) var known: DurableLogAnswer?
-    /// Whether `known` is up to date. It is once the log has answered this node as the primary. A restore, or another
-    /// node becoming the primary, resets this flag.
+    /// Whether `known` is up to date. This becomes true once the log has answered while this node is the primary. It is
+    /// reset by a restore, or when another node becomes the primary.
     private var isCurrent = false
     /// Why the last load failed.
     package private(set) var fault: DurableLoad.Fault?
@@ -55,23 +56,25 @@ package struct DurableCore<Waiter> {
 
     private var load: DurableLoad?
     private var writer: DurableWriter?
-    /// The held replies, in the order in which their requests ran. Each waits until the log is stored up to `end`.
+    /// The held replies, in the order in which their requests ran. Each waits until the log has stored all records up
+    /// to the byte offset `end`.
     private var waiting: Deque<(waiter: Waiter, end: Int, bytes: Int)> = []
     private var heldBytes = 0
     private var ended: [(waiter: Waiter, copies: Int?)] = []
-    /// The call in flight, and the number of replies that were held when it was sent.
+    /// The call to the log that is in flight, and the number of replies that were held when it was sent.
     private var call: (ticket: UInt64, waiters: Int)?
     private var latestTicket: UInt64 = 0
     private var restsUntil: UInt64 = 0
     private var calledAt: UInt64?
-    /// Since when this node has needed to load the database but has been unable to claim its log.
+    /// The time since which this node has needed to load the database but has been unable to claim its log.
     private var stuckSince: UInt64?
-    /// Since when the log has answered every call with this node as the primary. Nil until the first such answer.
+    /// The time since which this node has been the primary and the log has answered every call. Nil until the first
+    /// such answer.
     private var answeredSince: UInt64?
     /// Whether the current epoch must be fetched before the next read, because another node may have claimed the log.
     /// Set when a call fails or this node stops being the primary.
     private var needsEpoch = false
-    /// Since when this node has been waiting for its standby copy to catch up with the log.
+    /// The time since which this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?
     /// Whether at least one call to the log has finished, successfully or not.
     private var hasAsked = false
@@ -108,7 +111,7 @@ package struct DurableCore<Waiter> {
         return ended
     }
 
-    /// A restore has replaced the log.
+    /// Marks everything known about the log as out of date, because a restore has replaced the log.
     mutating func forgetLog() {
         isCurrent = false
         fault = nil
@@ -116,8 +119,8 @@ package struct DurableCore<Waiter> {
         isLogReplaced = true
     }
 
-    /// Returns the next request to send to the log, if any. Call it at the end of each turn in which something has
-    /// happened, and several times a second.
+    /// Returns the next request to send to the log, if any. Call it at the end of each turn of the event loop in which
+    /// something has happened, and several times a second.
     package mutating func nextCall(_ table: inout CacheTable, now: UInt64) -> (
         ticket: UInt64, request: DurableLogRequest
     )? {
@@ -193,7 +196,7 @@ package struct DurableCore<Waiter> {
         return report
     }
 
-    /// Whether the database should be loaded. One that has keys is loaded even before a request asks for it.
+    /// Whether the database should be loaded. A database that has keys is loaded even before a request asks for it.
     func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
 
     /// Whether this node should put off becoming the primary, because its standby is still loading and requests would
@@ -211,7 +214,8 @@ package struct DurableCore<Waiter> {
         return state.sealed > 0 && state.size.keys > 0
     }
 
-    /// Whether this node still needs to load its standby. A standby that has caught up once stays close enough.
+    /// Whether this node still needs to load its standby copy. Once a standby has caught up with the log, it counts as
+    /// loaded from then on, because it never falls far behind.
     private var lacksStandby: Bool {
         guard hasAsked else { return !home.isHere }
         guard wantsStandby, fault == nil, (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }
@@ -286,8 +290,8 @@ package struct DurableCore<Waiter> {
         counts.loads += 1
     }
 
-    /// Releases those of the first `count` replies whose changes are stored. Later replies wait for the next call to
-    /// the log, because another node may have claimed the log before their requests ran.
+    /// Releases the first `count` held replies, as far as their changes are stored. Later replies wait for the next
+    /// call to the log, because another node may have claimed the log before their requests ran.
     private mutating func release(_ count: Int, copies: Int) {
         let stored = writer?.tail.taken ?? 0
         for _ in 0..<count where waiting[0].end <= stored {

@@ -2,8 +2,8 @@ package import Cluster
 import Reactor
 import Replication
 
-/// The shell around the `DurableCore` of one durable database, on the loop of its home partition. `ReplicaHost` hands
-/// it the database's requests.
+/// Performs the I/O for the `DurableCore` of one durable database. It runs on the loop of the database's *home*, the
+/// cache partition whose primary serves the database. `ReplicaHost` hands it the database's requests.
 final class DurableHost {
     enum Waiter {
         case request(WriteToken)
@@ -20,7 +20,7 @@ final class DurableHost {
     private let reportChanged: DurableReportHandler
     private var willAdvance = false
     private var wasServing = false
-    /// A request was told to wait.
+    /// Whether a request was told to wait, and must be routed again once the database takes requests.
     private var hasParked = false
     private var report = DurableReport()
 
@@ -49,7 +49,8 @@ final class DurableHost {
 
     // MARK: Requests
 
-    /// Routes reads and writes alike, because only the primary of the home partition may answer (Group rule 1).
+    /// Decides where a request runs. Reads and writes are routed alike, because only the primary of the home partition
+    /// may answer (Group rule 1).
     func route(hops: Int) -> ReplicaRoute {
         let route = replicas.route(partition.home, isRead: false, hops: hops)
         guard route == .execute else { return route }
@@ -193,6 +194,6 @@ extension ReplicaHost {
         }
     }
 
-    /// A restore has replaced the logs, so their sizes and faults have to be learned again.
+    /// Makes each durable database learn its log's size and faults again, because a restore has replaced the logs.
     package func forgetGroupLogs() { for group in groups.values { group.forgetLog() } }
 }

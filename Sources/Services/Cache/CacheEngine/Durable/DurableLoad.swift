@@ -4,7 +4,8 @@ import Replication
 import Structures
 
 /// Rebuilds a durable database from its log. It replays the *base*, a copy of all keys, and then the *tail*, the
-/// changes made since (Group rule 5). A standby keeps reading new pages to stay up to date (Group rule 9).
+/// changes made since (Group rule 5). A standby, which is a node that may take over as primary, keeps reading new pages
+/// to stay up to date (Group rule 9).
 package struct DurableLoad {
     package enum Fault: Error {
         /// The table has run out of address space.
@@ -14,7 +15,7 @@ package struct DurableLoad {
         case outdated
     }
 
-    /// The log's state as of the last page.
+    /// The log's state as of the last page that was read.
     private var state: DurableLogState
     private let place: Int
     private var lane = DurableLane.base
@@ -27,11 +28,12 @@ package struct DurableLoad {
     private var reader = DurableRecordReader()
     /// The long structure that is being assembled from its parts in the log's base.
     private var tree = TreeEntry()
-    /// Key hashes are seeded with the cluster's name. This maps hashes from another name to the current ones.
+    /// Key hashes are seeded with the cluster's name. If the log was written under another name, this maps the hashes
+    /// in the log to the current hashes.
     private var rehashed: [UInt64: UInt64] = [:]
     /// The bytes that loading from scratch would read. After a compaction of the log, these are only estimates.
     private(set) var bytes = (base: 0, tail: 0)
-    /// The last page reached the end of the tail.
+    /// Whether the last page that was read reached the end of the log.
     private(set) var isDone = false
     /// Whether `isDone` has ever been true.
     private(set) var hasCaughtUp = false
@@ -61,8 +63,9 @@ package struct DurableLoad {
     /// identifies its key only by hash, so the log must be rewritten before any record is added.
     var hasForeignHashes: Bool { !rehashed.isEmpty }
 
-    /// Continues under the log's current epoch. A restore or a recovery may have replaced the log since the last epoch,
-    /// so the last chunk is read again to check. If a compaction has removed that chunk, the base is checked instead.
+    /// Continues reading under the log's current epoch, which changes whenever a primary claims the log. A restore or a
+    /// recovery may have replaced the log since the last epoch, so the last chunk is read again and compared. If a
+    /// compaction has removed that chunk, the base is compared instead.
     mutating func resume(in epoch: UInt64) {
         guard epoch != state.epoch else { return }
         if let number = anchor?.number, number < state.start { anchor = nil }
@@ -155,7 +158,7 @@ package struct DurableLoad {
             defer { tree = TreeEntry() }
             return table.install(tree, as: entry, at: place, now: now)
         case .edit(let base, let bytes):
-            // The base was copied while the tail grew, so it may have this edit already.
+            // The log's base was written while keys kept changing, so the loaded key may include this edit already.
             guard table.version(of: entry.keyHash, at: place) == base.version else { return true }
             return table.applyEdit(entry, base, bytes, at: place, now: now)
         case .drop: _ = table.takeOut(entry.keyHash, through: .latest, at: place)

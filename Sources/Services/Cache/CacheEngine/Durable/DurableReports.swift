@@ -21,15 +21,16 @@ package struct DurableReport: Equatable, Sendable {
 
     package internal(set) var size = DurableSize()
     package internal(set) var isServedHere = false
-    /// This node follows the log, and has read it to its end.
+    /// Whether this node follows the log without serving the database, and has read the log to its end.
     package internal(set) var isStandby = false
-    /// This node may be the next primary, and is still loading its standby.
+    /// Whether this node may become the next primary, but is still loading its standby copy from the log.
     package internal(set) var isCold = false
-    /// Only the primary of the home partition reports trouble. The default applies until the first report.
+    /// The database's current problem, if any. Only the node that should serve the database reports one. The default
+    /// applies until the first report.
     package internal(set) var trouble: Trouble? = .noLog
     /// Whether the log has reported no keys, and the in-memory database has none to migrate either.
     package internal(set) var isKnownEmpty = false
-    /// Counts since the node started.
+    /// The number of loads since the node started. `appends` counts writes to the log over the same time.
     package internal(set) var loads = 0
     package internal(set) var appends = 0
     /// The part of `size.bytes` that this node's table does not hold.
@@ -37,8 +38,8 @@ package struct DurableReport: Equatable, Sendable {
     /// The part of `size.keys` that this node's table does not hold.
     var keysElsewhere = 0
 
-    /// Whether this node should serve the database but cannot. An empty database counts only if its log cannot be
-    /// loaded.
+    /// Whether this node should serve the database but cannot. An empty database counts as down only if its log cannot
+    /// be loaded.
     package var isDown: Bool { trouble.map { $0.isUnloadable || (!isServedHere && !isKnownEmpty) } ?? false }
 }
 

@@ -1,13 +1,14 @@
 import Cluster
 import Replication
 
-/// Splits one epoch's records into appends, and compacts the log alongside them (Group rule 6: write a new base once
-/// the tail outgrows the old one, or most of it is deleted).
+/// Splits the records of one primary's epoch into appends to the log, and compacts the log at the same time. The log
+/// has a *base*, a copy of all keys, and a *tail*, the changes made since. Compaction writes a new base once the tail
+/// outgrows the old base, or most of the base's keys are deleted (Group rule 6).
 struct DurableWriter {
     var tail = DurableRecordWriter()
     private let database: DatabaseID
     private let limits: DurableLimits
-    /// Bytes that a load would read.
+    /// The bytes of the log's base and tail, which a load would have to read.
     private var stored: (base: Int, tail: Int)
     /// The offset in `tail` at which the next compaction begins. It is always the end of a record.
     private var cutAt: Int?
@@ -20,8 +21,8 @@ struct DurableWriter {
         /// The earliest time at which the new base may replace the old log. Until then, a retried request must be able
         /// to find its outcome in the old records.
         let sealAt: UInt64
-        /// The new base may include changes up to this offset in `tail`. It must not take effect before they are
-        /// stored.
+        /// The new base may include changes up to this offset in `tail`, so it must not take effect before the log has
+        /// stored those changes.
         var tailShown = 0
     }
 
@@ -88,14 +89,15 @@ package struct DurableLimits {
     var rivalTime = ReplicationSettings().informTime
     /// A node reports trouble once it has been unable to claim the log of a needed database for this long.
     var troubleTime: UInt64 = 3_000
-    /// The polling interval for a log without requests. The idle interval applies if the node keeps no data.
+    /// The polling interval for a log while no requests arrive. `idleLookInterval` applies instead if the node knows of
+    /// no never-evicted entries, durable or not.
     var lookInterval: UInt64 = 1_000
     var idleLookInterval: UInt64 = 10_000
-    /// The longest that a node waits for its standby to load before it becomes the primary again. It does not wait for
-    /// a database smaller than `coldBytesMin`.
+    /// The longest that a node declines to become the primary while its standby copy is still loading. It does not wait
+    /// for a database smaller than `coldBytesMin`.
     var coldTimeMax: UInt64 = 60_000
     var coldBytesMin = 4 << 20
-    /// Keys that are dropped in one turn.
+    /// The most keys that are dropped in one turn of the loop when the database is unloaded.
     package var dropKeysMax = 16_384
 
     package init() {}

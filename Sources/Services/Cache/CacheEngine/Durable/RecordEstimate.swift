@@ -3,7 +3,8 @@ import Structures
 /// Estimates the size of the log record that a durable database's pending changes will make, without encoding them.
 package struct RecordEstimate {
     package private(set) var bytes = 0
-    /// The estimated size for each changed key. A later change replaces it, because only a key's last change is logged.
+    /// The estimated size for each changed key. A later change to the key replaces the estimate, because only a key's
+    /// last change is logged.
     private var bytesByKeyHash: [UInt64: Int] = [:]
     private var changesSeen: Int
 

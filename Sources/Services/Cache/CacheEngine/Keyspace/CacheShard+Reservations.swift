@@ -2,8 +2,8 @@ package import Cluster
 
 /// Partition reservations for commands that span several loops.
 extension CacheShard {
-    /// Reserves `partitions` of this loop, each named once, and calls `granted` with a ticket for `release`, now or
-    /// later.
+    /// Reserves `partitions`, which must be distinct and belong to this loop. Once they are reserved, now or later,
+    /// calls `granted` with the ticket to pass to `release`.
     package func reserve(
         _ partitions: [PartitionID],
         granted: @escaping @Sendable (isolated CacheShard, PartitionReservations.Ticket) -> Void
@@ -21,8 +21,8 @@ extension CacheShard {
     package func release(_ ticket: PartitionReservations.Ticket) {
         granted += box.reservations.release(ticket)
         box.hasReservations = !box.reservations.isEmpty
-        // Most holders release from within their callback. Run them in a loop, or the stack would grow with each
-        // waiter.
+        // Most holders call `release` from within their callback. Run the next callbacks in a loop instead of
+        // recursively, or the stack would grow with each waiter.
         guard !isGranting else { return }
         isGranting = true
         while !granted.isEmpty {

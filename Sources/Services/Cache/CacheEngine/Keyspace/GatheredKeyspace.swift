@@ -27,18 +27,19 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
-    /// This batch starts with no limit exceeded, because `reserveRoom` checks the sum of the changes instead.
+    /// Tracks the running script or transaction. It always starts with no memory limit exceeded, because `reserveRoom`
+    /// checks the sum of the changes instead.
     package let batch = WriteBatch()
-    /// A transaction was stopped halfway for lack of memory, so none of its changes may be stored.
+    /// Whether a transaction was stopped halfway for lack of memory, so that none of its changes may be stored.
     package var isCut = false
-    /// Some change adds data, instead of moving or removing it.
+    /// Whether any change adds data, instead of only moving or removing it.
     private var hasAdded = false
     /// Whether data was added while the memory limits still applied to the batch (see `WriteBatch.isLifted`).
     private var hasAddedUnderLimits = false
-    /// Keys are copied from here on first use. Nil if all were gathered in advance.
+    /// The keyspace from which each entry is copied on first use. Nil if all entries were gathered in advance.
     private var source: ShardKeyspace?
     package private(set) var hasTouchedStructure = false
-    /// Counts of the lookups so far.
+    /// The hits and misses of the lookups so far.
     package private(set) var hits = 0
     package private(set) var misses = 0
 
@@ -68,9 +69,9 @@ package final class GatheredKeyspace: Keyspace {
 
     fileprivate var changes: [(key: [UInt8], change: Change)] { slots.map { ($0.key, $0.value.change) } }
 
-    /// Checks that all changes fit, and reserves memory for them unless `evicts` is set. They are spread over `tables`
-    /// tables. Returns nil if they do not fit. Otherwise returns the bytes reserved, which the caller must release once
-    /// the changes are stored.
+    /// Checks that all changes fit when they are spread over `tables` tables, and reserves memory for them unless
+    /// `evicts` is set. Returns nil if they do not fit. Otherwise returns the bytes reserved, which the caller must
+    /// release once the changes are stored.
     package func reserveRoom(tables: Int, evicts: Bool) -> Int? {
         guard !isCut else { return nil }
         guard hasAdded else { return 0 }
@@ -90,7 +91,7 @@ package final class GatheredKeyspace: Keyspace {
             entry.withParts { value, metadata in
                 let shape = RecordShape(
                     keyLength: key.count, valueLength: value.count, isTree: value.isTree, metadata: metadata)
-                // An edited tree shares most of its memory with the one that it replaces.
+                // An edited tree (a long structure) shares most of its memory with the tree that it replaces.
                 need.add(shape, value.isTree ? .bytes(Span()) : value)
             }
         }
@@ -138,7 +139,7 @@ package final class GatheredKeyspace: Keyspace {
         if isPast { batch.noteChange() } else { batch.noteWrite() }
     }
 
-    /// Notes an addition, and charges the `bytes` that are copied for it.
+    /// Records that a change adds data, and charges the memory account for the `bytes` that the change copies.
     private func charge(_ bytes: Int) throws(CacheFault) {
         let limits = account.limits
         let most = batch.enforces(.budget) ? limits.limit : limits.ceiling
@@ -308,7 +309,7 @@ extension GatheredKeyspace {
 }
 
 extension ShardKeyspace {
-    /// Stores the changes of a trial run: all of them, or none if there is no room.
+    /// Stores the changes that commands made to copies of entries in `trial`: all of them, or none if there is no room.
     package func store(changesOf trial: GatheredKeyspace, evicts: Bool) -> Bool {
         count(hits: trial.hits, misses: trial.misses)
         guard let room = trial.reserveRoom(tables: 1, evicts: evicts) else { return false }

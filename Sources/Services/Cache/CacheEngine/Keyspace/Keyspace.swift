@@ -2,9 +2,9 @@ package import Cluster
 package import Reactor
 package import Structures
 
-/// The entries that a command may touch, by key: those of the loop it runs on (`ShardKeyspace`), or copies of a few
-/// that live on several loops (`GatheredKeyspace`). A command is written once against this and does not know which it
-/// has.
+/// The entries that a command may touch, by key. They are either those of the loop that it runs on (`ShardKeyspace`),
+/// or copies of a few entries from several loops (`GatheredKeyspace`). A command is written once against this protocol
+/// and works with either kind.
 ///
 /// As in Redis, statistics count a hit or a miss for each key that a command looks up, but not for keys that it is only
 /// about to change, nor for a repeated lookup. `isCounted` says whether to count.
@@ -20,24 +20,24 @@ package protocol Keyspace: AnyObject {
     /// Bytes that the whole cache may use.
     var budget: Int { get }
 
-    /// Passes the value under `key` to `body`, which counts as a use. If there is none, returns nil without calling
-    /// `body`.
+    /// Passes the value under `key` to `body`, which counts as a use for eviction. If there is no entry, returns nil
+    /// without calling `body`.
     @discardableResult
     func read(_ key: Span<UInt8>, isCounted: Bool, _ body: (Span<UInt8>) -> Void) -> EntryFacts?
 
-    /// Returns the value under `key` for the caller to keep. Counts as a use. Large values are not copied.
+    /// Returns the value under `key` for the caller to keep. Counts as a use for eviction. Large values are not copied.
     func value(of key: Span<UInt8>, isCounted: Bool) -> (kind: ValueKind, value: StoredEntry.Value)?
 
-    /// The properties of the entry under `key`. Does not count as a use.
+    /// The properties of the entry under `key`. Does not count as a use for eviction.
     func facts(of key: Span<UInt8>, isCounted: Bool) -> EntryFacts?
 
     /// Passes the value under `key`, if any, to `body`. Affects neither statistics nor eviction.
     func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void)
 
-    /// Counts a use of the entry under `key`. Returns false if there is none.
+    /// Counts a use of the entry under `key`, which delays its eviction. Returns false if there is no entry.
     func use(_ key: Span<UInt8>) -> Bool
 
-    /// The entry under `key` as a whole, which counts as a use. Large values are not copied.
+    /// Returns the entry under `key` with its metadata. Counts as a use for eviction. Large values are not copied.
     func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry?
 
     /// Stores a plain value, without tags or a content type, if the condition holds. With `keepsDeadlines`, an existing
@@ -61,7 +61,7 @@ package protocol Keyspace: AnyObject {
     /// Stores an entry whose old key is about to be removed, so it needs no extra room.
     func store(_ key: Span<UInt8>, moved entry: StoredEntry) throws(CacheFault)
 
-    /// Returns false if there was no entry.
+    /// Removes the entry under `key`. Returns false if there was no entry.
     @discardableResult
     func remove(_ key: Span<UInt8>) -> Bool
 
@@ -77,8 +77,8 @@ package protocol Keyspace: AnyObject {
     /// `valueMax`.
     func overwrite(_ key: Span<UInt8>, from offset: Int, with bytes: Span<UInt8>) throws(CacheFault) -> Int
 
-    /// Returns the structure under `key`, which counts as a use. The result is copy-on-write, so holding on to it makes
-    /// the next edit copy part of its tree.
+    /// Returns the hash, list, set, sorted set or stream under `key`. Counts as a use for eviction. The result is
+    /// copy-on-write, so holding on to it makes the next edit copy part of the structure.
     func structure(_ key: Span<UInt8>, _ kind: ValueKind, isCounted: Bool) throws(CacheFault) -> Elements?
 
     /// Lets `body` change the structure under `key`. An absent entry counts as empty, an empty result removes the key,
@@ -87,10 +87,12 @@ package protocol Keyspace: AnyObject {
     /// - Parameter growth: an estimate of the bytes that `body` may add. With zero, it runs even if memory is full.
     func edit(_ key: Span<UInt8>, _ kind: ValueKind, growth: Int, _ body: (inout Elements) -> Void) throws(CacheFault)
 
-    /// Throws if `key` is in a durable database whose disk is short, unless the running batch has already written.
+    /// Throws if `key` is in a durable database that is short of disk space, unless the running script or transaction
+    /// has already written.
     func checkDisk(for key: Span<UInt8>) throws(CacheFault)
 
-    /// Whether the keyspace reaches every key of its loop, rather than a few that were gathered.
+    /// Whether commands can reach every key of the loop, rather than only a few keys whose entries were copied in
+    /// advance.
     var isInPlace: Bool { get }
 
     /// Whether all changes will be discarded. That happens when a trial run on copies of entries touches a structure.
@@ -100,7 +102,7 @@ package protocol Keyspace: AnyObject {
     func beginBatch(in database: DatabaseID)
     func endBatch()
 
-    /// The running batch. Read it only after `beginBatch`.
+    /// The state of the running script or transaction. Read it only after `beginBatch`.
     var batch: WriteBatch { get }
 }
 
@@ -118,7 +120,7 @@ extension Keyspace {
 
     package func copy(of key: Span<UInt8>) -> StoredEntry? { copy(of: key, isCounted: true) }
 
-    /// Affects neither statistics nor eviction.
+    /// The properties of the entry under `key`. Affects neither statistics nor eviction.
     package func facts(of key: Span<UInt8>) -> EntryFacts? { facts(of: key, isCounted: false) }
 
     package func put(_ key: Span<UInt8>, _ value: CacheValue) throws(CacheFault) {
@@ -203,7 +205,7 @@ package struct StoredEntry: Sendable {
         frequency = entry.frequency
     }
 
-    /// Reads what `encoded` returned.
+    /// Decodes the bytes that `encoded` returned.
     package init(decoding bytes: Span<UInt8>) throws(WireFault) {
         let parts = try EntryCodec.Parts(bytes)
         var elements = Elements()
@@ -218,12 +220,12 @@ package struct StoredEntry: Sendable {
         frequency = 0
     }
 
-    /// A structure, which must not be empty.
+    /// Creates an entry for a hash, list, set, sorted set or stream. `elements` must not be empty.
     package init(_ elements: Elements, _ kind: ValueKind, deadlines: Deadlines = .none) {
         self.init(Value(elements), deadlines, kind: kind)
     }
 
-    /// A value without tags or a content type.
+    /// Creates an entry without tags or a content type.
     init(_ value: Value, _ deadlines: Deadlines, kind: ValueKind = .bytes) {
         self.value = value
         self.deadlines = deadlines
@@ -246,7 +248,7 @@ package struct StoredEntry: Sendable {
         return elements
     }
 
-    /// The value and its metadata, to be stored under a key on another node. Never empty.
+    /// The value and its metadata, encoded so that another node can store them under a key. The result is never empty.
     package var encoded: [UInt8] {
         var bytes = [UInt8]()
         var flat = value
@@ -274,7 +276,7 @@ package struct StoredEntry: Sendable {
         }
     }
 
-    /// `keyLength` is the length of the entry's key.
+    /// The entry's properties, without its value. `keyLength` is needed to compute its memory footprint.
     func facts(keyLength: Int) -> EntryFacts {
         var footprint = 0
         withParts { value, metadata in

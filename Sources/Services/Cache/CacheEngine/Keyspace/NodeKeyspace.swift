@@ -1,7 +1,8 @@
 package import Cluster
 package import Reactor
 
-/// Gives direct access to the entries of all loops, without copying them. Use it only within a `LoopBarrier`.
+/// Gives direct access to the entries of all loops, without copying them. Use it only while a `LoopBarrier` has stopped
+/// the other loops.
 package final class NodeKeyspace: ForwardingKeyspace {
     private let cache: CacheDirectory
     /// The keyspace of each loop, in loop order.

@@ -2,14 +2,15 @@ package import Cluster
 package import Reactor
 package import Structures
 
-/// Passes the calls of one command on to another keyspace, and notes what they really changed. Keyspace events are
-/// derived from these notes, so no handler has to announce anything.
+/// Passes the calls of one command on to another keyspace, and records what they actually changed. Keyspace events are
+/// derived from these records, so command handlers do not have to emit events themselves.
 package final class ObservedKeyspace: ForwardingKeyspace {
     package struct Effect {
         package enum Kind: Equatable {
-            /// `setsDeadline`: the write gave the key a time to live.
+            /// A value was stored. `setsDeadline` is true if the write gave the key a time to live.
             case written(setsDeadline: Bool)
-            /// The numbers of elements before and after. Zero after means that the key is gone.
+            /// A structure was edited, and had these numbers of elements before and after. If `after` is zero, the key
+            /// is gone.
             case edited(before: Int, after: Int)
             case removed
             case deadlineSet
@@ -123,6 +124,6 @@ package final class ObservedKeyspace: ForwardingKeyspace {
 }
 
 extension Keyspace {
-    /// Whether this is a `NodeKeyspace`, or observes one.
+    /// Whether this is a `NodeKeyspace`, or an `ObservedKeyspace` that wraps a `NodeKeyspace`.
     package var reachesAllLoops: Bool { type(of: (self as? ObservedKeyspace)?.base ?? self) == NodeKeyspace.self }
 }

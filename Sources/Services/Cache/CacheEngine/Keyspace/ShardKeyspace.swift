@@ -4,8 +4,8 @@ package import Structures
 
 /// Gives commands and replication direct access to the table of one loop's shard.
 ///
-/// Entering the actor would add 6 % to a GET, so code on the shard's loop borrows this view once and keeps it. It is
-/// not Sendable, which keeps it on that loop.
+/// Entering the `CacheShard` actor would add 6 % to the cost of a GET, so code on the shard's loop borrows this view
+/// once and keeps it. The view is not Sendable, which keeps it on that loop.
 package final class ShardKeyspace: Keyspace {
     let shard: CacheShard
     let box: ShardBox
@@ -57,12 +57,13 @@ package final class ShardKeyspace: Keyspace {
     /// The hybrid clock time of this shard's latest version.
     package var moment: UInt64 { box.contents.latestVersion.time }
 
-    /// See `CacheTable.mayHaveGone`.
+    /// Tells WATCH whether an absent key may have been created and removed again since `moment`. See
+    /// `CacheTable.mayHaveGone`.
     package func mayHaveGone(_ key: Span<UInt8>, since moment: UInt64) -> Bool {
         box.contents.table.mayHaveGone(box.contents.table.key(key), since: moment)
     }
 
-    /// Counts lookups that were made in copies of entries.
+    /// Adds hits and misses to the statistics, for lookups that were made in a `GatheredKeyspace`.
     package func count(hits: Int, misses: Int) { box.contents.table.count(hits: hits, misses: misses) }
 
     package func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) {
@@ -76,7 +77,8 @@ package final class ShardKeyspace: Keyspace {
     package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
         var copy: StoredEntry?
         _ = box.contents.show(key, allowStale: false, isCounted: isCounted, now: loop.now) { copy = StoredEntry($0) }
-        // Record the copy's edits. If it is stored again, under any key, only those edits have to be replicated.
+        // Give the copy a journal of its edits. If the copy is stored again, under any key, only those edits have to be
+        // replicated.
         if case .tree(var elements)? = copy?.value, elements.journal == nil, let version = copy?.version {
             let keyHash = box.contents.table.key(key).sharedHash
             elements.journal = Journal(base: Journal.Base(keyHash: keyHash, version: version))

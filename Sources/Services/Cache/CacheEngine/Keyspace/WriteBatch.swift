@@ -1,11 +1,13 @@
 /// Tracks the commands of one script or transaction. Memory is checked before the work begins, so that work that has
 /// begun can finish:
 ///
-/// 1. The first write is checked by its size, like a command by itself.
-/// 2. After it, only `MemoryLimits.ceiling` refuses, and the limits that were exceeded when the batch began. Without
-///    those, a producer that counts before it adds would never stop.
-/// 3. Removing a key or changing a structure lifts those too. Otherwise DEL followed by HSET would lose the hash, and a
-///    full queue could not be drained, since a worker's script takes a job and then stores its lock.
+/// 1. The first write is checked against the memory limits by its size, like a standalone command.
+/// 2. Later writes are refused only above `MemoryLimits.ceiling`, or by a limit that was already exceeded when the
+///    batch began. Without that second check, a producer whose script first increments a counter and then adds data
+///    would never be stopped.
+/// 3. Once the batch has removed a key or changed a structure, only the ceiling applies. Otherwise DEL followed by HSET
+///    would lose the hash, and a full queue could not be drained, since a worker's script takes a job and then stores
+///    its lock.
 package final class WriteBatch {
     package struct Limits: OptionSet, Sendable {
         package let rawValue: UInt8
@@ -14,8 +16,8 @@ package final class WriteBatch {
 
         /// The limit on never-evicted entries, `MemoryLimits.keptMax`.
         package static let keptShare = Limits(rawValue: 1 << 0)
-        /// The memory budget, plus the overdraft if eviction is on. A batch starts with it exceeded only if eviction is
-        /// off.
+        /// The memory budget, plus the allowed excess (5 %) if eviction is on. A batch can start with this limit
+        /// exceeded only if eviction is off.
         package static let budget = Limits(rawValue: 1 << 1)
     }
 
@@ -39,7 +41,8 @@ package final class WriteBatch {
     /// The limits that would refuse a write even after others have succeeded.
     package var exceeded: Limits { isLifted ? [] : exceededAtStart }
 
-    /// Whether additions must be refused even if they fit, since the batch could not finish.
+    /// Whether commands that add data must be refused even if they fit, because a later command would hit a limit and
+    /// the batch could not finish.
     package var refusesAdditions: Bool { isHeadedForLimit && !hasChanged }
 
     func begin(exceeded: Limits) {
@@ -59,13 +62,15 @@ package final class WriteBatch {
     /// Whether `limit` applies to the next write.
     func enforces(_ limit: Limits) -> Bool { !isLifted && (!hasWritten || exceededAtStart.contains(limit)) }
 
-    /// A key was removed, or a structure changed.
+    /// Records that a key was removed or a structure changed, which lifts the usual memory limits for the rest of the
+    /// batch.
     func noteChange() {
         hasChanged = depth > 0
         noteWrite()
     }
 
-    /// A string or a deadline was written, which frees no memory.
+    /// Counts a successful write. Unlike `noteChange` it lifts no limit, because writing a string or a deadline frees
+    /// no memory.
     @inline(__always)
     func noteWrite() {
         if depth > 0 { writeCount += 1 }

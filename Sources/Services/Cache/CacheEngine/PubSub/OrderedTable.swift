@@ -48,7 +48,7 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         return body(&entries[place]!.value)
     }
 
-    /// Returns false if the key was absent.
+    /// Removes the entry for `key`. Returns false if the key was absent.
     @discardableResult
     mutating func remove(_ key: Key) -> Bool {
         guard let place = places.removeValue(forKey: key) else { return false }
@@ -64,7 +64,7 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
 }
 
 extension OrderedTable where Value == Void {
-    /// Returns false if the key is already present, in which case it keeps its position.
+    /// Adds `key` at the end. Returns false if the key is already present, in which case it keeps its position.
     mutating func insert(_ key: Key) -> Bool {
         let before = count
         update(key, or: ()) { _ in }

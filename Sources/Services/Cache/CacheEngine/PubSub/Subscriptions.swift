@@ -11,8 +11,9 @@ package struct SubscriberID: Hashable, Sendable {
 
 /// The channel and pattern subscriptions of one loop.
 ///
-/// A core: it finds the recipients of a message, and the caller delivers it. Results are in subscription order:
-/// channels before patterns, patterns by their first subscription, and subscribers by when they subscribed.
+/// This is a pure core: it finds the recipients of a message, and the caller delivers the message. Results are in
+/// subscription order: channels before patterns, patterns by their first subscription, and subscribers by when they
+/// subscribed.
 ///
 /// Every size has a limit, and so does the work of matching a channel against the patterns, because one match can cost
 /// the channel's length times the pattern's.
@@ -24,9 +25,9 @@ package struct Subscriptions: Sendable {
         package var patternLengthMax = 1 << 10
         /// The total bytes of all distinct patterns. Each message is matched against all of them.
         package var patternBytesMax = 1 << 20
-        /// Subscriptions of all subscribers together, to channels and to patterns.
+        /// The most subscriptions of all subscribers together, to channels and to patterns.
         package var subscriptionsMax = 1 << 20
-        /// Bytes compared with patterns for one message.
+        /// The most bytes that may be compared when one message's channel is matched against the patterns.
         package var matchWorkMax = 1 << 24
 
         package init() {}
@@ -34,7 +35,7 @@ package struct Subscriptions: Sendable {
 
     package enum Kind: Sendable, CaseIterable {
         case channel, pattern
-        /// A channel of SSUBSCRIBE. These have names of their own, and no pattern matches them.
+        /// A channel of SSUBSCRIBE. Shard channels have a separate namespace, and no pattern matches them.
         case shardChannel
     }
 
@@ -73,7 +74,7 @@ package struct Subscriptions: Sendable {
     private var patterns = OrderedTable<[UInt8], Pattern>()
     private var holdings: [SubscriberID: Holdings] = [:]
     private var patternBytes = 0
-    /// Subscriptions of all subscribers.
+    /// The total number of subscriptions of all subscribers.
     package private(set) var count = 0
 
     package init(limits: Limits = Limits()) {
@@ -87,7 +88,7 @@ package struct Subscriptions: Sendable {
 // MARK: - Subscribing
 
 extension Subscriptions {
-    /// Returns false if `id` is already subscribed.
+    /// Subscribes `id` to a channel or pattern. Returns false if it is already subscribed.
     package mutating func subscribe(
         _ id: SubscriberID, to name: [UInt8], as kind: Kind
     ) throws(Fault) -> Bool {
@@ -127,7 +128,7 @@ extension Subscriptions {
         }
     }
 
-    /// Returns false if `id` was not subscribed.
+    /// Ends a subscription. Returns false if `id` was not subscribed.
     package mutating func unsubscribe(_ id: SubscriberID, from name: [UInt8], as kind: Kind) -> Bool {
         guard contains(id, name, kind) else { return false }
         switch kind {
@@ -213,12 +214,12 @@ extension Subscriptions {
     package var patternNames: [[UInt8]] { patterns.keys }
     package var patternCount: Int { patterns.count }
 
-    /// The channels that have a direct subscriber.
+    /// The channels that have a subscriber by name, as opposed to through a pattern.
     package var channelNames: [[UInt8]] { channels.keys }
     package var shardChannelNames: [[UInt8]] { shardChannels.keys }
     package var shardChannelCount: Int { shardChannels.count }
 
-    /// The number of direct subscribers to `channel`.
+    /// The number of subscribers to `channel` by name, not counting patterns.
     package func subscriberCount(of channel: [UInt8], isSharded: Bool = false) -> Int {
         (isSharded ? shardChannels : channels)[channel]?.count ?? 0
     }

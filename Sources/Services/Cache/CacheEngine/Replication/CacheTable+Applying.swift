@@ -6,8 +6,8 @@ import Structures
 /// Applies other nodes' changes to a partition if they are newer than the local state (Cache rule 13: every copy keeps
 /// the newest version). The changes are not logged in `changes`, because the caller already knows them.
 extension CacheTable {
-    /// Returns whether the entry was newer and was applied. Also false if it does not belong here, or if there is no
-    /// memory for it at all, which `overfull` records.
+    /// Applies a replicated entry if it is newer than the local state, and returns whether it did. Also returns false
+    /// if the entry belongs to another partition, or if there is no memory for it at all, which `overfull` records.
     mutating func apply(_ entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
         switch entry.content {
         case .put(let bytes): return applyPut(entry, bytes, at: place, now: now)
@@ -19,7 +19,9 @@ extension CacheTable {
         }
     }
 
-    /// - Parameter elements: the value, in place of the one in `bytes`.
+    /// Stores a replicated value if it is newer than the local state, and returns whether it did.
+    ///
+    /// - Parameter elements: a structure to store instead of the value encoded in `bytes`.
     mutating func applyPut(
         _ entry: ReplicaEntry, _ bytes: [UInt8], elements: Elements? = nil, at place: Int, now: UInt64
     ) -> Bool {
@@ -60,7 +62,8 @@ extension CacheTable {
         if record.flags.hasTree { record.tree.elements.journal = nil }
     }
 
-    /// If two values have the same version, the one with the higher hash wins.
+    /// Whether `entry` supersedes this node's value or tombstone for its key. If two values have the same version, the
+    /// value with the higher hash wins.
     private func isNewer(_ entry: ReplicaEntry, _ bytes: [UInt8], at place: Int) -> Bool {
         guard entry.version > copies[place].clearedThrough else { return false }
         if let tombstone = copies[place].tombstones.version(of: entry.keyHash), tombstone >= entry.version {
@@ -75,7 +78,7 @@ extension CacheTable {
     }
 
     /// Frees some memory for a replicated entry, which is accepted even if it does not fit. Background eviction frees
-    /// the rest later. At worst, the node stays far over its budget and must give up its largest copies
+    /// the rest later. At worst, the node stays far over its budget and must give up its largest copies of partitions
     /// (Cache rule 22).
     mutating func shedForCopy(_ bytes: Int, now: UInt64) {
         var units = Self.wantedUnits
@@ -133,7 +136,8 @@ extension CacheTable {
 
 /// Answers other nodes' queries about a partition.
 extension CacheTable {
-    /// See `ReplicaStore.versions`.
+    /// The versions of the first `countMax` entries and tombstones with a key hash in `range`. See
+    /// `ReplicaStore.versions`.
     func versions(in range: ClosedRange<UInt64>, countMax: Int, at place: Int) -> [HeldVersion] {
         var held: [HeldVersion] = []
         var refs: [UInt32] = []
@@ -172,7 +176,7 @@ extension CacheTable {
         return max(1, min(expected + expected / 4 + 16, countMax))
     }
 
-    /// See `ReplicaStore.entries`.
+    /// The entries and tombstones for these key hashes, until `bytesMax` is exceeded. See `ReplicaStore.entries`.
     func entries(of keyHashes: [UInt64], bytesMax: Int, at place: Int) -> [ReplicaEntry] {
         var entries: [ReplicaEntry] = []
         var bytes = 0

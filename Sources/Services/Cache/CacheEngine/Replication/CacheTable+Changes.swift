@@ -15,7 +15,7 @@ extension CacheTable {
         var seen: Set<UInt64> = []
         for change in changes.reversed() {
             let isLast = seen.insert(change.keyHash).inserted
-            // Only a key's last change is sent, but every clear is.
+            // Only a key's last change is sent, but every clearing of a partition is sent.
             guard isLast || change.kind == .cleared, let content = content(of: change) else { continue }
             parts.add(
                 ReplicaEntry(keyHash: change.keyHash, version: change.version, content: content), change.partition)

@@ -2,9 +2,10 @@ import Cluster
 
 /// A table's part in replication.
 ///
-/// Entries have a second index, by the hash that all nodes share (`PartitionCopy`). Deletes leave tombstones,
-/// and changes stay in `changes` until they are taken. If another node is a partition's primary, only that node removes
-/// entries. Such entries are *foreign*, and eviction keeps requeuing them in the main queue.
+/// Entries have a second index, by a key hash that is the same on all nodes (`PartitionCopy`). Deletes leave
+/// tombstones, and changes stay in `changes` until they are taken. If another node is a partition's primary, only that
+/// node removes the partition's entries. Such entries are *foreign*, and eviction keeps requeuing them in the main
+/// queue.
 ///
 /// For each key hash, the table keeps only the newest entry or tombstone, so the order of arrival does not matter. If
 /// two keys share a hash, writing one removes the other.
@@ -22,6 +23,8 @@ extension CacheTable {
             ?? false
     }
 
+    /// Sets whether this node is the primary of the partition at `place`.
+    ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     mutating func setReign(at place: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[place].isPrimary != isPrimary {
@@ -44,7 +47,8 @@ extension CacheTable {
 
     // MARK: Adding and removing entries
 
-    /// Adds a new entry to the shared index, and removes any other entry or tombstone with its key hash.
+    /// Adds a new entry to the index that replication uses (`byKeyHash`), and removes any other entry or tombstone with
+    /// its key hash.
     mutating func enlist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         _ = takeOut(keyHash, through: .latest, at: place)
         changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
@@ -52,7 +56,7 @@ extension CacheTable {
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
     }
 
-    /// Removes an entry from the shared index before it leaves the table.
+    /// Removes an entry from the index that replication uses (`byKeyHash`), before the entry leaves the table.
     mutating func delist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
         changeCopy(place) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
         if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
@@ -80,7 +84,8 @@ extension CacheTable {
 
     // MARK: Tombstones
 
-    /// Records a tombstone for this key hash at `version`. Returns false if it, or anything newer, is already known.
+    /// Records a tombstone for this key hash at `version`. Returns false if this tombstone, or anything newer for the
+    /// key, is already known.
     mutating func leaveTombstone(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
         guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
         if let known = copies[place].tombstones.version(of: keyHash), known >= version { return false }
@@ -169,7 +174,7 @@ extension CacheTable {
 
     // MARK: Shared
 
-    /// Changes a copy, and charges the account for its growth.
+    /// Changes a partition's replication state, and charges the memory account for its growth.
     @discardableResult
     mutating func changeCopy<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
         let indexBytes = copies[place].indexBytes
@@ -187,7 +192,7 @@ extension CacheTable {
         return result
     }
 
-    /// Continues resizing the copy's indexes.
+    /// Continues resizing the indexes of a partition's replication state.
     mutating func maintainCopy(_ place: Int, visits: Int) {
         guard copies[place].byKeyHash.isMoving || partitions[place].tombstones > 0 else { return }
         changeCopy(place) { copy in

@@ -2,14 +2,14 @@ import Cluster
 import Replication
 import Structures
 
-/// Replicates trees between copies. A change travels as an edit (Cache rule 26), which applies only to its exact base
-/// version (rule 27). A copy that lacks a large tree pulls it in parts (rule 28).
+/// Replicates long structures (*trees*) between nodes. A change travels as an edit (Cache rule 26), which applies only
+/// to the exact version that it was made from (rule 27). A node that lacks a large tree fetches it in parts (rule 28).
 extension CacheTable {
     /// A tree that cannot be replicated as edits is sent whole, up to this many bytes. Followers fetch a longer one in
     /// parts.
     private static let streamedBytesMax = 1 << 20
 
-    /// Encodes a tree's change for other nodes, and empties its journal.
+    /// Encodes a tree's change for other nodes, and empties the tree's journal of edits.
     func publish(_ record: CacheRecord) -> ReplicaEntry.Content {
         let tree = record.tree
         // Records of a durable database must be self-contained. A node that replays the log cannot fetch a tree from a
@@ -50,7 +50,8 @@ extension CacheTable {
         let record = arena.record(ref)
         guard record.version == base.version, record.flags.hasTree, record.hasKey(parts.key), record.kind == parts.kind
         else { return false }
-        // `book` does not write a stale deadline, and the record may have no room for one.
+        // If the stale deadline changes, store the entry anew: `book` does not write that deadline, and the record may
+        // have no room for it.
         guard record.staleUntil == parts.deadlines.staleUntil else {
             return install(TreeEntry(record), as: entry, at: place, now: now)
         }
@@ -64,7 +65,8 @@ extension CacheTable {
         return true
     }
 
-    /// See `ReplicaStore.install`.
+    /// Stores `tree` as the value of `entry`. If `entry` is an edit, it is applied to the tree first. See
+    /// `ReplicaStore.install`.
     mutating func install(_ tree: TreeEntry, as entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
         var elements = tree.elements
         guard case .edit(_, let bytes) = entry.content else {

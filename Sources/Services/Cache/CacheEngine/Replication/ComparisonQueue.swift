@@ -2,15 +2,16 @@ package import Cluster
 import DequeModule
 package import Replication
 
-/// Limits how many of a loop's partitions are compared with each node at once, and queues the rest (Cache rule 21: four
-/// at a time, with pauses). A node that returns empty is filled a few partitions at a time, or the data in flight would
-/// overflow its link. A pause between fills leaves time for clients. A pure core.
+/// Limits how many of a loop's partitions are compared with each peer at once, and queues the rest (Cache rule 21: four
+/// at a time, with pauses). A comparison also copies any data that the peer lacks. So a node that returns empty is
+/// filled a few partitions at a time, or the data in flight would overflow its link. A pause between fills leaves time
+/// for clients. A pure core.
 package struct ComparisonQueue: Sendable {
     /// The most partitions compared with one node at a time. Each has at most one 256 KiB message of entries in flight.
     package static let perPeerMax = 4
-    /// Milliseconds between finding that a node lacks data and starting the next comparison with it. No data is at risk
-    /// while all copies exist and another node is only being added, so clients come first. Without the pause, clients
-    /// of four nodes on two cores wait 40 ms while the fourth is filled.
+    /// The pause in milliseconds between finding that a node lacks data and starting the next comparison with it. It
+    /// applies while all copies exist and another node is only being added. No data is at risk then, so clients come
+    /// first. Without the pause, clients of four nodes on two cores wait 40 ms while the fourth node is filled.
     package static let rest: UInt64 = 80
     /// The pause for a partition that is short of copies. At this rate, 1,024 small partitions are filled in 20 s.
     package static let restWhileShort: UInt64 = 20
@@ -31,13 +32,13 @@ package struct ComparisonQueue: Sendable {
 
     package init() {}
 
-    /// Nodes with which no comparison may begin.
+    /// The nodes with which no further comparison may begin, because they are in a pause or have `perPeerMax` running.
     package private(set) var busy: Set<NodeID> = []
 
     /// When the next `wake` is due, in monotonic milliseconds.
     package var nextDeadline: UInt64 { restsUntil.isEmpty ? .max : restsUntil.values.min()! }
 
-    /// Ends the pauses that are over. Call it before anything else.
+    /// Ends the pauses that are over. Call it before the other methods.
     package mutating func wake(now: UInt64) {
         guard now >= nextDeadline else { return }
         for (peer, end) in restsUntil where end <= now {
@@ -46,8 +47,8 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    /// Records how a step changed the comparisons of the replica at `place`. `isShort` means that its partition has too
-    /// few complete copies.
+    /// Records which comparisons the replica at index `place` has started or ended, and queues those that it has
+    /// `postponed`. `isShort` means that its partition has too few complete copies.
     package mutating func changed(
         _ place: Int, from before: PartitionReplica.Compared, to after: PartitionReplica.Compared,
         isShort: Bool, postponed: Set<NodeID>, now: UInt64

@@ -2,8 +2,8 @@ import HeapModule
 
 /// A queue with at most one deadline per *place*, which is the index of a replica on its loop. A pure core.
 ///
-/// Postponing a deadline costs nothing until the old one is due, when the place is requeued. An earlier deadline is
-/// queued at once, and the old entry is skipped.
+/// Postponing a deadline costs nothing until the old deadline is due, when the place is requeued. An earlier deadline
+/// is queued at once, and the old heap entry is skipped.
 package struct DeadlineQueue: Sendable {
     private struct Entry: Comparable, Sendable {
         let time: UInt64

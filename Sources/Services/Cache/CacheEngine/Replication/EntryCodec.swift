@@ -1,10 +1,10 @@
 import Cluster
 import Structures
 
-/// The canonical encoding of an entry between copies: equal entries have equal bytes.
+/// The canonical encoding in which nodes exchange an entry: equal entries have equal bytes.
 ///
 ///     u8   presence flags: 1 deadline, 2 stale deadline, 4 content type, 8 content encoding, 16 tags, 32 part,
-///          64 deadlines of hash fields, which only makes 0.2.0 refuse what it would misread
+///          64 deadlines of hash fields (adds no data; it makes release 0.2.0 refuse an entry that it would misread)
 ///     u8   kind of the value (`ValueKind`)
 ///     u16  length of the key
 ///     u64  when it expires, milliseconds since 1970                1
@@ -32,7 +32,7 @@ enum EntryCodec {
         ]
     }
 
-    /// The entry has only some elements of its structure: see `TreeEntry`.
+    /// Marks an encoded entry that holds only some of a structure's `total` elements, from `start` on. See `TreeEntry`.
     struct Part {
         let start: Int
         let total: Int
@@ -165,6 +165,6 @@ enum EntryCodec {
 }
 
 extension EntryCodec.Parts {
-    /// See `CacheTable.isKept`.
+    /// Whether the entry is exempt from eviction. See `CacheTable.isKept`.
     var isKept: Bool { CacheTable.isKept(kind.rawValue, expiresAt: deadlines.expiresAt, in: DatabaseID(of: key)) }
 }

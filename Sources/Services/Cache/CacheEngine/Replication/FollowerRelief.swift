@@ -3,7 +3,8 @@ import Cluster
 /// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
 ///
 /// A follower reports its memory use in each acknowledgement. A report over the budget triggers one round of evictions.
-/// The follower acknowledges those too, so the rounds go on until it is within its budget, even if no client writes.
+/// The follower acknowledges those evictions too, so the rounds go on until it is within its budget, even if no client
+/// writes.
 struct FollowerRelief {
     /// Milliseconds between two rounds for one follower.
     static let interval: UInt64 = 10
@@ -15,7 +16,7 @@ struct FollowerRelief {
         /// The loop's evictable bytes when the follower went over its budget. Nil while it is within its budget.
         var bytesAtStart: Int?
         var isDue = false
-        /// The earliest time of its next round, in monotonic milliseconds.
+        /// The earliest time of the next round of evictions for this follower, in monotonic milliseconds.
         var nextAt: UInt64 = 0
     }
 
@@ -23,7 +24,7 @@ struct FollowerRelief {
     /// reported memory use is out of date, so a slow follower would otherwise trigger a round every `interval`.
     var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
-    /// The earliest time of any round.
+    /// The earliest time of the next round for any follower, in monotonic milliseconds.
     private var nextAt: UInt64 = 0
 
     /// When `takeRound` next has work, in monotonic milliseconds.
@@ -46,7 +47,8 @@ struct FollowerRelief {
     ///
     /// - Parameters:
     ///   - now: the loop's time, in monotonic milliseconds.
-    ///   - versions: the peers' protocol versions. Older followers also report pressure that no eviction relieves.
+    ///   - versions: the peers' protocol versions. A follower on an older version also reports memory use that eviction
+    ///     cannot reduce.
     mutating func takeRound(now: UInt64, versions: [NodeID: UInt16]) -> (node: NodeID, floor: Int)? {
         guard now >= nextDeadline, let index = firstDue else { return nil }
         nextAt = now + 1
@@ -58,7 +60,7 @@ struct FollowerRelief {
         return (follower.node, isOlder ? (follower.bytesAtStart ?? 0) / 2 : 0)
     }
 
-    /// Repeats a round that has dropped nothing, since no acknowledgement will follow it.
+    /// Schedules another round after a round that evicted nothing, since no acknowledgement will arrive to trigger it.
     mutating func repeatRound(for node: NodeID) {
         for index in followers.indices where followers[index].node == node { followers[index].isDue = true }
     }

@@ -7,8 +7,8 @@ struct PartitionCopy: ~Copyable {
     /// lookups therefore never use this index.
     var byKeyHash = PartitionIndex()
     var tombstones = Tombstones()
-    /// The version of the latest clear. Every entry and tombstone is later. It counts as a tombstone itself. Zero if
-    /// there was no clear, or it was forgotten.
+    /// The version at which the partition was last cleared. Every entry and tombstone is later. The clear counts as a
+    /// tombstone itself. Zero if the partition was never cleared, or that tombstone has been forgotten.
     var clearedThrough = Version.zero
     /// This node is the partition's primary, so only it evicts, expires and invalidates (Cache rule 22).
     var isPrimary = true
@@ -22,7 +22,7 @@ struct PartitionCopy: ~Copyable {
     static func indexHash(_ keyHash: UInt64) -> UInt32 { UInt32(truncatingIfNeeded: keyHash >> 32) }
 }
 
-/// The copies of one table's partitions, by their place in its `PartitionSet`.
+/// The replication state of each of a table's partitions, in the same order as its `PartitionSet`.
 @safe
 struct PartitionCopies: ~Copyable {
     let count: Int
@@ -51,7 +51,7 @@ struct PartitionCopies: ~Copyable {
         }
     }
 
-    /// The only way to change a copy; see `PartitionSet.change`.
+    /// The only way to change a partition's replication state. `PartitionSet.change` explains why.
     func change<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
         precondition(place >= 0 && place < count)
         return unsafe body(&base[place])

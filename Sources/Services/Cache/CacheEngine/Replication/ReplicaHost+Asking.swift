@@ -4,7 +4,8 @@ package import Replication
 
 /// Queries about the replicas.
 extension ReplicaHost {
-    /// Queries a replica in place. Reading it out of the array would copy it and retain each of its tables.
+    /// Queries the replica at index `place` without copying it. Reading it out of the array would copy it and retain
+    /// each of its tables.
     func ask<Answer>(_ place: Int, _ question: (borrowing PartitionReplica) -> Answer) -> Answer {
         Self.ask(&replicas[place], question)
     }
@@ -26,7 +27,7 @@ extension ReplicaHost {
 
     /// Looks up the outcome of a request that may have run before.
     ///
-    /// - Parameter issuedAt: when it was first received, in milliseconds since 1970 on the receiving node's clock.
+    /// - Parameter issuedAt: when the request first reached a node, in milliseconds since 1970 on that node's clock.
     package func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
         guard !partition.isDurable else { return group(partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }
@@ -38,15 +39,16 @@ extension ReplicaHost {
         return replicas.isEmpty || ask(place(of: partition)) { $0.isUnknown(id, issuedAt: issuedAt) }
     }
 
-    /// Whether this node has all of the partition: its primary, or a complete copy.
+    /// Whether this node has all of the partition's data, either as its primary or as a complete copy.
     package func holds(_ partition: PartitionID) -> Bool {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.isWhole }
     }
 
-    /// Whether this node is one of those that should hold the partition now.
+    /// Whether the current placement assigns a copy of the partition to this node.
     func isOwner(of partition: PartitionID) -> Bool { !replicas.isEmpty && ask(place(of: partition)) { $0.isOwner } }
 
-    /// See `PartitionReplica.mayHaveRival`.
+    /// Whether another node may have taken over as the partition's primary without this node having heard of it. See
+    /// `PartitionReplica.mayHaveRival`.
     func mayHaveRival(in partition: PartitionID) -> Bool {
         let now = loop.monotonicNow
         return !replicas.isEmpty && ask(place(of: partition)) { $0.mayHaveRival(at: now) }
@@ -62,13 +64,14 @@ extension ReplicaHost {
         !replicas.isEmpty && !partition.isDurable && ask(place(of: partition)) { $0.record?.isPartial ?? false }
     }
 
-    /// The partition record in force here, or nil if none is known.
+    /// The partition's record as this node knows it, which names the primary and the complete copies. Nil if none is
+    /// known.
     package func record(of partition: PartitionID) -> PartitionRecord? {
         replicas.isEmpty ? nil : ask(place(of: partition)) { $0.record }
     }
 
-    /// The state to save with a partition's contents, if any. Before the first view, it is the saved state loaded at
-    /// startup.
+    /// The replica state to save in a snapshot with a partition's contents, if any. Until the first view of the cluster
+    /// arrives, this is the state that was loaded at startup.
     package func savedState(of partition: PartitionID) -> SavedReplicaState? {
         replicas.isEmpty ? savedStates[partition] : ask(place(of: partition)) { $0.savedState }
     }

@@ -15,7 +15,7 @@ extension ReplicaHost {
         return holdings
     }
 
-    // These two helpers open the store's existential type.
+    // These two helpers turn an `any ReplicaStore` into the concrete type that the replica's generic methods need.
 
     private func isNeeded(_ replica: borrowing PartitionReplica, _ store: some ReplicaStore) -> Bool {
         replica.isNeeded(store)

@@ -47,8 +47,8 @@ extension ReplicaHost {
         relief.awaited[node] = followed.compactMap { place in underWay(at: place).last.map { (place, $0) } }
     }
 
-    /// Stops waiting for absent nodes, so that tombstones can be dropped. Those nodes must then discard their copies
-    /// when they return (Cache rule 19).
+    /// Stops keeping tombstones for nodes that are absent, so that their memory can be freed. Those nodes must then
+    /// discard their copies when they return (Cache rule 19).
     private func voidAbsent() {
         for place in replicas.indices where ask(place, { $0.isServing }) {
             guard shard.store(of: partition(at: place)).tombstoneCount > 0 else { continue }
@@ -56,9 +56,9 @@ extension ReplicaHost {
         }
     }
 
-    /// Gives up copies, largest first, if the node is far over its budget. It aims at only half of the excess, because
-    /// their memory takes a moment to be freed. Two checks in a row must find an excess, because a list that is being
-    /// renamed is briefly charged twice.
+    /// Gives up copies of partitions, largest first, if the node is far over its budget. It aims to free only half of
+    /// the excess, because the memory takes a moment to be freed. Two checks in a row must find an excess, because a
+    /// list that is being renamed is briefly charged twice.
     private func surrenderExcess() {
         let pressure = Int(shard.pressure)
         let hasExcess = pressure > MemoryLimits.pressureMax

@@ -2,15 +2,16 @@ package import Cluster
 import Reactor
 import Replication
 
-/// A copy answers reads only under a lease from its primary (Cache rule 40). This is the shell around `ReadLeases`. It
-/// also holds back messages that must not arrive before the values they announce.
+/// A follower answers reads only under a lease from its primary (Cache rule 40). This extension sends and receives the
+/// messages for `ReadLeases`. It also holds back notifications, such as keyspace events, that must not arrive before
+/// the values they announce.
 extension ReplicaHost {
     /// Side effects of writes, such as keyspace events, that are held back until the writes have reached the copies.
     struct HeldEffects {
         var byToken: [WriteToken: [(effect: () -> Void, bytes: Int)]] = [:]
         var bytes = 0
-        /// The last token given to an effect. These never collide with those of requests, whose top bits are a loop's
-        /// index.
+        /// The last token given to an effect. Effect tokens have the highest bit set, so they never collide with the
+        /// tokens of requests, whose top bits are a loop's index.
         var lastToken: UInt64 = 1 << 63
 
         /// Once this many bytes are held, further effects run at once.
@@ -24,8 +25,9 @@ extension ReplicaHost {
         return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
     }
 
-    /// Whether the current request is sampled, which holds for one in eight of the loop's inputs. The input count is
-    /// hashed, because otherwise a client that alternates with others might be sampled always or never.
+    /// Whether the current read is among those forwarded to the primary when memory is nearly full, which holds for one
+    /// in eight of the loop's inputs. The input count is hashed, because otherwise a client that alternates with others
+    /// might be picked always or never.
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
     func received(_ message: ReadLeaseMessage, from sender: CopyID) {
@@ -41,8 +43,9 @@ extension ReplicaHost {
         endTurn()
     }
 
-    /// Runs `effect` once a read at any node sees the partition's changes so far. For a durable database they must be
-    /// stored; if that fails, it never runs. Do not call it from within a command.
+    /// Runs `effect` once a read at any node would see the partition's changes so far. For a durable database, it waits
+    /// until the log has stored the changes, and never runs `effect` if that fails. Do not call it from within a
+    /// command.
     package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {
         guard !partition.isDurable else {
             commitDrops()

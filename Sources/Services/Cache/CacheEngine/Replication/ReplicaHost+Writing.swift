@@ -86,8 +86,8 @@ extension ReplicaHost: ReplicaService {
 
     private var hasFollowers: Bool { soloCount < reviews.count }
 
-    /// Returns the changes of one partition. Changes of others, which come from making room for this write, are logged
-    /// as drops.
+    /// Returns the changes of one partition. Changes of other partitions, which come from making room for this write,
+    /// are replicated as removals.
     private func takeChanges(besides partition: PartitionID) -> ShardChanges.Part {
         var own = ShardChanges.Part(partition: partition)
         for part in (!partition.isDurable || hasFollowers ? shard.takeChanges() : shard.takeDurableChanges()).parts {
@@ -104,8 +104,9 @@ extension ReplicaHost: ReplicaService {
         note(dirty: place)
     }
 
-    /// Builds a write's record; for a nil record, see `wrote`. Entries that do not fit in one record go `before` it, so
-    /// a copy may briefly show part of the write.
+    /// Builds the record that replicates a write. It may be nil for a retry that has already run; see
+    /// `PartitionReplica.wrote`. Entries that do not fit in one record are returned in `before` and sent ahead of it,
+    /// so a copy may briefly show part of the write.
     private func record(
         _ entries: [ReplicaEntry], id: WriteID, outcome: [UInt8], at place: Int
     ) -> (ReplicaRecord?, before: [ReplicaEntry]) {

@@ -3,8 +3,8 @@ package import Reactor
 package import Replication
 import Synchronization
 
-/// The shell around the replicas of one loop's partitions. It passes them events, performs their directives, and wakes
-/// them on time. Its only decision is whether the loop has stalled.
+/// The shell around the replicas of one loop's partitions. It passes events to the replicas, performs their directives,
+/// and wakes them on time. Its only decision is whether the loop has stalled.
 ///
 /// Output is sent at the end of each turn: the turn's writes as one batch per partition, and all messages for other
 /// nodes in one call to the first loop. Callers waiting for a write are notified after all of a step's directives have
@@ -12,10 +12,10 @@ import Synchronization
 ///
 /// A loop that stalled for more than `StallGate.stallMax` may have missed its peers' decisions, so it must catch up
 /// before it serves again (Cache rule 11). Every entry point checks for a stall first: the timer fires every
-/// `pulseInterval`, so a longer gap means that nothing ran. It also checks the pulse of the first loop, through which
-/// all messages from peers arrive.
+/// `pulseInterval`, so a longer gap means that nothing ran. The host also checks when the first loop last ran, because
+/// all messages from peers arrive through that loop.
 package final class ReplicaHost: @unchecked Sendable {
-    // Used on its loop only; other threads at most carry the reference back to it.
+    // Used only on its own loop. Other threads may hold a reference, but only to pass work back to that loop.
 
     package let loop: EventLoop
     package let own: CopyID
@@ -31,10 +31,10 @@ package final class ReplicaHost: @unchecked Sendable {
     }
     /// Whether the other nodes exclude this one, because it is not in their roster or its clock is too far off.
     @safe @exclusivity(unchecked) package private(set) var isOutside = false
-    /// The roster has no other node.
+    /// Whether this node is the only one in the roster, the list of the cluster's nodes.
     @safe @exclusivity(unchecked) package private(set) var isAlone = false
     @safe @exclusivity(unchecked) package private(set) var copiesWanted = 1
-    /// The replica of partition p is at index `p / loopCount`. Empty before the first view.
+    /// The replica of partition p is at index `p / loopCount`. Empty until the first view of the cluster arrives.
     @safe @exclusivity(unchecked) var replicas: [PartitionReplica] = []
     @safe @exclusivity(unchecked) private(set) var reviews: [Review]
     @safe @exclusivity(unchecked) var stores: [any ReplicaStore] = []
@@ -44,9 +44,10 @@ package final class ReplicaHost: @unchecked Sendable {
     private let orphans = Atomic(0)
     /// The number of partitions led here whose newest data may be only on absent nodes. Safe to read from any loop.
     package var orphanCount: Int { orphans.load(ordering: .relaxed) }
-    /// The saved states of the partitions loaded at startup, held until the replicas exist.
+    /// The replica states that were loaded from the snapshot at startup, held until the replicas exist.
     var savedStates: [PartitionID: SavedReplicaState]
-    /// The durable databases whose home partitions are on this loop. Empty until the cluster has switched them on.
+    /// The durable databases that this loop is responsible for, by partition. Empty until the cluster has switched
+    /// durable databases on.
     var groups: [PartitionID: DurableHost] = [:]
     let loopCount: Int
     private var timer: LoopTimer?
@@ -55,15 +56,15 @@ package final class ReplicaHost: @unchecked Sendable {
     @safe @exclusivity(unchecked) var deadlines: DeadlineQueue
     private var comparisons = ComparisonQueue()
     private var isComparing = false
-    // See `+Memory`.
+    // State for `ReplicaHost+Memory`.
     var memorySeenAt: UInt64 = 0
     var excessSeenAt: UInt64 = 0
     /// Whether the last memory check found the node far over its budget.
     var hadExcess = false
     var relief = FollowerRelief()
-    // See `+Reads`.
+    // State for `ReplicaHost+Reads`.
     @safe @exclusivity(unchecked) var readLeases: ReadLeases
-    /// Some copy lacks a write because memory ran out, and has not been given up yet.
+    /// Whether a copy on this loop has missed a write because memory ran out, and has not been given up yet.
     @safe @exclusivity(unchecked) var isOverfull = false
     @safe @exclusivity(unchecked) var isNearlyFull = false
     @safe @exclusivity(unchecked) var heldEffects = HeldEffects()
@@ -77,7 +78,7 @@ package final class ReplicaHost: @unchecked Sendable {
     private(set) var isTrusted = false
     @safe @exclusivity(unchecked) private var staleWindow = StaleWindow()
 
-    /// Results to report to the observer after the step.
+    /// The writes that have ended, to be reported to the observer after the current step.
     @safe @exclusivity(unchecked) var ended: [(token: WriteToken, end: WriteEnd)] = []
     var rerouted: [PartitionID] = []
     private var isTelling = false
@@ -96,7 +97,7 @@ package final class ReplicaHost: @unchecked Sendable {
     struct Review {
         var isServing = false
         var leavesTombstones = true
-        /// This node has a complete copy, and does not serve it.
+        /// Whether this node has a complete copy of the partition but does not serve it as the primary.
         var isFollowing = false
         var isSolo = false
         var grant = StructureGrant()
@@ -111,9 +112,10 @@ package final class ReplicaHost: @unchecked Sendable {
     /// The most replicas ticked in one turn of the loop. Each takes a few microseconds.
     private static let duePerTurnMax = 64
 
-    /// Call on `loop`, which is one of `loopCount`. Nothing is served until the first view and `trusted` have arrived.
+    /// Call on `loop`, which is one of `loopCount` loops. Nothing is served until the inputs `.view` and `.trusted`
+    /// have both arrived.
     ///
-    /// - Parameter savedStates: one for each partition in which the shard holds data.
+    /// - Parameter savedStates: the replica state from the snapshot, for each partition in which the shard holds data.
     package init(
         loop: EventLoop, loopCount: Int, shard: any ReplicaShard, own: CopyID, transport: any ReplicaTransport,
         settings: ReplicationSettings = ReplicationSettings(), savedStates: [PartitionID: SavedReplicaState] = [:]
@@ -134,7 +136,8 @@ package final class ReplicaHost: @unchecked Sendable {
         ranAt = EventLoop.nanoseconds / 1_000_000
         watch = StallWatch(at: Moment(monotonic: ranAt, wall: loop.now))
         for place in 0..<count { shard.setReign(partition(at: place), isPrimary: false, leavesTombstones: true) }
-        // Not weak, which would slow down every retain of this object. `close` ends the cycle.
+        // The capture is strong, because a weak reference would slow down every retain of this object. `close` breaks
+        // the cycle.
         shard.whenUpkeepChanges { [self] in commitDrops() }
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
         setTimer(now: ranAt)
@@ -213,12 +216,13 @@ extension ReplicaHost {
     private func learnt(_ item: RecordMessage.Told) {
         guard !replicas.isEmpty else { return }
         let place = place(of: item.partition)
-        // Most records are already known, because all are delivered again whenever a member joins or leaves.
+        // Most partition records are already known, because all are delivered again whenever a member joins or leaves.
         guard !ask(place, { $0.record == item.record }) else { return }
         step(place) { $0.learnt(item.record, &$1, at: $2) }
     }
 
-    /// Ignores a malformed message. Its sender will ask again, or be found incomplete.
+    /// Handles a message from a peer. A malformed message is ignored: its sender will ask again, or the sender's copy
+    /// will be found incomplete.
     private func received(_ bytes: Span<UInt8>, from sender: CopyID) {
         guard !replicas.isEmpty else { return }
         if let message = ReplicationCodec.steadyMessage(in: bytes) {
@@ -247,7 +251,8 @@ extension ReplicaHost {
         if inputSeen != loop.inputCount { lookForStall() }
     }
 
-    /// Call before handling any input, and before releasing any write.
+    /// Checks whether this loop or the first loop has stalled. Call it before handling any input, and before answering
+    /// any write.
     private func lookForStall() {
         inputSeen = loop.inputCount
         let now = EventLoop.nanoseconds / 1_000_000
@@ -261,7 +266,7 @@ extension ReplicaHost {
     /// Stops serving after a stall, until this node has caught up with its peers. `idle` is how long this loop itself
     /// stalled, in milliseconds.
     private func mistrust(idle: UInt64) {
-        // A lone node keeps trusting itself: it has no peers to catch up with, and a pause would end refresh leases.
+        // A lone node keeps serving: it has no peers to catch up with, and stopping would end its refresh leases.
         if isAlone, !isOutside { return }
         staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone, wasTrusted: isTrusted)
         stallCount += 1
@@ -318,7 +323,7 @@ extension ReplicaHost {
         let due = min(min(deadlines.next, pulse), comparisons.nextDeadline, relief.nextDeadline)
         guard due < timerAt else { return }
         timerAt = due
-        // libuv counts from the loop's cached time.
+        // libuv measures a timer's delay from the loop's cached time, which may be earlier than `now`.
         let start = loop.monotonicNow
         timer?.start(after: max(delayMin, due > start ? due - start : 0))
     }
@@ -331,7 +336,7 @@ extension ReplicaHost {
         _ place: Int,
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective]
     ) {
-        // Followers must learn of evictions before any comparison with them.
+        // Replicate pending evictions first, because followers must learn of them before their copies are compared.
         commitDrops()
         let partition = partition(at: place)
         var step = run(body, on: &replicas[place], &stores[place])
@@ -343,7 +348,7 @@ extension ReplicaHost {
         if step.hasReviewed || step.deadline < timerAt { setTimer(now: ranAt) }
     }
 
-    /// Works on the replica in place, because each read from the array would copy it.
+    /// Runs `body` on the replica in place, because each read from the array would copy the replica.
     private func run(
         _ body: (inout PartitionReplica, inout any ReplicaStore, Moment) -> [ReplicaDirective],
         on replica: inout PartitionReplica, _ store: inout any ReplicaStore

@@ -17,13 +17,13 @@ package protocol ReplicaShard: AnyObject {
     /// Whether `takeChanges` would return anything. Cheap.
     var hasChanges: Bool { get }
 
-    /// Sets whether this node is the partition's primary. Only the primary evicts or expires its entries.
+    /// Sets whether this node is the partition's primary. Only the primary evicts or expires the partition's entries.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones. They must while
     ///   some node might hold an older value (Cache rule 19).
     func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool)
 
-    /// Merges another node's time into the clock, so that future stamps are later.
+    /// Merges another node's time into the hybrid clock, so that future versions are later than it.
     func merge(time: UInt64)
 
     /// Registers `run` to be called on the loop after changes that no request caused.
@@ -32,13 +32,15 @@ package protocol ReplicaShard: AnyObject {
     /// Counts a partition that this node has begun (1) or ceased (-1) to follow with a complete copy.
     func countFollowed(_ change: Int)
 
-    /// The node's memory use, as a percentage of its budget. Acknowledgements may report less.
+    /// The node's memory use, as a percentage of its budget. The figure that it reports to primaries may be lower; see
+    /// `MemoryAccount.acknowledgedPressure`.
     var pressure: UInt8 { get }
 
-    /// The size of the entries that this node or their primaries may evict.
+    /// The size of the shard's evictable entries, whichever node is their primary.
     var evictableBytes: Int { get }
 
-    /// See `CacheTable.evictShare`.
+    /// Evicts a hundredth of the entries in `partitions`, for a follower that is short of memory. See
+    /// `CacheTable.evictShare`.
     func evictShare(of partitions: [PartitionID], floor: Int) -> Int?
 
     /// Takes the partitions whose local copies have missed an entry for lack of memory since the last call.
@@ -53,7 +55,7 @@ package protocol ReplicaShard: AnyObject {
 
 /// The changes that commands and upkeep have made in a shard.
 package struct ShardChanges: Sendable {
-    /// One for each partition that has changed.
+    /// The changes, grouped by partition.
     package var parts: [Part]
 
     package struct Part: Sendable {

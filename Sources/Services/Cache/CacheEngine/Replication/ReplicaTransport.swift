@@ -5,11 +5,11 @@ import Synchronization
 /// Connects a loop's replicas to other nodes through the first loop, which owns the links. Called on the replicas'
 /// loop.
 package protocol ReplicaTransport: AnyObject, Sendable {
-    /// Sends a turn's frames, and publishes records to all members.
+    /// Sends the frames from one turn of the loop, and publishes partition records to all members.
     func send(_ messages: [PeerMessage], publishing records: [RecordMessage.Told])
 
-    /// Reports the loop's stall number `count`. Its replicas distrust their state until they get `trusted` with the
-    /// same number.
+    /// Reports that a loop has stalled for the `count`th time. Its replicas stop serving until they get `.trusted` with
+    /// the same number.
     func stalled(loop index: Int, count: UInt64)
 
     /// When the first loop last ran.
@@ -21,11 +21,11 @@ package enum ReplicaInput: Sendable {
     case view(ReplicationView)
     /// Partition records that are newer than the ones this node had.
     case learnt([RecordMessage.Told])
-    /// A frame's payload, and the positions of the messages about this loop's partitions.
+    /// A frame's payload, and the byte ranges of those messages in it that concern this loop's partitions.
     case messages([UInt8], [Range<Int>], from: CopyID)
     /// The first loop stalled, so this node's view of its peers may be out of date.
     case stalled
-    /// All peers have reported their state since the stall with this number.
+    /// All peers have reported their state since the stall with this number, so the loop may serve again.
     case trusted(stall: UInt64)
 }
 

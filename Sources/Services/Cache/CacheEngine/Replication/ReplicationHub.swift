@@ -2,11 +2,11 @@ package import Cluster
 package import Reactor
 package import Replication
 
-/// Replication's part on the first loop, which owns the links. It runs the `ReplicationCore`, and relays messages
-/// between the replicas of all loops and other nodes.
+/// The part of replication that runs on the first loop, which owns the links to other nodes. It runs the
+/// `ReplicationCore`, and relays messages between the replicas of all loops and other nodes.
 ///
-/// A loop reports its own stalls, and its replicas are trusted again once all linked peers have reported their state
-/// since then. A turn's messages are handed over at its end, in one call per loop and one to the links.
+/// Each loop reports its own stalls, and its replicas may serve again once all linked peers have reported their state
+/// since the stall. Messages are handed over at the end of each turn, in one call per loop and one call to the links.
 package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
     // Used on its loop only, except for `send`, `stalled` and `pulse`, which other loops call.
 
@@ -64,7 +64,8 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         timer = nil
     }
 
-    /// Whether this node trusts its view of the cluster.
+    /// Whether this node trusts its view of the cluster. After a stall it does not, until it has caught up with its
+    /// peers.
     package var isTrusted: Bool { core.isTrusted }
 
     /// The holders of each partition, as far as this node knows. Nil before the first view of the cluster.
@@ -100,17 +101,18 @@ extension ReplicationHub {
 // MARK: - From the cluster
 
 extension ReplicationHub {
-    /// Members, links, roster, placement or conditions have changed.
+    /// Takes a new snapshot of the cluster, after its members, links, roster, placement or conditions have changed.
     package func adopt(_ snapshot: ClusterSnapshot) {
         guard !isClosed else { return }
         look()
         perform(core.adopt(snapshot))
     }
 
-    /// Starts or stops draining. A draining node owns nothing, and keeps entries only while they are needed.
+    /// Starts or stops draining. A draining node owns no partitions, and keeps entries only until other nodes have
+    /// enough copies of them.
     package func setLeaving(_ isLeaving: Bool) { perform(core.setLeaving(isLeaving)) }
 
-    /// See `ReplicationCore.beginStopping`.
+    /// Hands over all partitions because the process is about to end. See `ReplicationCore.beginStopping`.
     package func beginStopping() { perform(core.beginStopping()) }
 
     /// Handles a `replication`, `records`, `tags` or `state` message.
@@ -170,7 +172,7 @@ extension ReplicationHub {
         Moment(monotonic: EventLoop.nanoseconds / 1_000_000, wall: loop.now)
     }
 
-    /// Updates the pulse and checks for a stall. Call before handling any input.
+    /// Records that this loop is running, and checks for a stall. Call before handling any input.
     private func look() {
         let moment = Self.moment(on: loop)
         pulse.beat(now: moment.monotonic)
@@ -186,7 +188,7 @@ extension ReplicationHub {
                 revision += 1
                 for place in hosts.indices { give(.view(view), to: place) }
             case .show(let partitions): show(partitions)
-            // Each loop then reports the stall back, and can be trusted again only after that.
+            // Each loop then reports the stall back to the hub, and may serve again only after that.
             case .mistrust: for place in hosts.indices { give(.stalled, to: place) }
             case .trust:
                 for place in hosts.indices { give(.trusted(stall: stallCounts[place] ?? 0), to: place) }

@@ -9,8 +9,8 @@ extension ShardKeyspace: ReplicaShard {
         return PartitionStore(self, partition)
     }
 
-    /// Sets whether this node is the partition's primary. A shard starts as primary of all, until replication says
-    /// otherwise.
+    /// Sets whether this node is the partition's primary. A shard starts as the primary of all its cache partitions,
+    /// until replication says otherwise.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     package func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
@@ -22,8 +22,8 @@ extension ShardKeyspace: ReplicaShard {
         box.contents.waitingRoom?.noteReignLost(partition)
     }
 
-    /// Ends the leases of a partition that this node is no longer primary of. Waiters are told later, after the caller
-    /// has finished, in one pass for all partitions lost in this turn.
+    /// Ends the refresh leases of a partition whose primary is no longer this node. Waiters are told later, after the
+    /// caller has finished, in one pass for all partitions lost in this turn.
     private func moveLeases(of partition: PartitionID) {
         guard box.hasLeases else { return }
         if box.reignsLost.isEmpty { shard.tellLater { $0.endMovedLeases() } }
@@ -37,7 +37,7 @@ extension ShardKeyspace: ReplicaShard {
     }
 
     /// Takes the changes since the last call, except those applied through a `PartitionStore`. Call it after each
-    /// command, before anything else runs: a delete carries its own version, but a put reads the current value.
+    /// command, before anything else runs, because a put is logged without its value, which is read from the table now.
     package func takeChanges() -> ShardChanges {
         loop.assertInLoop()
         return box.contents.table.takeChanges()

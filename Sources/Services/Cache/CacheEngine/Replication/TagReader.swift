@@ -1,11 +1,12 @@
 import Cluster
 package import Replication
 
-/// The tag stamps of a node, which all of its loops have. Used on the first loop.
+/// A node's tag stamps, which record when each tag was last invalidated. Every loop has a copy of them. Use this
+/// protocol on the first loop.
 package protocol TagBook: Sendable {
     var tagDigest: TagDigest { get }
 
-    /// The stamps that a node with this digest may lack, from group `first` on.
+    /// The stamps that a node with the digest `other` may lack, from tag group `first` on. See `TagStamps.excerpt`.
     func tagExcerpt(besides other: TagDigest, from first: Int) -> TagExcerpt
 
     /// Applies another node's stamps on every loop.
@@ -13,13 +14,13 @@ package protocol TagBook: Sendable {
 }
 
 /// Syncs this node's tag stamps with the other members (Cache rule 24: a member that missed an invalidation must catch
-/// up). It pulls the differences from each, one message at a time. Both ends of a link do so, so they converge.
+/// up). It pulls the differences from each member, one message at a time. Both ends of a link do so, so they converge.
 ///
-/// A member is read on each new link, when this node distrusts its own state, and periodically. If a message is lost,
-/// the read starts over the next time.
+/// A member's stamps are read on each new link, when this node distrusts its own state (as after a stall), and
+/// periodically. If a message is lost, the read starts over the next time.
 struct TagReader {
     private let book: any TagBook
-    /// The members being read, each with the round number of its read.
+    /// The members whose stamps are being read, each with the round number that identifies the current read.
     private var rounds: [NodeID: UInt32] = [:]
     private var lastRound: UInt32 = 0
 

@@ -12,7 +12,7 @@ struct Tombstones: ~Copyable {
     }
 
     private var all: [Tombstone] = []
-    /// Refs are places in `all`, plus one.
+    /// Finds a tombstone by key hash. Each ref in this index is a position in `all`, plus one.
     private var index = PartitionIndex()
     /// The bytes that an array takes besides its elements.
     private static let arrayOverhead = 32
@@ -50,7 +50,7 @@ struct Tombstones: ~Copyable {
         return nil
     }
 
-    /// Returns the removed tombstone's version.
+    /// Removes the tombstone for this key hash and returns its version, or nil if there is none.
     mutating func remove(_ keyHash: UInt64) -> Version? {
         guard !all.isEmpty, let place = place(of: keyHash) else { return nil }
         let old = all[place].version
@@ -59,7 +59,7 @@ struct Tombstones: ~Copyable {
         return old
     }
 
-    /// Fills the gap with the last tombstone.
+    /// Removes the tombstone at index `place`, and fills the gap with the last tombstone.
     private mutating func remove(at place: Int) {
         index.remove(PartitionCopy.indexHash(all[place].keyHash), UInt32(place + 1))
         guard let last = all.popLast(), place < all.count else { return }
@@ -87,8 +87,8 @@ struct Tombstones: ~Copyable {
         }
     }
 
-    /// Visits the tombstones whose key hash has an upper half in `hashes`. Those with equal upper halves come in any
-    /// order.
+    /// Visits the tombstones whose key hash has its upper 32 bits in `hashes`. Tombstones for which those bits are
+    /// equal come in any order.
     func forEach(in hashes: Range<UInt64>, _ body: (Tombstone) -> Void) {
         var next = hashes.lowerBound
         var refs: [UInt32] = []

@@ -4,8 +4,9 @@ import Structures
 /// Writes a table's contents to a snapshot.
 extension CacheTable {
     /// Writes a partition's entries from `cursor` on, until they exceed `bytesMax`. Returns the next cursor, or nil at
-    /// the end. Invalidated and flushed entries are skipped. Expired ones are written, because other nodes may have an
-    /// older value: see `restore`. Long structures are added to `trees` instead.
+    /// the end. Invalidated and flushed entries are skipped. Expired entries are written, because `restore` turns them
+    /// into tombstones, which keep older values on other nodes from coming back. Long structures are added to `trees`
+    /// instead.
     mutating func write<Tags: TagLookup & ~Copyable>(
         _ id: PartitionID, from cursor: ScanCursor, to things: inout SnapshotItems,
         trees: inout [(version: Version, entry: TreeEntry)], bytesMax: Int, visits: inout Int, now: UInt64,
@@ -60,7 +61,7 @@ enum Restored {
     case taken
     /// The entry has expired.
     case expired
-    /// Something newer is here already.
+    /// The table already has a newer value or tombstone for the key.
     case outdone
     /// There is no room for the entry.
     case full
@@ -74,8 +75,8 @@ enum Restored {
 
 /// Restores a table from a snapshot, before it serves any request. Nothing is logged in `changes`.
 extension CacheTable {
-    /// Skips an entry that does not fit, instead of evicting. An expired entry leaves a tombstone, so that no older
-    /// value comes back.
+    /// Restores one entry. If the entry does not fit, it is skipped and nothing is evicted. An expired entry leaves a
+    /// tombstone, so that no older value comes back.
     ///
     /// - Parameter elements: the elements of all parts, if `entry` is the last part of a structure.
     mutating func restore(

@@ -13,9 +13,9 @@ import Reactor
 ///     u64  XXH3 of the fields above, seeded with the block's offset in the file
 ///     the contents
 ///
-/// The seed distinguishes a real block from one that a client has stored as a value. Numbers are little-endian. The
-/// first block is `begin` and the last is `end`. Each partition has its `savedState`, then its entries, then its
-/// tombstones.
+/// Seeding with the offset distinguishes a real block from a block that a client has stored as a value. Numbers are
+/// little-endian. The first block is `begin` and the last is `end`. Each partition has its `savedState`, then its
+/// entries, then its tombstones.
 package struct SnapshotBlock: Hashable, Sendable {
     package enum Kind: UInt8, Sendable {
         /// See `SnapshotHeader`.
@@ -54,7 +54,7 @@ package struct SnapshotBlock: Hashable, Sendable {
     }
 
     static let headBytes = 32
-    /// `TBLK`
+    /// The ASCII bytes `TBLK`, read as a little-endian number.
     static let magic: UInt32 = 0x4b4c_4254
     /// The offset of the head's own checksum.
     private static let checkedBytes = 24
@@ -119,7 +119,7 @@ package struct SnapshotHeader: Hashable, Sendable {
     package let boot: BootID
     /// When the snapshot began, in milliseconds since 1970.
     package let time: UInt64
-    /// Nothing changed on the node after the snapshot began.
+    /// Whether this is the final snapshot of a stopping node, so that nothing changed on the node after it began.
     package let isLast: Bool
 
     private let hasStructures: Bool

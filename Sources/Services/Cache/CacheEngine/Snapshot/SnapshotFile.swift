@@ -1,6 +1,6 @@
 package import Reactor
 
-/// A snapshot file being written. It replaces the previous one once it is complete. All calls block.
+/// A snapshot file being written. It replaces the previous snapshot once it is complete. All calls block.
 final class SnapshotFile: @unchecked Sendable {
     // Used by one thread at a time: each file operation finishes before the next one starts.
 

@@ -35,11 +35,11 @@ package struct SnapshotTally: Hashable, Sendable {
 
 /// Loads one loop's share of a snapshot.
 final class SnapshotIntake: @unchecked Sendable {
-    // Used on its loop only; the thread that reads the file at most carries the reference there.
+    // Used only on the shard's loop. The thread that reads the file holds a reference, but only to pass work there.
 
     private let shard: CacheShard
     private lazy var keyspace = shard.lendKeyspace()
-    /// The node's data may have changed after the snapshot began.
+    /// Whether the node's data may have changed after the snapshot began.
     private let isOvertaken: Bool
     private(set) var tally = SnapshotTally()
     private(set) var savedStates: [PartitionID: SavedReplicaState] = [:]
@@ -51,7 +51,7 @@ final class SnapshotIntake: @unchecked Sendable {
         self.isOvertaken = isOvertaken
     }
 
-    /// Call on the shard's loop.
+    /// Loads one block into the shard. Call on the shard's loop.
     func take(_ block: SnapshotBlock) {
         switch block.kind {
         case .begin, .end: return
@@ -64,22 +64,23 @@ final class SnapshotIntake: @unchecked Sendable {
         }
     }
 
-    /// Ignores stamps from the future, which would invalidate new writes.
+    /// Loads a block of tag invalidations. Ignores those dated in the future, which would invalidate new writes.
     private func takeTags(_ block: SnapshotBlock) {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
         let latest = shard.loop.now + HybridClock.aheadMax
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
     }
 
-    /// If the saved state block was damaged, assume the oldest saved state: other nodes may have forgotten any
-    /// tombstone since.
+    /// Gives the partition the oldest possible replica state if its `savedState` block was damaged. That is the safe
+    /// assumption, since other nodes may have forgotten any tombstone by now.
     private func noteSavedState(of partition: PartitionID) {
         if savedStates[partition] == nil {
             savedStates[partition] = SavedReplicaState(confirmedAt: 0, floor: 0, isOvertaken: isOvertaken)
         }
     }
 
-    /// A block with malformed contents, which only another program would write, is loaded as far as it can be read.
+    /// Loads a block of entries or tombstones. If its contents are malformed despite a valid checksum, which means that
+    /// another program wrote them, the block is loaded as far as it can be read.
     private func takeThings(_ block: SnapshotBlock) {
         var reader = WireReader(block.contents.span)
         var latest: UInt64 = 0
@@ -128,7 +129,7 @@ final class SnapshotIntake: @unchecked Sendable {
 extension ShardKeyspace {
     /// Runs one step of a snapshot.
     ///
-    /// - Parameter savedState: returns a partition's saved state, or nil if there is none to save.
+    /// - Parameter savedState: returns the replica state to save with a partition, or nil if there is none.
     package func advance(
         _ walk: inout SnapshotWalk, savedState: (PartitionID) -> SavedReplicaState?
     ) {

@@ -6,7 +6,7 @@ package import Replication
 package struct SnapshotLoading: Sendable {
     package let header: SnapshotHeader?
     package let tally: SnapshotTally
-    /// The saved states of all partitions that hold data.
+    /// The saved replica state of each partition that holds data.
     package let savedStates: [PartitionID: SavedReplicaState]
     /// The number of unreadable bytes. The rest of the file was loaded.
     package let damagedBytes: Int
@@ -27,8 +27,8 @@ package struct SnapshotLoading: Sendable {
     /// Loads all blocks that `scanner` finds into a cache that has not served yet. The calling thread reads the next
     /// batch while the loops load one. It blocks, so never call it on a loop.
     ///
-    /// - Parameter formerBoot: this node's previous process. If that wrote the file as it stopped, nothing has changed
-    ///   since.
+    /// - Parameter formerBoot: the id of this node's previous process. If that process wrote the file as it stopped,
+    ///   nothing has changed since.
     package init(
         _ scanner: consuming SnapshotScanner, into cache: CacheDirectory, formerBoot: BootID?
     ) throws(Fault) {
@@ -69,7 +69,7 @@ package struct SnapshotLoading: Sendable {
         isWhole = scanner.isWhole
     }
 
-    /// Returns nil if the header block is damaged.
+    /// Decodes and checks the header in the first block. Returns nil if that block is missing or damaged.
     private static func header(_ first: SnapshotBlock?, _ seed: PlacementSeed) throws(Fault) -> SnapshotHeader? {
         guard let first, first.kind == .begin else { return nil }
         let header: SnapshotHeader

@@ -5,11 +5,11 @@ package import Replication
 
 /// Writes one snapshot of all shards of a node.
 ///
-/// Each loop walks its shard in small steps and hands over a piece of a quarter MiB, or one larger value. It continues
-/// once a thread of libuv's pool has written that piece; pieces are written one at a time. So a slow disk delays the
-/// snapshot, but neither delays requests nor piles up memory.
+/// Each loop walks its shard in small steps and hands over a piece of a quarter MiB, or one larger value. The loop
+/// continues once a thread of libuv's pool has written that piece; pieces are written one at a time. So a slow disk
+/// delays the snapshot, but neither delays requests nor piles up memory.
 package final class SnapshotRun: @unchecked Sendable {
-    // Used on its loop only; the loops of the parts and the pool's thread carry the reference back to it.
+    // Used only on `loop`. The shards' loops and the pool's thread hold a reference, but only to pass work back there.
 
     package enum Outcome: Sendable {
         case written(bytes: Int)
@@ -38,7 +38,7 @@ package final class SnapshotRun: @unchecked Sendable {
     private var isCancelled = false
     private var hasEnded = false
 
-    /// Call on `loop`. `completion` is called there once.
+    /// Starts writing the snapshot. Call on `loop`, where `completion` is later called once.
     package init(
         _ path: String, _ header: SnapshotHeader, of cache: CacheDirectory, on loop: EventLoop,
         savedState: @escaping SavedStateLookup, completion: @escaping (Outcome) -> Void
@@ -89,7 +89,7 @@ package final class SnapshotRun: @unchecked Sendable {
         }
     }
 
-    /// Runs `body` on the pool, then continues. An error ends the run.
+    /// Runs `body` on libuv's thread pool, then passes its result to `next` on the loop. An error ends the run.
     private func work<Value: Sendable>(
         _ body: @escaping @Sendable () throws(HostFile.Fault) -> Value, then next: @escaping (Value) -> Void
     ) {
@@ -135,7 +135,7 @@ private final class SnapshotPart: @unchecked Sendable {
     private let savedState: SnapshotRun.SavedStateLookup
     private let run: SnapshotRun
     private var walk: SnapshotWalk
-    /// Skips the pauses, because the loop has no other work.
+    /// Whether to skip the pauses between steps. Set for the final snapshot, when the loop has no other work.
     private let isHurried: Bool
     private var pause: LoopTimer?
 

@@ -4,32 +4,34 @@ import Replication
 /// One loop's part of a snapshot. It walks the table's partitions in bounded steps, and requests are served in between.
 /// The snapshot includes changes ahead of the walk's position, but not changes behind it.
 ///
-/// A partition's saved state is written before its entries, so at worst it is older than they are, which is safe.
+/// A partition's replica state (`SavedReplicaState`) is written before its entries, so at worst the state is older than
+/// the entries, which is safe.
 package struct SnapshotWalk: Sendable {
     private enum Stage {
-        /// Tag stamps, from this group on. Only the first loop writes them, since all loops have the same.
+        /// Writing tag stamps, from this group of tags on. Only the first loop writes them, since all loops have the
+        /// same stamps.
         case tags(Int)
         case savedState
         case entries(ScanCursor)
-        /// Tombstones, from this upper half of the key hash on.
+        /// Writing tombstones, starting where the upper 32 bits of the key hash reach this value.
         case tombstones(UInt64)
     }
 
-    /// Finished blocks, to be taken.
+    /// The finished blocks that `takeBlocks` has yet to return.
     private var blocks: [SnapshotBlock] = []
     private var finishedBytes = 0
-    /// The place of the current partition in the table.
+    /// The index of the current partition in the table.
     private var place = 0
     private var stage: Stage
     /// The contents of the next block.
     private var things = SnapshotItems()
-    /// Copies of this partition's long structures, held until all their parts are written. The last one is written
-    /// first.
+    /// Copies of this partition's long structures, held until all their parts are written. They are written from the
+    /// end of the array.
     private var trees: [(version: Version, entry: TreeEntry)] = []
     private var treePosition = 0
     package private(set) var isDone = false
 
-    /// A block is closed at this size, and finished blocks are handed over once they total it.
+    /// A block is closed once it has this many bytes. Finished blocks are handed over once they add up to as many.
     private static let blockBytes = 256 << 10
     /// The limits of one step, which may exceed them by one value. A step takes about 50 µs.
     private static let stepBytes = 64 << 10
@@ -51,7 +53,9 @@ package struct SnapshotWalk: Sendable {
         return blocks
     }
 
-    /// - Parameter savedState: returns a partition's saved state, or nil if there is none to save.
+    /// Continues the walk by one bounded step.
+    ///
+    /// - Parameter savedState: returns the replica state to save with a partition, or nil if there is none.
     mutating func step(
         _ contents: inout ShardContents, now: UInt64, savedState: (PartitionID) -> SavedReplicaState?
     ) {
@@ -161,7 +165,10 @@ extension SavedReplicaState {
         return SnapshotBlock(.savedState, id, contents: writer.bytes)
     }
 
-    /// - Parameter isOvertaken: marks the saved state as overtaken, even if the block does not.
+    /// Decodes a `savedState` block.
+    ///
+    /// - Parameter isOvertaken: whether the node's data may have changed after the snapshot began. If so, the state is
+    ///   marked as overtaken even if the block does not say so.
     init(_ block: SnapshotBlock, isOvertaken: Bool) throws(WireFault) {
         var reader = WireReader(block.contents.span)
         let confirmedAt = try reader.number(UInt64.self)

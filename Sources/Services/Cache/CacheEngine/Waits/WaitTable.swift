@@ -1,10 +1,11 @@
 import DequeModule
 import Reactor
 
-/// A key that a blocked client waits for, and the condition that it must meet.
+/// A key that a blocked client waits for, and the condition that the key's value must meet.
 package struct WaitTarget: Hashable, Sendable {
     package let key: [UInt8]
-    /// Opaque to the table. Waits with equal targets compete for the same elements.
+    /// The condition, in an encoding that `WaitTable` does not interpret. Waits with equal targets compete for the same
+    /// elements.
     package let condition: [UInt8]
 
     package init(key: [UInt8], condition: [UInt8]) {
@@ -13,12 +14,12 @@ package struct WaitTarget: Hashable, Sendable {
     }
 }
 
-/// The waits of blocked clients for the keys of one shard. A pure core.
+/// The waits of clients that a command such as BLPOP has blocked on the keys of one shard. A pure core.
 ///
 /// Waking a client removes no element: it only tells the client to try its command again. Waits for one target form a
-/// line, ordered by the time at which their clients blocked, so a renewed wait keeps its place. A change wakes one wait
-/// for each element. Waking all would send every worker after one job. A woken client may have left, though, so the
-/// line is checked again after `followUpTime`.
+/// line, ordered by the time at which their clients blocked, so a renewed wait keeps its place. A change wakes one
+/// client per available element, because waking all of them would send every worker after one job. A woken client may
+/// have left, though, so the line is checked again after `followUpTime`.
 ///
 /// Times are monotonic milliseconds unless stated otherwise.
 struct WaitTable {
@@ -26,7 +27,7 @@ struct WaitTable {
 
     struct Wake: Equatable {
         let id: ID
-        /// The position of the ready target among those of the wait. Nil if the wait has expired.
+        /// The index of the ready target in the wait's list of targets. Nil if the wait has expired.
         let target: Int?
     }
 
@@ -57,8 +58,8 @@ struct WaitTable {
     private var latestArrival: UInt64 = 0
     private var byteCount = 0
 
-    /// A wait expires after this time. Renewing it catches events that wake no waiter, such as a takeover, SWAPDB or a
-    /// client that has left.
+    /// A wait expires after this time, and the client then renews it. That catches events that wake no waiter, such as
+    /// a takeover, SWAPDB or a client that has left.
     static let waitTime: UInt64 = 1_000
     static let followUpTime: UInt64 = 20
     /// The limits on the number and memory of waits. A client that does not fit has to poll instead.
@@ -110,7 +111,7 @@ struct WaitTable {
         followUps.removeAll(keepingCapacity: true)
     }
 
-    /// Notes that `key` may have gained something. Returns whether `wake` has work to do because of it.
+    /// Notes that the value of `key` may now satisfy a wait. Returns whether `wake` has new work to do because of that.
     mutating func noteChange(of key: Span<UInt8>) -> Bool {
         let hash = Self.hash(key)
         return lines[hash] != nil && changed.insert(hash)
@@ -167,7 +168,7 @@ struct WaitTable {
         targets.reduce(0) { $0 + $1.key.count + $1.condition.count + targetOverhead }
     }
 
-    /// The first position whose ticket does not precede this one.
+    /// The first position in `line` whose ticket does not precede `ticket`.
     private static func position(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
         var low = 0
         var high = line.count

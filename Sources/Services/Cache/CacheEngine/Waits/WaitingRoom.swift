@@ -1,13 +1,14 @@
 import Cluster
 import Reactor
 
-/// The shell around a shard's `WaitTable`: its timer, and the answers to waits. Used on the shard's loop.
+/// The shell around a shard's `WaitTable`. It runs the timer, and answers blocked clients when their waits end. Used on
+/// the shard's loop.
 ///
-/// The shard refers to the room only while it has waits, so other writes pay for one comparison. Changes are checked at
-/// the end of the turn. By then a script or transaction is over, so an element that it added and removed again wakes no
-/// client.
+/// The shard refers to this object only while clients are waiting, so at other times a write costs just one nil check.
+/// Changes are checked at the end of the loop's turn. By then a script or transaction is over, so an element that it
+/// added and removed again wakes no client.
 package final class WaitingRoom {
-    /// Gets the position of a target that is ready, or nil if the wait ended without one.
+    /// Called with the index of a target that is ready, or with nil if the wait ended before any target was ready.
     package typealias Answer = (_ target: Int?) -> Void
 
     private let keyspace: ShardKeyspace
@@ -21,7 +22,7 @@ package final class WaitingRoom {
     /// The longest that a wait lasts, in milliseconds.
     package static let waitTime = WaitTable.waitTime
 
-    /// - Parameter supply: how many clients a target could serve now. It must not change anything.
+    /// - Parameter supply: returns how many clients a target could serve now. It must not change anything.
     package init(_ keyspace: ShardKeyspace, supply: @escaping (WaitTarget) -> Int) {
         self.keyspace = keyspace
         self.supply = supply
@@ -29,7 +30,8 @@ package final class WaitingRoom {
 
     package func firstReady(of targets: [WaitTarget]) -> Int? { targets.firstIndex { supply($0) > 0 } }
 
-    /// Calls `answer` once, now or later. An earlier wait with this id ends.
+    /// Waits until one of `targets` is ready, and calls `answer` once, now or later. Any earlier wait with this id
+    /// ends.
     ///
     /// - Parameter since: when the client blocked, in milliseconds since 1970.
     package func wait(_ id: UInt64, for targets: [WaitTarget], since: UInt64, answer: @escaping Answer) {
@@ -42,20 +44,21 @@ package final class WaitingRoom {
         settle()
     }
 
-    /// Answers the wait with nil, if it is still here.
+    /// Ends the wait with this id and answers it with nil. Does nothing if the wait has already ended.
     package func end(_ id: UInt64) {
         guard answers[id] != nil else { return }
         table.remove(id)
         perform([WaitTable.Wake(id: id, target: nil)])
     }
 
-    /// Schedules a check of the waits for `key` at the end of the turn. Never touches the shard, which may be
-    /// mid-change.
+    /// Schedules a check of the waits for `key` at the end of the turn. It never accesses the shard, which may be in
+    /// the middle of a change.
     package func noteChange(of key: Span<UInt8>) {
         if table.noteChange(of: key) { wakeAtEndOfTurn() }
     }
 
-    /// Replicated changes wake no waiter on a follower, so the partition's waits have to move to the new primary.
+    /// Ends the partition's waits at the end of the turn, because this node is no longer its primary. Replicated
+    /// changes wake no waiter on a follower, so the clients have to wait at the new primary.
     func noteReignLost(_ partition: PartitionID) {
         reignsLost.insert(partition)
         wakeAtEndOfTurn()
