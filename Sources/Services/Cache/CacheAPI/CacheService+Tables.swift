@@ -8,7 +8,8 @@ import Web
 extension CacheService {
     package static let routes: [APIRoute] = keyedRoutes.map(\.route) + otherRoutes
 
-    /// The routes about one key. Other nodes forward these requests here.
+    /// The routes that act on a single key. They are listed separately because another node may forward such a request,
+    /// and `keyedAction(of:)` then looks up its action here.
     static let keyedRoutes: [(action: KeyedAction, route: APIRoute)] = [
         keyed(.get, .get, "/v1/cache/{key}", .getCacheEntry, wait: longPoll),
         keyed(.put, .put, "/v1/cache/{key}", .putCacheEntry) { $0.cache.account.valueMax },

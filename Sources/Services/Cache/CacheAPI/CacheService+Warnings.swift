@@ -6,7 +6,7 @@ import Web
 
 // Warnings about data that is missing or at risk while the node keeps serving.
 extension CacheService {
-    /// Seconds after a start for which an incomplete snapshot is reported.
+    /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
     private static let lossNoticeTime = 3_600
 
     package var warnings: [String] {
@@ -31,7 +31,8 @@ extension CacheService {
         return warnings + groupWarnings
     }
 
-    /// The cache's condition metrics, which the alert `needs-attention` watches.
+    /// One gauge per cache problem, which is 1 while that problem lasts. The alert `needs-attention` watches these
+    /// gauges.
     var conditions: MetricFamily {
         var family = MetricFamily.conditions
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))

@@ -14,9 +14,10 @@ package actor CacheService: NodeService {
     let begin: ServiceStart
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
-    /// Nil if the node has no peer port.
+    /// Runs the cluster's switch to durable databases (`groups.durable`). Nil if the node has no peer port.
     private(set) var groupSwitch: DurableSwitchKeeper?
-    /// The registry version of the last restore into this cluster, or nil if there was none.
+    /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
+    /// registry. Nil if there was no restore.
     private(set) var lastRestore: RegistryVersion?
 
     /// Set once, and readable without actor isolation, so that forwarded requests need not enter the actor.
@@ -26,7 +27,7 @@ package actor CacheService: NodeService {
         return replication
     }
     package nonisolated var loop: EventLoop { begin.group.loops[0] }
-    /// The settings as they were last read, without what CONFIG SET has changed.
+    /// The settings from startup or the latest reload. Changes made with CONFIG SET are not included.
     private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Invalidates tags on all nodes.
@@ -104,7 +105,7 @@ package actor CacheService: NodeService {
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {
-            // A node running 0.5.0 sends no tags.
+            // This is `.clock`, the first round of a tag invalidation. A node running 0.5.0 sends no tags with it.
             let asked = (try? TagQuestion(decoding: payload.span)) ?? TagQuestion(time: 0, tags: [])
             loop.run { [node = cluster.node] in
                 completion(ClockAnswer.encode(await node.readClocks(voiding: asked.tags, until: asked.time)))
@@ -166,8 +167,9 @@ extension CacheTable.Policy {
 }
 
 extension NodeSettings {
-    /// A hash of the node id that distinguishes this node's clock stamps from those of others. If two nodes have the
-    /// same hash, the values break the tie (Cache rule 13: every copy keeps the newest version).
+    /// A hash of the node id that distinguishes this node's clock stamps from those of other nodes. Every copy keeps
+    /// the newest version of a key (Cache rule 13). If two nodes have the same hash and stamp the same time, the stored
+    /// values break the tie.
     fileprivate var clockNode: UInt16 {
         guard let own = ownNode else { return 0 }
         let name = own.id.text

@@ -4,8 +4,8 @@ package import Host
 package import Reactor
 import Web
 
-/// One loop's part of the cache: its shard, its replicas and the routing of single-key HTTP requests. Used on that
-/// loop.
+/// One event loop's part of the cache: its shard, its replicas and the routing of single-key HTTP requests. Use it only
+/// on that loop.
 package final class LoopCache: LoopPart {
     let api: APIService
     let node: NodeContext
@@ -14,7 +14,7 @@ package final class LoopCache: LoopPart {
     let shard: CacheShard
     let keyspace: ShardKeyspace
     let replicas: ReplicaHost
-    /// Only tests replace it, before the first request.
+    /// This is a `var` only so that tests can replace the coordinator before the first request.
     package var coordinator: Coordinator
 
     init(_ parts: LoopParts, replication: NodeReplication) {
@@ -29,7 +29,7 @@ package final class LoopCache: LoopPart {
 
     static func of(_ loop: EventLoop) -> LoopCache { LoopParts.of(loop)[LoopCache.self] }
 
-    /// See `ReplicaHost.whenStored`.
+    /// Runs `effect` once a read at any node would see the partition's changes so far. See `ReplicaHost.whenStored`.
     package static func whenStored(
         in partition: PartitionID, on loop: EventLoop, bytes: Int, _ effect: @escaping () -> Void
     ) {

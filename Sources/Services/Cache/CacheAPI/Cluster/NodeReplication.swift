@@ -6,9 +6,10 @@ import Replication
 import Synchronization
 
 /// Connects a node's cache to the cluster. Each loop has the replicas of its partitions and a request coordinator. The
-/// first loop also relays between all loops and the links.
+/// first loop owns the links to other nodes, so it also relays the messages of all loops.
 final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
-    // Used on the first loop only, except for `connect`; other threads at most carry the reference back to it.
+    // Used on the first loop only, except for `connect`. Other threads hold a reference only to schedule calls on that
+    // loop.
 
     private let node: NodeContext
     private let own: CopyID
@@ -76,7 +77,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard type == .exchange else { return hub.received(type, payload, from: peer) }
-        // A message from a newer version that this one cannot decode goes unanswered.
+        // If a newer release sends a message that this node cannot decode, the message goes unanswered.
         try? port.received(payload, from: peer.id)
     }
 

@@ -2,18 +2,20 @@ import Cluster
 
 /// Invalidates tags on all nodes. Every loop must learn of an invalidation, which takes two rounds (Cache rule 24):
 ///
-/// 1. Each loop of each member voids the tags at a fresh stamp of its own, and reports that stamp. If it only read its
-///    clock, a change between the rounds could lift an old value's version above the final stamp.
-/// 2. All members learn the tags with a time above the highest stamp. Their later writes get higher versions.
+/// 1. Each loop of each member takes a fresh stamp from its hybrid clock, voids all older entries with these tags,
+///    and reports that stamp. If the loop only read its clock, a change between the rounds could lift an old value's
+///    version above the final stamp, and the value would survive.
+/// 2. All members record the tags as invalidated at the final stamp, a time above the highest one reported. Their
+///    later writes get higher versions.
 ///
-/// Invalidations that arrive meanwhile share the next pair of rounds. They cannot join the current one, because its
-/// stamps may be older than writes that they must void.
+/// Invalidations that arrive meanwhile share the next pair of rounds. They cannot join the current pair, because its
+/// stamps may be older than writes that the new invalidations must void.
 struct TagInvalidations {
     enum Directive: Equatable {
         /// Run the first round, then call `clocksRead`.
         case readClocks(voiding: [UInt64])
-        /// Run the second round, then call `told`. The `silent` members gave no usable answer in the first round. Tell
-        /// them too, but don't wait for them.
+        /// Run the second round, then call `told`. The `silent` members gave no usable answer in the first round. Send
+        /// them the final stamp too, but don't wait for their confirmation.
         case tell([UInt64], at: UInt64, silent: [NodeID])
         /// These invalidations are done. The `pending` members may keep the tagged entries until they are reachable
         /// again.
@@ -46,7 +48,8 @@ struct TagInvalidations {
     /// - Parameters:
     ///   - own: the highest hybrid time of this node.
     ///   - members: the highest hybrid time of each other member, or nil if it did not answer.
-    ///   - now: milliseconds since 1970. Cache rule 15 refuses clocks that are too far ahead of it.
+    ///   - now: milliseconds since 1970. A member whose time is too far ahead of `now` counts as not having
+    ///     answered (Cache rule 15: clocks that run ahead are refused).
     mutating func clocksRead(own: UInt64, members: [NodeID: UInt64?], now: UInt64) -> [Directive] {
         var highest = own
         for (id, time) in members {

@@ -4,9 +4,10 @@ import Host
 import Reactor
 import Replication
 
-/// Performs the directives of `TagInvalidations`. Runs on the first loop, which owns the links.
+/// Runs the rounds of tag invalidation that `TagInvalidations` asks for. Lives on the first loop, which owns the links
+/// to other nodes.
 final class TagInvalidator: @unchecked Sendable {
-    // Used on the first loop only; other threads at most carry the reference back to it.
+    // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
     typealias Asker = (_ id: NodeID, _ payload: [UInt8], _ time: UInt64, _ completion: @escaping ([UInt8]?) -> Void) ->
         Void
@@ -18,7 +19,7 @@ final class TagInvalidator: @unchecked Sendable {
     private var completions: [UInt64: @Sendable ([NodeID]) -> Void] = [:]
     private var latest: UInt64 = 0
 
-    /// How long (ms) a member may take for its part in a round.
+    /// How long to wait for a member's answer in each round, in milliseconds.
     private static let answerTime: UInt64 = 1_000
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -63,7 +64,8 @@ final class TagInvalidator: @unchecked Sendable {
         }
     }
 
-    /// Runs the second round. This node goes first, so that a peer that connects meanwhile can read the stamps from it.
+    /// Runs the second round. This node applies the invalidation before it tells the others, so that a peer that
+    /// connects meanwhile can read the new tag stamps from this node.
     private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
         loop.run { [self] in
             await node.invalidate(question)
@@ -95,8 +97,8 @@ final class TagInvalidator: @unchecked Sendable {
 extension NodeContext {
     /// Voids `tags` on every loop, and returns a hybrid time that none of this node's earlier stamps exceeds.
     ///
-    /// - Parameter expiry: milliseconds since 1970. Later the asker has given up, so a loop only reads its clock.
-    ///   Otherwise a node that resumes would void values that were stored after the invalidation.
+    /// - Parameter expiry: when the asking node gives up, in milliseconds since 1970. After that, a loop only reads its
+    ///   clock. Otherwise a node that resumes from a pause would void values that were stored after the invalidation.
     func readClocks(voiding tags: [UInt64], until expiry: UInt64) async -> UInt64 {
         await group.gather { [cache] in await cache.shards[$0.index].readClock(voiding: tags, until: expiry) }.max()
             ?? 0
@@ -117,8 +119,12 @@ extension CacheShard {
     }
 }
 
-/// The question of either round: kind 1 | time 8 | tags 8 each. In the first round the time is an expiry, and the
-/// answer is a `ClockAnswer`. In the second it is the final stamp, and the answer is one byte.
+/// The message that asks a member to run either round of an invalidation. Its layout, with sizes in bytes, is
+///
+///     kind 1 | time 8 | tags 8 each
+///
+/// In the first round `time` is when the asking node gives up, and the answer is a `ClockAnswer`. In the second round
+/// `time` is the final stamp, below which tagged entries are void, and the answer is the byte `done`.
 struct TagQuestion: Equatable {
     let time: UInt64
     let tags: [UInt64]
@@ -141,7 +147,7 @@ struct TagQuestion: Equatable {
         self.tags = tags
     }
 
-    /// Decodes the bytes after the kind.
+    /// Decodes a payload whose first byte, the `PeerQuestion` kind, has already been removed.
     init(decoding bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         time = try reader.number()

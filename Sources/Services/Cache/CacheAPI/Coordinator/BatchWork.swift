@@ -26,7 +26,8 @@ struct BatchWork: CoordinatedWork {
     }
 
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] {
-        // Covers only this part, while it is built. The node that received the batch enforces the overall limit.
+        // This allowance limits only this partition's results, and only while they are built. The node that received
+        // the batch enforces the limit on the whole answer.
         let allowance = BatchAllowance(results: operations.count, account: node.cache.account)
         var writer = WireWriter()
         for operation in operations {
@@ -217,7 +218,7 @@ extension WireReader {
         [UInt8](span: try span(try count(max: max)))
     }
 
-    /// A duration in milliseconds.
+    /// Reads an optional duration in milliseconds.
     fileprivate mutating func optionalTime() throws(WireFault) -> UInt64? {
         guard try flag() else { return nil }
         let time = try number(UInt64.self)

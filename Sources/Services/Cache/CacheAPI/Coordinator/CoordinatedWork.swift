@@ -3,19 +3,23 @@ package import Cluster
 package import Host
 package import Replication
 
-/// A value that describes work for the primary of a partition. Requests about a single key, where speed counts most,
-/// implement `Work` themselves.
+/// A value that describes work for the primary of a partition. `PlainWork` adapts it to the forwarder's `Work`
+/// protocol. Single-key requests, where speed counts most, skip that adapter and implement `Work` directly.
 package protocol CoordinatedWork: Sendable {
-    /// Whether the work may change entries. If so, its answer waits for the copies and is remembered for retries.
+    /// Whether the work may change entries. If so, its answer waits until the replicas have the change, and is
+    /// remembered so that a retry does not run the work again.
     var isChange: Bool { get }
 
-    /// The hash of the work's only key, if the client pipelines its requests. See `Forwarder`.
+    /// The hash of the work's only key if the client pipelines its requests, and otherwise nil. `Forwarder` uses it to
+    /// keep such requests in order.
     var orderedKey: UInt64? { get }
 
-    /// See `WorkTraits.init`.
+    /// Whether the work may join the `WriteLine`, which keeps pipelined changes in order. Heavy or long commands and
+    /// scripts may not, because later changes would have to wait for them.
     var fitsLine: Bool { get }
 
-    /// See `Work.isHeavy`.
+    /// Whether the work can keep a node busy for seconds, so that it must not be retried on a second node. See
+    /// `Work.isHeavy`.
     var isHeavy: Bool { get }
 
     /// Roughly how many bytes the work holds in memory.
@@ -26,10 +30,11 @@ package protocol CoordinatedWork: Sendable {
     /// Whether every key of the work satisfies `isMet`.
     func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool
 
-    /// See `Work.needsContents`.
+    /// Whether running the work would do harm if this node lacked the partition's newest data. An increment, for
+    /// example, would restart its counter. See `Work.needsContents`.
     func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool
 
-    /// Runs on the loop of its partition, and returns the outcome.
+    /// Runs the work on its partition's loop, and returns the encoded outcome.
     func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8]
 
     /// Runs on the partition's loop, and reports the outcome to the coordinator's forwarder.
@@ -48,7 +53,7 @@ extension CoordinatedWork {
     }
 }
 
-/// Hands a `CoordinatedWork` to the forwarder.
+/// Adapts a `CoordinatedWork` to the `Work` protocol that the forwarder expects.
 final class PlainWork: Work {
     private let work: any CoordinatedWork
     private let partition: PartitionID

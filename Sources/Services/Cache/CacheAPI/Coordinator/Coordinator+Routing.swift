@@ -5,26 +5,29 @@ import Replication
 
 // A request's route depends on the number of nodes and the kind of database. Only this file combines the two.
 extension Coordinator {
-    /// Whether other nodes hold a part of the keys.
+    /// Whether the cluster has other nodes, which hold some of the keys.
     package var hasOthers: Bool { !replicas.isAlone }
 
     /// Whether requests may use the encodings that were added in version 9 of the peer protocol.
     package var mayUseProtocolNine: Bool { registry.isGateNineOpen || !hasOthers }
 
-    /// Whether requests have to pass the forwarder. A durable database needs it on a single node too, because only the
-    /// forwarder waits for the log.
+    /// Whether requests have to go through the forwarder. A durable database needs it even on a single node, because
+    /// only the forwarder holds an answer back until the change is in the database's log.
     package func needsForwarder(_ database: DatabaseID) -> Bool { database.isDurable || hasOthers }
 
     package func needsForwarder(_ partition: PartitionID) -> Bool { partition.isDurable || hasOthers }
 
-    /// Whether a write may run here and now. Stricter than `!needsForwarder`: see `mayRunCacheAtOnce`.
+    /// Whether a write may run on this loop at once, without the forwarder. This is stricter than `!needsForwarder`,
+    /// because no earlier request may be waiting either: see `mayRunCacheAtOnce`.
     package func mayRunAtOnce(_ database: DatabaseID) -> Bool { !database.isDurable && mayRunCacheAtOnce }
 
     package func mayRunAtOnce(_ partition: PartitionID) -> Bool { !partition.isDurable && mayRunCacheAtOnce }
 
-    /// Whether all keys of the database are on the node that runs a command, so that it may use keys it does not name.
+    /// Whether the node that runs a command has all keys of the database. If so, the command may use keys that its
+    /// arguments do not name, as a script might.
     package func reachesAllKeys(_ database: DatabaseID) -> Bool { database.hasOnePartition || !hasOthers }
 
-    /// Whether `reachesAllKeys` holds only because there is no other node. The keys are then spread over its loops.
+    /// Whether `reachesAllKeys` holds only because there is no other node. The database's keys are then spread over
+    /// this node's loops.
     package func reachesByBeingAlone(_ database: DatabaseID) -> Bool { !database.hasOnePartition && !hasOthers }
 }

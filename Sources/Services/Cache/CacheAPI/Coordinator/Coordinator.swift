@@ -4,12 +4,13 @@ package import Host
 package import Reactor
 package import Replication
 
-/// Hosts one loop's `Forwarder`, and gives it the clock, the shard and access to the links.
+/// Hosts one loop's `Forwarder`, which decides whether a request runs here, goes to another node, or waits. The
+/// coordinator gives the forwarder the clock, the shard and access to the links to other nodes.
 ///
-/// The HTTP and Redis handlers bring a request to the loop of its partition. They run it themselves if `mayRun` allows
-/// that, and otherwise submit it to the forwarder as `Work`.
+/// The HTTP and Redis handlers bring a request to the loop of its partition. They run the request themselves if
+/// `mayRun` allows that, and otherwise submit it to the forwarder as `Work`.
 package final class Coordinator: @unchecked Sendable {
-    // Used on its loop only; other threads at most carry the reference back to it.
+    // Used on its own loop only. Other threads hold a reference only to schedule calls on that loop.
 
     package let loop: EventLoop
     package let node: NodeContext
@@ -38,17 +39,19 @@ package final class Coordinator: @unchecked Sendable {
         forwarder.connect(host: self, replicas: replicas)
     }
 
-    /// Whether any request for this loop's cache partitions may run at once: there is no other node,
-    /// and no earlier request waits. The answer holds until the loop's next input.
+    /// Whether every request for this loop's non-durable partitions may run at once, without the forwarder. That is so
+    /// if there is no other node and no earlier request is waiting. The answer holds until the loop handles its next
+    /// input.
     package var mayRunCacheAtOnce: Bool {
         guard replicas.isSolo, !forwarder.hasParked else { return false }
         commitDropsAtEndOfTurn()
         return true
     }
 
-    /// Whether a read may run at once: at the primary, or at a complete copy with a read lease or a suspect primary.
+    /// Whether a read may run on this node at once. The primary may run it. So may a complete (in-sync) copy, if it
+    /// holds a read lease or if the primary is suspected to have failed.
     ///
-    /// - Parameter isLocal: any complete copy will do.
+    /// - Parameter isLocal: the client asked for `consistency=local`, so any complete copy may answer.
     package func mayRead(_ partition: PartitionID, isLocal: Bool = false, usesLease: Bool = true) -> Bool {
         guard (isLocal && replicas.holds(partition)) || forwarder.mayRead(partition, usesLease: usesLease),
             !keyspace.isReserved(partition)
@@ -78,7 +81,8 @@ package final class Coordinator: @unchecked Sendable {
             partition, isRead: isRead, time: time, PlainWork(work, in: partition, on: self, completion: completion))
     }
 
-    /// Replicates the changes that belong to no write, such as entries that a read found expired.
+    /// At the end of this turn of the loop, replicates the changes that no write request made, such as the removal of
+    /// entries that a read found expired.
     package func commitDropsAtEndOfTurn() {
         guard !willCommitDrops else { return }
         willCommitDrops = true
@@ -89,7 +93,8 @@ package final class Coordinator: @unchecked Sendable {
     }
 }
 
-/// Decodes the Redis commands that peers forward, which the cache cannot read.
+/// Decodes the Redis commands that peers forward. The cache module does not know Redis commands, so the Redis service
+/// implements this protocol.
 package protocol CommandDecoder: AnyObject {
     /// Decodes one short command about one key of `partition`. Returns nil if the bytes are anything else.
     func keyCommand(_ bytes: Span<UInt8>, of partition: PartitionID) -> (any Work)?

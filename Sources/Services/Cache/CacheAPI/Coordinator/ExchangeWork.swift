@@ -5,11 +5,11 @@ import Reactor
 import Replication
 import Web
 
-/// An HTTP request about one key, from a client of this node. Used on the loop of its partition, which holds the
-/// exchange.
+/// A single-key HTTP request from a client of this node, as work for the forwarder. Used on the loop of the key's
+/// partition, which holds the exchange meanwhile.
 ///
-/// A read that runs here writes straight to the client, and has an empty outcome. The answer to a change is captured,
-/// and reaches the client once the change is safe.
+/// A read that runs on this node responds straight to the client, and reports an empty outcome to the forwarder. The
+/// response to a change is captured instead, and reaches the client once the change has been replicated.
 final class ExchangeWork: Work, AnswerReceiver {
     private let request: PrimaryRequest
     private let exchange: HTTPExchange
@@ -63,14 +63,15 @@ final class ExchangeWork: Work, AnswerReceiver {
             if exchange.isAnswerable { exchange.respond(Problem(ending)) }
             return
         }
-        // With an empty outcome the handler answers the client itself, and the exchange may have left this loop.
+        // An empty outcome means that the handler responds to the client itself. The exchange may already have left
+        // this loop, so don't touch it.
         guard !outcome.bytes.isEmpty else { return }
         guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
         let answer = CapturedAnswer(outcome.bytes)
         if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { giveBackLease(token) }
         guard exchange.isAnswerable else { return }
         guard let answer else { return respond(plainPut: outcome) }
-        // The key went to another node while the request waited there.
+        // The key's primary changed while the request waited at the old primary, so route the request again.
         guard answer.status != .misdirected else { return request.ask(exchange, by: coordinator) }
         exchange.respond(answer) { response in
             if request.action.isChange, !answer.status.isError { outcome.writeFields(to: response) }
@@ -102,7 +103,7 @@ final class ExchangeWork: Work, AnswerReceiver {
         }
     }
 
-    /// Gives up a lease that another node granted after the client had left, so that the next waiter gets it.
+    /// Gives up a refresh lease that another node granted after the client had left, so that the next waiter gets it.
     private func giveBackLease(_ token: [UInt8]) {
         var head = Array("DELETE ".utf8)
         let asked = exchange.head
@@ -113,13 +114,14 @@ final class ExchangeWork: Work, AnswerReceiver {
     }
 }
 
-/// An HTTP request about one key, from a client of another node.
+/// A single-key HTTP request that another node has forwarded. Its wire format, with sizes in bytes, is
 ///
 ///     milliseconds left to wait 4 | length 4, head | length 4, body
 ///
-/// A GET without a query has an empty head, and its key as the body. Its outcome is a flag and a `ServedEntry`, which
-/// the client's node renders. If its time left is zero, it only checks for a fresh value, and a miss is not counted. A
-/// `PlainPut` also starts with an empty head and its key. The outcome of any other request is a `CapturedAnswer`.
+/// A GET without a query has an empty head, and its key as the body. Its outcome is a hit flag and a `ServedEntry`,
+/// from which the client's node builds the response. If the time left to wait is zero, the GET is the first try of a
+/// `?refresh=` request: it only checks for a fresh value, and a miss is not counted. A `PlainPut` also starts with an
+/// empty head and its key. The outcome of any other request is a `CapturedAnswer`.
 final class ForwardedExchange: Work, AnswerReceiver {
     private let coordinator: Coordinator
     private let bytes: [UInt8]
@@ -162,7 +164,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
         (try reader.number(), try reader.placeOfData(), try reader.placeOfData())
     }
 
-    /// Nil unless the bytes are a GET without a query.
+    /// Returns the fast path for a forwarded GET without a query, or nil if the bytes are any other request.
     static func plainRead(_ bytes: Span<UInt8>) -> PlainRead? {
         var reader = WireReader(bytes)
         guard let (waitLeft, head, key) = try? parts(&reader), head.isEmpty, reader.remaining == 0
@@ -170,7 +172,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
         return PlainRead(.exchange, keyStart: key.lowerBound, countsMiss: waitLeft != 0)
     }
 
-    /// A request that this node makes by itself.
+    /// Creates a request that comes from this node rather than from a client, such as giving back an unused lease.
     convenience init(head: [UInt8], of partition: PartitionID, on coordinator: Coordinator) throws(WireFault) {
         var writer = WireWriter()
         writer.append(LongPoll.unsaid)
@@ -236,7 +238,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     func finish(_ ending: Forwarder.Ending) {}
 }
 
-/// Carries a long poll's timeout between nodes. Their clocks differ, so it sends the time left instead of a deadline.
+/// Carries a long poll's timeout between nodes. The nodes' clocks differ, so the time left is sent, not a deadline.
 enum LongPoll {
     static let unsaid = UInt32.max
 

@@ -2,8 +2,8 @@ import Cluster
 import Reactor
 import Replication
 
-/// Connects the forwarders of all loops with the links, which are on the first loop. It hands each incoming message to
-/// its loop, and resends answers that did not fit in a link's queue.
+/// Connects the `Forwarder` of every loop with the links to other nodes, which live on the first loop. It hands each
+/// incoming message to the right loop, and resends answers that did not fit in a link's queue.
 final class ForwardPort: @unchecked Sendable {
     // Used on the first loop only, except for `send` and `isCongested`.
 
@@ -14,7 +14,7 @@ final class ForwardPort: @unchecked Sendable {
     private let crowded = Locked<Set<NodeID>>([])
     private var timer: LoopTimer?
 
-    /// `write` has to call `unsent` for each frame that cannot be sent.
+    /// `write` sends frames to peers. It must call `unsent` for each frame that it cannot send.
     init(group: LoopGroup, write: @escaping ([PeerMessage]) -> Void) {
         self.group = group
         self.write = write
@@ -97,7 +97,8 @@ final class ForwardPort: @unchecked Sendable {
 }
 
 extension ForwardMessage {
-    /// A request goes to the loop of its partition, and an answer to the loop that asked.
+    /// The index of the loop that handles this message, out of `count` loops. A request goes to the loop of its
+    /// partition, and an answer to the loop that asked.
     fileprivate func loop(of count: Int) -> Int {
         switch body {
         case .request(let head, _): Int(head.partition.home.rawValue) % count

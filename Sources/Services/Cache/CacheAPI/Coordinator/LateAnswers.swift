@@ -1,8 +1,8 @@
 import Cluster
 import Replication
 
-/// Queues answers that did not fit in a peer's link. They are retried a few at a time, until they are sent or time out.
-/// A pure core.
+/// Queues answers to forwarded requests that did not fit in the link to their peer. They are retried a few at a time,
+/// until they are sent or time out. This type does no I/O: `ForwardPort` sends the answers.
 struct LateAnswers {
     /// Milliseconds between retries.
     static let interval: UInt64 = 5
@@ -12,7 +12,7 @@ struct LateAnswers {
     static let timeMax: UInt64 = 10_000
     /// The most bytes queued for all peers. Further answers are dropped, and their requests time out.
     static let bytesMax = 256 << 20
-    /// A peer's reads have to wait while more than this many bytes are queued for it.
+    /// While more than this many bytes are queued for a peer, this node holds back the reads that the peer forwards.
     static let crowdedMin = 32 << 20
 
     private struct Item {
@@ -27,10 +27,11 @@ struct LateAnswers {
     }
 
     private var queues: [NodeID: Queue] = [:]
-    /// When each answer of the latest retry was first queued.
+    /// When each answer of the latest retry was first queued. An answer that fails again keeps this time, so that
+    /// `timeMax` counts from its first failure.
     private var tried: [NodeID: [ForwardNumber: UInt64]] = [:]
     var bytes: Int { queues.values.reduce(0) { $0 + $1.bytes } }
-    /// Peers whose link has broken, and that have sent nothing since.
+    /// The peers that have sent nothing since their link broke.
     private var gone: Set<NodeID> = []
 
     var isEmpty: Bool { queues.isEmpty }

@@ -3,14 +3,15 @@ import Cluster
 import Reactor
 import Web
 
-/// A PUT whose only options are a content type and deadlines. It is forwarded without its HTTP head, which saves
-/// formatting and parsing that again. These bytes follow its key in a `ForwardedExchange`. A zero duration means none:
+/// A PUT whose only options are a content type, `ttl` and `stale`. It is forwarded without its HTTP head, which saves
+/// formatting the head and parsing it again. In a `ForwardedExchange`, the fields below follow the key. Sizes are in
+/// bytes, and a duration of zero means that the option is not set:
 ///
 ///     ttl 8 | stale 8 | length 4, content type | length 4, value
 struct PlainPut {
     private let ttl: UInt64?
     private let stale: UInt64?
-    /// Byte ranges within the whole request.
+    /// Where the content type and the value lie within the bytes of the whole forwarded request.
     private let contentType: Range<Int>
     private let value: Range<Int>
 
@@ -52,8 +53,9 @@ struct PlainPut {
     }
 }
 
-// The outcome begins with a status of zero, which distinguishes it from a `CapturedAnswer`. The same PUT may be sent
-// once as a `PlainPut` and once with its full head, and gets the outcome of whichever attempt ran.
+// The outcome of a `PlainPut` begins with an HTTP status of zero, which distinguishes it from a `CapturedAnswer`. The
+// sender must tell the two apart: it may send the same PUT once as a `PlainPut` and once with its full head, and it
+// gets the outcome of whichever attempt ran. Sizes are in bytes:
 //
 //     zero 2 | `Outcome` 1 | version: time 8, node 2
 extension PlainPut {

@@ -26,7 +26,8 @@ extension CacheService {
         return warnings
     }
 
-    /// Only the node that serves a durable database counts its keys, so that the cluster's sum is right.
+    /// The metrics of the durable databases. Only the node that serves a database counts its keys, so that the sum over
+    /// the cluster is right.
     var groupFigures: [MetricFamily] {
         guard groupSwitch?.isComplete == true else { return [] }
         var keys = MetricFamily(MetricName.groupKeys, .gauge, "Keys of a durable database that this node serves.")
@@ -49,8 +50,8 @@ extension CacheService {
         return [keys, bytes, loads, appends, down, standbys, primaries]
     }
 
-    /// Every node reports each durable database that it knows to have keys, so the metric exists even without a
-    /// primary.
+    /// A gauge that says whether this node is the primary of each durable database. Every node reports every database
+    /// that it knows to have keys, so the metric exists even while a database has no primary.
     private var primaries: MetricFamily {
         var family = MetricFamily(
             MetricName.groupPrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
@@ -73,7 +74,8 @@ extension CacheService {
 
     private var troubled: Troubled {
         guard groupSwitch?.isComplete == true else { return [] }
-        // While the job store waits for a restore, no log can be claimed. The job store warns about that itself.
+        // Durable databases keep their logs in the job store, so no database can take over its log while that store
+        // waits for a restore. The job store warns about that itself, so only databases that are down are listed then.
         return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }

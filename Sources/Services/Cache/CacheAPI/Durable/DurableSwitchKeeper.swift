@@ -4,7 +4,9 @@ import Logging
 import Reactor
 import Settings
 
-/// The shell around a `DurableSwitch`: asks peers, saves the mode, and puts it in force. Used on the first loop.
+/// Drives this node's part in switching databases 8 to 15 to durable storage. `DurableSwitch` decides the node's mode,
+/// which says how far the switch has come. This class exchanges modes with peers, saves the mode to disk, and applies
+/// it. Used on the first loop.
 final class DurableSwitchKeeper {
     private var core: DurableSwitch
     private unowned let cluster: NodeCluster
@@ -13,7 +15,7 @@ final class DurableSwitchKeeper {
     /// Called when the switch is complete, and then set to nil.
     private var whenComplete: (() -> Void)?
     private var timer: LoopTimer?
-    /// The mode that each peer was told in this interval.
+    /// The mode that this node last sent to each peer. Cleared at every `interval`, so that the mode is sent again.
     private var told: [NodeID: DurableMode] = [:]
     private var isSaving = false
     private var saveFailure: String?
@@ -75,7 +77,7 @@ final class DurableSwitchKeeper {
 
     func review() {
         guard !isComplete else { return }
-        // The roster in force is known only once the peer port is open.
+        // The current list of nodes is known only once the peer port is open. Until then `protocolFloor` is nil.
         if let floor = cluster.protocolFloor {
             core.review(others: others, hasAnySwitched: floor >= Hello.versionWithGroups, at: now)
         }

@@ -1,12 +1,13 @@
 import CacheEngine
 import Synchronization
 
-/// Limits the size of a batch's answer across the loops that build its parts, and charges the parts to the budget until
-/// the answer is handed over. Without it, a small request could ask for a large value a thousand times.
+/// Limits the size of a batch's answer, whose parts are built on several loops. It also charges those parts to the
+/// cache's memory budget until the answer is handed to the connection. Without this limit, a small request could ask
+/// for a large value a thousand times.
 final class BatchAllowance: Sendable {
     /// The size limit of a batch's answer, in bytes.
     static let answerMax = 16 << 20
-    /// The most bytes that a result needs besides its value, for its other JSON members or its problem.
+    /// The most bytes that one operation's result needs apart from its value: the other JSON members, or an error.
     static let resultMax = 1_024
 
     enum Refusal: Equatable {

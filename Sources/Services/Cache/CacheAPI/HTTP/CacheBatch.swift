@@ -5,10 +5,10 @@ import Reactor
 import Replication
 import Web
 
-/// `POST /v1/cache/batch`: operations on keys of any loop, each with a result of its own, in order.
+/// `POST /v1/cache/batch`: runs operations on any keys, and returns one result per operation, in request order.
 ///
-/// The operations are dealt out to the primaries of their partitions, so those on one key keep their order.
-/// `BatchAllowance` bounds what the results may hold together.
+/// The operations are grouped by partition and sent to each partition's primary, so operations on the same key keep
+/// their order. `BatchAllowance` limits the total size of the results.
 enum CacheBatch {
     static let operationsMax = 1_000
 

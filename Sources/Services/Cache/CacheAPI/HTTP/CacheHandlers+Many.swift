@@ -32,8 +32,8 @@ extension CacheHandlers {
         }
     }
 
-    /// Whether the token covers every key that the query would delete. A tag never qualifies, since any key may have
-    /// it.
+    /// Whether the token covers every key that the query would delete. A deletion by tag never qualifies, since any key
+    /// may carry the tag.
     private static func mayDelete(_ query: CacheQuery, _ token: Token) -> Bool {
         guard query.tag == nil, !query.all, let prefix = query.prefix, let keys = token.keys else { return false }
         return keys.containAll(beginningWith: prefix.span)

@@ -84,7 +84,8 @@ extension CacheHandlers {
         response.headers("\r\n")
     }
 
-    /// Seconds of freshness left, below zero for a stale value (RFC 9211 §2.3).
+    /// Writes the `ttl` parameter of `Cache-Status`: the seconds of freshness left, negative for a stale value (RFC
+    /// 9211 §2.3).
     private static func writeTTL(to output: OutputBuffer, expiresAt: UInt64, now: UInt64) {
         let seconds = secondsLeft(until: expiresAt, now: now)
         output.append(seconds < 0 ? "; ttl=-" : "; ttl=")
@@ -114,7 +115,8 @@ extension CacheHandlers {
         return false
     }
 
-    /// A malformed list matches nothing: the client then gets the value.
+    /// Whether the `If-None-Match` list matches `version`. A malformed list matches nothing, so the client gets the
+    /// value.
     private static func matches(_ list: Span<UInt8>, _ version: Version) -> Bool {
         (try? EntityTags(list, comparison: .weak).matches(version)) ?? false
     }

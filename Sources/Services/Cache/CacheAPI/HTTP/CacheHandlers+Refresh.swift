@@ -5,15 +5,16 @@ import Web
 
 /// Stampede control over HTTP.
 extension CacheHandlers {
-    /// `GET /v1/cache/{key}?refresh=5s&wait=2s`: the fresh value, or a lease for one caller while the others get the
-    /// stale value, wait, or miss.
+    /// `GET /v1/cache/{key}?refresh=5s&wait=2s`: responds with the value if it is fresh. Otherwise one caller gets a
+    /// lease to reload the value, while the other callers get the stale value, wait for the new one, or get a miss.
     static func refresh(
         _ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>, lease: UInt64,
         wait: UInt64
     ) {
         let now = shard.now
         var isFresh = false
-        // This lookup alone counts as the hit or miss. Waiting for another caller's load is neither.
+        // Only this lookup counts toward the hit and miss statistics. A request that is going to wait for another
+        // caller's load counts as neither.
         _ = shard.withEntry(key, allowStale: true, isCounted: wait == 0 || !shard.isAwaited(key)) { entry in
             isFresh = !entry.isStale
             if isFresh { answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil) }
@@ -50,7 +51,8 @@ extension CacheHandlers {
         }
     }
 
-    /// Reroutes a request whose key has moved. The client's node asks the new primary, with the remaining wait time.
+    /// Reroutes a waiting request after its key's primary has changed. The client's node asks the new primary, with the
+    /// remaining wait time.
     private static func askElsewhere(_ shard: isolated CacheShard, _ exchange: HTTPExchange) {
         if exchange.isCaptured { return exchange.respond(.misdirected).finish() }
         guard let partition = exchange.withKey({ shard.partition(of: $0) }) else { return }
@@ -77,7 +79,7 @@ extension CacheHandlers {
     }
 }
 
-/// A request that waits for another caller's load.
+/// A `?refresh=` request that waits while another caller, who holds the lease, loads the value.
 private struct WaitingExchange: RefreshWaiter {
     let exchange: HTTPExchange
 

@@ -42,7 +42,7 @@ extension CacheHandlers {
         }
     }
 
-    /// Stores under the refresh lease that the request names, or without one.
+    /// Stores the value. If the request names a refresh lease in `X-Tribe-Refresh`, that lease must still be valid.
     private static func store(
         _ shard: isolated CacheShard, _ head: HTTPRequestHead, _ key: Span<UInt8>, _ value: CacheValue,
         _ metadata: CacheMetadata, _ condition: CacheCondition
@@ -79,7 +79,8 @@ extension CacheHandlers {
         }
     }
 
-    /// Adds `X-Tribe-Copies`, unless the answer is captured for later delivery. The delivering node then adds it.
+    /// Adds `X-Tribe-Copies`, unless the response is captured to be sent after replication. In that case the client's
+    /// node adds the header when it sends the response.
     static func writeCopies(_ response: borrowing HTTPResponse, _ node: NodeContext) {
         guard !response.exchange.isCaptured else { return }
         response.header("X-Tribe-Copies") { output in
@@ -90,8 +91,8 @@ extension CacheHandlers {
     }
 
     /// Checks that the cluster can provide the requested `acks`, before anything is written. If not, responds with an
-    /// error and returns false (Cache rule 14: a client never gets fewer copies than it asked for). For a captured
-    /// exchange, the forwarder has already checked that enough nodes are alive.
+    /// error and returns false (Cache rule 14: a client never gets fewer copies than it asked for). A captured exchange
+    /// came through the forwarder, which has already checked that enough nodes are alive.
     static func checkAcks(_ acks: Int?, _ node: NodeContext, _ exchange: HTTPExchange) -> Bool {
         guard let acks, acks > 0 else { return true }
         guard acks < node.live.replicas else {
@@ -192,7 +193,8 @@ extension CacheHandlers {
         return false
     }
 
-    /// Adds a fault for each of these headers that is repeated. Otherwise all but its first line would be ignored.
+    /// Adds a fault for each of these headers that the request repeats. Otherwise every occurrence but the first would
+    /// be silently ignored.
     private static func refuseRepeated(
         _ names: [(HTTPFieldName, String)], _ head: HTTPRequestHead, _ faults: inout [Problem.Fault]
     ) {

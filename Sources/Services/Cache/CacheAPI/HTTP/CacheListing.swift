@@ -6,8 +6,8 @@ import Web
 
 /// `GET /v1/cache?prefix=&limit=&cursor=`: a page of keys, gathered in steps.
 ///
-/// A page may be short or empty before the end: a step looks at a bounded number of entries, so that a rare prefix
-/// cannot stall other requests.
+/// A page may be short or empty even though more keys follow. Each request examines a bounded number of entries, so
+/// that a search for a rare prefix cannot stall other requests.
 enum CacheListing {
     private static let stepsMax = 64
 

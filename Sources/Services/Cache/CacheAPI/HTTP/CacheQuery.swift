@@ -20,7 +20,7 @@ struct CacheQuery {
     private(set) var cursor: [UInt8]?
     private(set) var tag: [UInt8]?
     private(set) var all = false
-    /// The nearest copy may answer.
+    /// True for `consistency=local`: the nearest copy may answer a read, even if it is not the primary.
     private(set) var isLocal = false
     private(set) var faults: [Problem.Fault] = []
 
@@ -30,8 +30,8 @@ struct CacheQuery {
     static let refreshMax: UInt64 = 600_000
     static let tagLengthMax = 256
 
-    /// Reads `query`, the raw text after the `?`. A parameter that the route does not know is a fault. Otherwise a
-    /// misspelt `ttl` would store the value forever.
+    /// Reads `query`, the raw text after the `?`. A parameter that is not in `allowed` is a fault. Otherwise a PUT with
+    /// a misspelt `ttl` would store its value forever.
     init(_ query: Span<UInt8>, allowed: [Name]) {
         guard !query.isEmpty else { return }
         var fields = QueryFields(query)
@@ -46,13 +46,14 @@ struct CacheQuery {
         }
     }
 
-    /// Reads `ttl` and ignores all else, for routes that have never refused unknown parameters.
+    /// Reads only `ttl`, and ignores all other parameters. For routes that must stay compatible with clients that send
+    /// unknown parameters.
     init(ttlIn head: HTTPRequestHead) {
         self.init(head.query, allowed: [.ttl])
         faults.removeAll { $0.place != .parameter(Name.ttl.rawValue) }
     }
 
-    /// False if `query` certainly lacks the parameter. Much cheaper than reading it.
+    /// Returns false if `query` certainly lacks the parameter `name`. Much cheaper than parsing the query.
     static func mayHave(_ name: StaticString, in query: Span<UInt8>) -> Bool {
         var pairs = QueryPairs(query)
         while let pair = pairs.nextPair() {
@@ -62,7 +63,7 @@ struct CacheQuery {
         return false
     }
 
-    /// Whether `query` is a valid `refresh` and nothing else. Much cheaper than reading it.
+    /// Whether `query` consists of a valid `refresh` parameter and nothing else. Much cheaper than parsing the query.
     static func isOnlyRefresh(_ query: Span<UInt8>) -> Bool {
         let name: StaticString = "refresh="
         guard query.starts(with: name),
@@ -92,7 +93,7 @@ struct CacheQuery {
         }
     }
 
-    /// A hundred years: a ttl is a duration, not a date.
+    /// The longest ttl: a hundred years, in milliseconds. A ttl is a duration, not a date.
     static let ttlMax: UInt64 = 36_500 * 86_400_000
 
     private mutating func duration(_ name: Name, _ value: [UInt8], min: UInt64 = 1, max: UInt64) -> UInt64? {

@@ -30,7 +30,7 @@ enum HotKeyReport {
         }
     }
 
-    /// Answers `PeerQuestion.hotKeys`.
+    /// Returns this node's most frequently read keys, encoded as the answer to a peer's `PeerQuestion.hotKeys`.
     static func answerPeer(_ node: NodeContext, prefix: [UInt8]) async -> [UInt8] {
         var writer = WireWriter()
         HotKeys.Item.write(HotKeys.ranking(await own(node, prefix: prefix)), to: &writer)

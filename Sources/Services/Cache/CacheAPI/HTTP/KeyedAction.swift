@@ -7,7 +7,8 @@ import Web
 enum KeyedAction: Sendable {
     case get, put, delete, touch, increment, giveUpRefresh
 
-    /// None of these closures captures anything, so loops share no reference count when they call one.
+    /// The route handler for this action. None of these closures captures anything, so loops that call them do not
+    /// contend for a reference count.
     var handler: APIRoute.Handler {
         switch self {
         case .get: { LoopCache.of($0.loop).respond(to: $1, body: $2, .get) }

@@ -5,7 +5,7 @@ import Reactor
 import Replication
 import Web
 
-// Requests about one key.
+// Routes single-key HTTP requests: each one runs on this loop, or goes to the primary of its key.
 
 extension LoopCache {
     private enum Place {
@@ -22,7 +22,7 @@ extension LoopCache {
         respond(to: exchange, body: body, action, isProbe: isProbe)
     }
 
-    /// - Parameter isProbe: see `PrimaryRequest.isProbe`.
+    /// - Parameter isProbe: try this `?refresh=` request as a plain read first; see `PrimaryRequest.isProbe`.
     private func respond(to exchange: HTTPExchange, body: Span<UInt8>, _ action: KeyedAction, isProbe: Bool) {
         let node = node
         let shard = shard
@@ -97,8 +97,8 @@ struct PrimaryRequest: Sendable {
     var acks: UInt8?
     /// Whether this is a GET for which only the key has to be forwarded.
     var isPlainGet = false
-    /// A `?refresh=` that is tried as a plain read first, because a fresh value needs no lease. If there is none, the
-    /// whole request goes to the primary, which alone grants leases and counts the miss.
+    /// Whether this is a `?refresh=` request that is tried as a plain read first, because a fresh value needs no lease.
+    /// If there is no fresh value, the full request goes to the primary, which alone grants leases and counts the miss.
     var isProbe = false
     /// The request's timeout in milliseconds.
     let time: UInt64
@@ -106,7 +106,8 @@ struct PrimaryRequest: Sendable {
     /// The full `?refresh=` request, which goes to the primary if the plain read found no fresh value.
     var whole: PrimaryRequest { PrimaryRequest(partition: partition, action: action, isRead: false, time: time) }
 
-    /// Runs the request here if it may, or submits it. Call on the partition's loop, which must hold the exchange.
+    /// Runs the request at once if the coordinator allows that, and otherwise submits it to the forwarder. Call on the
+    /// partition's loop, which must hold the exchange.
     func ask(_ exchange: HTTPExchange, by coordinator: Coordinator) {
         guard coordinator.mayRun(partition, isRead: isRead, isLocal: isLocal) else {
             return submit(exchange, to: coordinator)
@@ -142,7 +143,7 @@ extension WorkOutcome {
 }
 
 extension Problem {
-    /// The problem for a request that is not known to have succeeded.
+    /// The error response for a request that the forwarder refused, or whose outcome is unknown or unreadable.
     init(_ ending: Forwarder.Ending) {
         switch ending {
         case .answered(.refused(.notEnoughCopies)):

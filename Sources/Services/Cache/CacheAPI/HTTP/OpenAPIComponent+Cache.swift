@@ -23,7 +23,7 @@ extension OpenAPIComponent {
         ])
     }
 
-    /// Members of an increment, in a batch or alone.
+    /// The JSON members of an increment, shared by the increment route and the batch route.
     static let incrementMembers: [Schema.Member] = [
         .optional("by", .integer64, "Amount to add, 1 by default; negative to count down."),
         .optional("ttl", .component(.duration), "Time to live, only if this creates the key."),

@@ -4,10 +4,10 @@ import Host
 import Reactor
 import Web
 
-/// `GET /v1/prefixes?prefix=&database=`: which keys fill a database.
+/// `GET /v1/prefixes?prefix=&database=`: estimates which key prefixes take up the most memory in a database.
 ///
-/// Walks visit keys in the order of their hashes, so the first 10,000 are a random sample. The position at which the
-/// walk stops tells how large a share of all keys that is.
+/// A walk visits keys in the order of their hashes, so its first 10,000 keys are a random sample. The position at which
+/// the walk stops tells what fraction of all keys the sample covers.
 enum PrefixSurvey {
     static let keysMax = 10_000
     private static let stepsMax = 64
@@ -32,7 +32,7 @@ enum PrefixSurvey {
                 let findings = try await walk.step(filter, WalkLimits(rows: keysMax - groups.count))
                 for row in findings.rows {
                     let size = row.facts?.size ?? 0
-                    // A node of 0.3.0 sends only the size of the value.
+                    // A node running 0.3.0 sends only the size of the value, not the entry's memory footprint.
                     let footprint = row.facts?.footprint ?? row.key.count + size
                     groups.add(row.key, size: size, footprint: footprint)
                     bytes += footprint

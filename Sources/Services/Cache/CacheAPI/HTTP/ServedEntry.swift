@@ -2,7 +2,7 @@ import CacheEngine
 import Cluster
 import Reactor
 
-/// The parts of an entry that the answer to a GET shows, read from this node's table or from a primary's reply.
+/// The fields of an entry that the response to a GET needs. They come from this node's table or from a primary's reply.
 struct ServedEntry: ~Escapable {
     let version: Version
     let expiresAt: UInt64
@@ -11,7 +11,7 @@ struct ServedEntry: ~Escapable {
     let contentType: Span<UInt8>
     let contentEncoding: Span<UInt8>
     let value: Span<UInt8>
-    /// Holds a long value, which is then sent without a copy.
+    /// The shared buffer of a long value, which lets the response send the value without copying it.
     let blob: Blob?
     let isStructure: Bool
 
@@ -53,7 +53,8 @@ struct ServedEntry: ~Escapable {
         if !isHit { writer.append(raw: notFound) }
     }
 
-    /// Encodes the entry as the outcome of a forwarded GET. A version of zero marks a structure.
+    /// Encodes the entry as the outcome of a forwarded GET. A version of zero means that the key holds a structure,
+    /// such as a hash or list, rather than a string.
     private func write(to writer: inout WireWriter) {
         let version = isStructure ? .zero : version
         writer.appendNumbers {

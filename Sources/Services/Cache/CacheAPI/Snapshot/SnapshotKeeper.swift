@@ -9,7 +9,7 @@ import Settings
 /// Keeps the cache on disk (`cache.snapshot`). It loads the snapshot before the node serves. It writes one when the
 /// node has received its partitions, then at each interval, and a last one at shutdown.
 final class SnapshotKeeper: @unchecked Sendable {
-    // Used on the first loop only; other threads at most carry the reference back to it.
+    // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
     private let node: NodeContext
     private let path: String
@@ -53,12 +53,12 @@ final class SnapshotKeeper: @unchecked Sendable {
     }
 
     /// Call when the node has received its partitions. Cache rule 35 demands one snapshot at that point, since the file
-    /// may be empty or old. A run that began earlier may have missed some partitions, so it starts over.
+    /// may be empty or old. A snapshot already in progress may have missed some partitions, so it starts over.
     func noteFilled() {
         loop.assertInLoop()
         guard !isFilled else { return }
         isFilled = true
-        // There is no timer while snapshots are off, or after the last one has begun.
+        // There is no timer while snapshots are off, or once the final snapshot at shutdown has begun.
         guard timer != nil else { return }
         whenIdle { [self] in write(isLast: false) {} }
     }
@@ -152,7 +152,7 @@ extension SnapshotKeeper {
         var savedStates: [PartitionID: SavedReplicaState] = [:]
         var isDamaged = false
         var isOfCleanStop = false
-        /// A warning, if data of the snapshot is missing.
+        /// The warning to show if some or all of the snapshot could not be loaded.
         var loss: String?
     }
 

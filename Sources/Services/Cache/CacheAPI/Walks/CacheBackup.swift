@@ -12,13 +12,14 @@ package import Web
 package final class CacheBackup: BackupSource {
     private let node: NodeContext
     private var position: (partition: Int, hash: UInt32) = (0, 0)
-    /// The keys of the long structures that the last step found. Each is read in parts, starting with the last key.
+    /// The keys of the structures (hashes, lists and so on) that the last step found too long to export in one piece.
+    /// Each is read in parts, starting with the last key in this array.
     private var trees: [(partition: PartitionID, key: [UInt8])] = []
     private var treePosition = 0
     private var restartsLeft = 16
-    /// Identifies the copy of a long structure that the primary holds while this backup reads it in parts. Every read
-    /// from the start picks a new ticket, so that a primary that returns after a failover cannot serve parts of an
-    /// older copy.
+    /// Identifies the frozen copy of a long structure that the primary keeps while this backup reads it in parts. The
+    /// backup picks a new ticket whenever it starts at the first part, so that a primary that returns after a failover
+    /// cannot serve parts of an older copy.
     private var ticket: UInt64 = 0
 
     package init(_ node: NodeContext) { self.node = node }
@@ -37,8 +38,8 @@ package final class CacheBackup: BackupSource {
         }
     }
 
-    /// Reads the next part of a long structure. After a failover it starts again at the first part, which also tells a
-    /// restore to discard the earlier parts.
+    /// Reads the next part of a long structure. After a failover the backup starts again at the first part. A restore
+    /// that meets a first part again discards the parts before it.
     private func readPart(
         of key: [UInt8], in partition: PartitionID, completion: @escaping (Result<BackupBlock?, Problem>) -> Void
     ) {
@@ -62,19 +63,21 @@ package final class CacheRestore: RestoreSink {
     /// could never be invalidated.
     private var keepsTagged = true
     private var seen = 0
-    /// The key of the last entry seen. The parts of a structure are adjacent, even if the backup had to start it over.
+    /// The key of the last entry seen, so that a structure in several parts counts as one entry. Its parts are
+    /// adjacent, even if the backup had to start that structure over.
     private var lastKey: [UInt8]?
     private var stored = 0
-    /// Never-evicted entries that were seen and not stored.
+    /// The number of entries in the backup that are exempt from eviction and have not been stored.
     private var keptSkipped = 0
-    /// Entries for durable databases, from a backup made before `groups.durable`. They are stored last, because the end
-    /// of the restore replaces all logs.
+    /// Entries for durable databases, from a backup made before `groups.durable` was turned on. They are stored last,
+    /// because the end of the restore replaces the logs in which those databases keep their data.
     private var deferred: Deque<Shares> = []
     private var deferredBytes = 0
 
     private typealias Shares = [PartitionID: [[UInt8]]]
 
-    /// An entry with at most this many milliseconds left may expire on its way to the primary, and is not a loss.
+    /// An entry that expires within this many milliseconds may do so on its way to the primary, so it does not count as
+    /// lost.
     private static let travelTime: UInt64 = 15_000
 
     package init(_ node: NodeContext) { self.node = node }
@@ -105,7 +108,8 @@ package final class CacheRestore: RestoreSink {
             }
         }
         if !later.isEmpty { deferred.append(later) }
-        // A primary returns only one count, so never-evicted entries are sent separately from the others.
+        // A primary returns only one count per request. Never-evicted entries are counted separately, so they get
+        // requests of their own.
         load(kept, areKept: true) { [self] problem in
             if let problem { completion(problem) } else { load(others, areKept: false, completion: completion) }
         }

@@ -3,10 +3,10 @@ package import Cluster
 package import Host
 package import Reactor
 
-/// A walk over the entries of all nodes, partition by partition, each read at its primary.
+/// Scans the entries of the whole cluster, partition by partition. Each partition is read at its primary.
 ///
-/// A position is a partition and a hash that all nodes share, so the walk can go on at any node, and after another node
-/// has taken a partition over. An entry that is there from the first step to the last is shown exactly once.
+/// A position is a partition and a key hash. Both mean the same on all nodes, so the walk can resume on any node, even
+/// after a failover. An entry that exists from the first step to the last is returned exactly once.
 package struct ClusterWalk: EntryWalk {
     package private(set) var stepCount = 0
     private let node: NodeContext
@@ -21,7 +21,8 @@ package struct ClusterWalk: EntryWalk {
 
     /// - Parameters:
     ///   - isOrdered: whether the walk may stop early and be resumed from its `position`.
-    ///   - isReserved: see `NodeContext.askPrimaries`.
+    ///   - isReserved: the walk is part of a transaction that has locked all partitions; see
+    ///     `NodeContext.askPrimaries`.
     package init(
         _ node: NodeContext, home: EventLoop, in database: DatabaseID = .zero, from position: KeyspacePosition = .start,
         isOrdered: Bool = true, isReserved: Bool = false

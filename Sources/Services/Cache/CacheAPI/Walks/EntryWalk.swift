@@ -3,8 +3,8 @@ import Cluster
 package import Replication
 package import Web
 
-/// A walk over all entries, in steps: over those of this node's loops (`KeyspaceWalk`), or of the whole cluster
-/// (`ClusterWalk`). Used on the home loop.
+/// A scan of all entries, in steps. `KeyspaceWalk` covers this node's loops, and `ClusterWalk` the whole cluster. Use a
+/// walk on the home loop, which is the loop of the client's connection.
 package protocol EntryWalk: Sendable {
     /// Where the next step begins, or nil once the walk is done.
     var position: KeyspacePosition? { get }
@@ -39,7 +39,7 @@ package struct WalkRow: Equatable, Sendable {
     package let key: [UInt8]
     /// The hash that orders the entry within its partition.
     let hash: UInt32
-    /// False if the key still has to be matched against the pattern.
+    /// False if matching the key against the filter's pattern was put off, so that the caller still has to do it.
     package let isDecided: Bool
     /// Nil unless the filter has `wantsFacts` set.
     var facts: Facts?
@@ -54,7 +54,7 @@ package struct WalkRow: Equatable, Sendable {
         let size: Int
         let version: Version
         let deadlines: Deadlines
-        /// The bytes that MEMORY USAGE counts. Nil if the node that has the entry does not say.
+        /// The entry's size in bytes, as MEMORY USAGE reports it. Nil if the answering node did not send it.
         var footprint: Int?
     }
 }

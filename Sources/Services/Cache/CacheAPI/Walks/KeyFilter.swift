@@ -12,7 +12,7 @@ package struct KeyFilter: Sendable {
     /// The pattern that keys must match, or nil for any key.
     private(set) var pattern: GlobPattern?
     private(set) var patternText: [UInt8] = []
-    /// The pattern was too long to forward, so the asking node has to match the keys itself.
+    /// True if the pattern was too long to forward with this filter, so the asking node has to match the keys itself.
     var isOpen = false
     /// The kinds of value that pass, or nil for any kind.
     package var kinds: [ValueKind]?
@@ -24,14 +24,16 @@ package struct KeyFilter: Sendable {
     /// Roughly how many bytes the filter adds to each request.
     var byteCount: Int { prefix.count + patternText.count + 64 }
 
-    /// As in Redis, a lone `*` skips matching, so it is the only wildcard pattern that matches the empty key.
+    /// Sets the glob pattern. As in Redis, a lone `*` skips matching, so it is the only wildcard pattern that matches
+    /// the empty key.
     package mutating func setPattern(_ pattern: Span<UInt8>) {
         let isAll = pattern.count == 1 && pattern[0] == UInt8(ascii: "*")
         self.pattern = isAll ? nil : GlobPattern(pattern, textMax: CacheKey.lengthMax)
         patternText = isAll ? [] : [UInt8](span: pattern)
     }
 
-    /// Whether the key is permitted and matches the pattern. Returns nil if `work` runs out first, or if `isOpen`.
+    /// Whether the key is permitted and matches the pattern. Returns nil if that is still undecided: `work`, the budget
+    /// of bytes to compare, ran out, or the pattern stayed on the asking node (`isOpen`).
     package func matches(_ key: Span<UInt8>, _ attempt: inout GlobPattern.Attempt, work: inout Int) -> Bool? {
         if let permitted, !permitted.contain(key) { return false }
         guard !isOpen else { return nil }

@@ -30,9 +30,9 @@ package struct KeyspaceWalk: EntryWalk {
 
     /// The most index slots and empty partitions that a step visits. That takes tens of microseconds.
     private static let stepVisits = 4_096
-    /// Bytes compared with a pattern in one step: a few hundred microseconds.
+    /// The most bytes that one step compares with a pattern. That takes a few hundred microseconds.
     package static let compareMax = 100_000
-    /// The most entries shown in one step. Even with the longest keys, a step copies only 4 MiB.
+    /// The most entries that one step examines. Even with the longest keys, a step copies only 4 MiB.
     private static let entriesMax = 128
 
     init(_ node: NodeContext, in database: DatabaseID) {
@@ -50,7 +50,7 @@ package struct KeyspaceWalk: EntryWalk {
         return found
     }
 
-    /// The part of a step that runs on the loop of the entries.
+    /// Scans one shard from `cursor`. This is the part of a step that runs on the shard's own loop.
     package static func scan(
         _ shard: isolated CacheShard, _ database: DatabaseID, _ filter: KeyFilter, from cursor: ScanCursor,
         _ limits: ScanLimits

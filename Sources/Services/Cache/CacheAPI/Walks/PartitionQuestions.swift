@@ -28,14 +28,14 @@ extension NodeContext {
         return answers
     }
 
-    /// Answers directly if this loop may, and otherwise goes through the coordinator.
+    /// Runs `work` directly on this loop's shard if that is allowed, and otherwise submits it to the coordinator.
     private static func submit(
         _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: UInt64,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
         let shard = coordinator.shard
         let partition = work.partition
-        // A walk stays with the primary, so that all its steps see the same table.
+        // A walk does not use a replica's read lease. It reads at the primary, so that all its steps see one table.
         let isHere = !work.isChange && coordinator.mayRead(partition, usesLease: false)
         guard !isReserved, !isHere else {
             return completion(result(of: shard.assumeIsolated { work.answer(of: $0) }, to: work))
@@ -54,8 +54,8 @@ extension NodeContext {
     }
 
     private static func result(of answer: WalkAnswer, to work: WalkWork) -> Result<WalkAnswer, WalkFault> {
-        // It is no error if the primary has lost the copy that a backup was reading. The backup reads that structure
-        // again.
+        // For `exportPart`, `isCut` means that the primary has lost the copy of the structure that a backup was
+        // reading. That is not an error: the backup reads the structure again.
         if case .exportPart = work.task { return .success(answer) }
         return answer.isCut ? .failure(WalkFault(ending: .answered(.refused(.tooLong)))) : .success(answer)
     }

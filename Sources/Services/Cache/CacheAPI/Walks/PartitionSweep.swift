@@ -8,13 +8,13 @@ package enum PartitionSweep: Sendable {
     /// The keys of database 0 that have this prefix.
     case prefix([UInt8])
     case database(DatabaseID)
-    /// All but the durable databases.
+    /// The keys of every database that is not durable.
     case cache
 
-    /// Entries looked at, or removed, in one step of all partitions together.
+    /// Roughly how many entries one step examines or removes, summed over all the partitions that it asks.
     private static let stepEntries = 4_096
 
-    /// Call from a task on `home`. After a fault, the remaining entries stay in place.
+    /// Runs the sweep. Call from a task on the loop `home`. If it throws, the entries not yet removed stay in place.
     package func run(_ node: NodeContext, home: EventLoop) async throws(WalkFault) {
         let database = if case .database(let database) = self { database } else { DatabaseID.zero }
         var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))

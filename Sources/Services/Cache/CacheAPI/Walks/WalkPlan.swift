@@ -3,10 +3,10 @@ import Cluster
 
 /// Decides which partitions a walk asks next, and where it resumes in each.
 ///
-/// A step asks enough partitions to get the wanted number of entries, judging by how full the last ones were. That is
-/// one partition if they are full, and all 1,024 if they are nearly empty.
+/// A step asks enough partitions to get the wanted number of entries, judging by how full the partitions of the
+/// previous step were. It asks one partition if they were full, and all 1,024 if they were nearly empty.
 struct WalkPlan {
-    /// Partitions are finished in ascending order, so that one cursor says how far the walk has come.
+    /// Whether partitions must be finished in ascending order, so that one cursor says how far the walk has come.
     let isOrdered: Bool
     /// The cursors of partitions that are begun but not finished, in ascending order.
     private var open: [ScanCursor] = []
@@ -14,8 +14,9 @@ struct WalkPlan {
     private let partitionEnd: Int
     /// The estimated number of entries per partition.
     private var density: Double
-    /// The most partitions to ask in one step. An ordered walk discards all answers after an unfinished partition,
-    /// which happens when long keys fill an answer. It then asks at most twice as many partitions as it could use.
+    /// The most partitions to ask in one step. When long keys fill an answer, its partition stays unfinished, and an
+    /// ordered walk discards the answers of all later partitions. To limit that waste, the next step asks at most twice
+    /// as many partitions as the last step could use.
     private var askedMax = PartitionID.count
 
     /// The lowest estimate of entries per partition. At this density, a step asks nearly all partitions at once.

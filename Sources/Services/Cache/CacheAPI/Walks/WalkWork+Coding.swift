@@ -3,7 +3,7 @@ import Cluster
 package import Replication
 import Web
 
-// The wire format of the work and its answer. The partition is sent in the head of the request.
+// The wire format of `WalkWork` and `WalkAnswer`. The partition is not encoded here: it travels in the request's head.
 
 extension WalkWork {
     private enum Tag: UInt8 {
@@ -13,7 +13,8 @@ extension WalkWork {
         case remove = 3
         case clear = 4
         case flush = 5
-        /// Followed by a database number and the task. Left out for database 0.
+        /// A prefix that selects the database. The database number and the task's own tag follow. Omitted for database
+        /// 0.
         case database = 6
         case export = 7
         case load = 8
@@ -164,14 +165,15 @@ extension WalkAnswer {
             writer.append(facts.deadlines.expiresAt)
             writer.append(facts.deadlines.staleUntil)
         }
-        // Earlier releases read no further, and never ask for entries.
+        // The list of entries comes last and is optional. Earlier releases stop reading here, and never ask for
+        // entries.
         let trailer = footprints.map { [$0] } ?? entries
         if !trailer.isEmpty { writer.append(list: trailer) { $0.append(data: $1) } }
         return writer.bytes
     }
 
-    /// The rows' memory sizes, encoded for the `entries` field, which is unused when rows have facts. A node running
-    /// 0.3.0 ignores them in that field, but would reject them anywhere else.
+    /// The rows' memory sizes, encoded to travel in the `entries` field, which is unused when rows have facts. A node
+    /// running 0.3.0 ignores the sizes in that field, but would reject an answer that had them anywhere else.
     private var footprints: [UInt8]? {
         guard rows.first?.facts?.footprint != nil else { return nil }
         var writer = WireWriter()

@@ -21,9 +21,10 @@ package struct WalkWork: CoordinatedWork {
         /// Exports the entries of all databases for a backup, starting at the given hash. For a long structure it
         /// returns only the key, as a row.
         case export(from: UInt32)
-        /// A part of a long structure. The answer's count is the start of the next part, or zero.
+        /// Exports one part of a long structure for a backup. The answer's `count` is the position at which the next
+        /// part starts, or zero after the last part.
         case exportPart(key: [UInt8], ticket: UInt64, from: Int)
-        /// Stores entries from a backup. The answer counts those that are present afterwards.
+        /// Stores entries from a backup. The answer's `count` says how many of their keys have a value afterwards.
         case load([[UInt8]])
     }
 
@@ -37,15 +38,16 @@ package struct WalkWork: CoordinatedWork {
         self.database = database
     }
 
-    /// The most entries, index slots and key bytes in one step, which then takes a few hundred microseconds.
+    /// This and the next two constants limit the entries, index slots and key bytes of one step, so that a step takes a
+    /// few hundred microseconds.
     package static let entriesMax = 512
     private static let visits = 4_096
     private static let bytesMax = 24 << 10
     private static let exportBytes = 256 << 10
     /// The most bytes compared with a pattern in one step.
     private static let compareMax = 100_000
-    /// The hard limit on an answer's bytes. Keys with the same hash must share an answer, but only crafted collisions
-    /// get near this size.
+    /// The hard limit on an answer's size in bytes. An answer may exceed `bytesMax`, because keys with the same hash
+    /// must stay together. Only crafted hash collisions get near this limit.
     private static let answerMax = 16 << 20
 
     package var isChange: Bool {
@@ -150,6 +152,6 @@ package struct WalkAnswer: Equatable, Sendable {
     var next: UInt32?
     /// The answer is incomplete: too many keys share one hash, or the copy that `exportPart` was reading is gone.
     var isCut = false
-    /// The result of `export`.
+    /// The encoded entries that `export` or `exportPart` returns.
     var entries: [[UInt8]] = []
 }
