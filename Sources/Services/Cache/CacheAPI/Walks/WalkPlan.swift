@@ -1,10 +1,10 @@
 import CacheEngine
 import Cluster
 
-/// Decides which partitions a walk asks next, and where it resumes in each.
+/// Plans a *walk*, a scan over the cache's partitions in steps: which ones to ask next, and where to resume in each.
 ///
-/// A step asks enough partitions to get the wanted number of entries, judging by how full the partitions of the
-/// previous step were. It asks one partition if they were full, and all 1,024 if they were nearly empty.
+/// Each step asks enough partitions to get the wanted number of entries, judging by the entries per partition that
+/// the previous step returned. That may be a single partition, or all 1,024 if they are nearly empty.
 struct WalkPlan {
     /// Whether partitions must be finished in ascending order, so that one cursor says how far the walk has come.
     let isOrdered: Bool

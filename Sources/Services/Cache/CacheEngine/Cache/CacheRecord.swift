@@ -306,7 +306,7 @@ extension CacheRecord {
         self.flags = flags
     }
 
-    /// Whether the entry is past `expiresAt`, or past the deadline of a hash's last field. A plain get then misses.
+    /// Whether the entry is past `expiresAt`, or is a hash whose fields have all expired. A plain get then misses.
     @inline(__always)
     func isExpired(_ now: UInt64) -> Bool {
         let expiresAt = expiresAt

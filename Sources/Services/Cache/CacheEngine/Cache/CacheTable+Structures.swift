@@ -107,8 +107,8 @@ extension CacheTable {
         try write(key, .bytes(flat.span), metadata, over: ref, now: now, version: version)
     }
 
-    /// Attaches a tree to a record. Unless the tree's journal of edits names a base version, the tree must be
-    /// replicated in full.
+    /// Attaches a tree (a long structure) to a record. If edits are journaled for replication and the tree has no
+    /// journal yet, it gets one without a base version, so it will be sent whole and not as edits.
     mutating func adopt(_ tree: StoredTree, into record: CacheRecord) {
         let hasJournal = keepsJournals || record.database.isDurable
         tree.elements.journal = hasJournal ? tree.elements.journal ?? Journal(base: nil) : nil

@@ -9,8 +9,8 @@ struct TagScatter: Sendable {
 
     func callAsFunction(_ tag: UInt64) -> UInt64 {
         let product = (tag ^ key).multipliedFullWidth(by: factor)
-        // The fold mixes the lower bits, which pick the slot. The multiplication mixes the upper ones, which pick the
-        // segment.
+        // XORing the product's halves mixes the hash's lower bits, which pick the slot. Multiplying by the constant
+        // then mixes its upper bits, which pick the segment.
         return (product.high ^ product.low) &* 0x9e37_79b9_7f4a_7c15
     }
 }
