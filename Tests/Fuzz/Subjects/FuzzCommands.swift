@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Replication
