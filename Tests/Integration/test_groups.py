@@ -57,6 +57,27 @@ def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_wr
 
 
 @pytest.mark.heavy
+def test_such_a_transaction_keeps_its_order_and_its_replies_in_full_memory(start_cluster):
+    node = start_cluster(1, settings=durable(loops=2, cache={"memory": "32MiB", "eviction": "refuse"}))["n1"]
+    ask(node, ("SELECT", 0), ("SET", "lock", 1), ("RPUSH", "big", *["x" * 1_000] * 1_000))
+    with group(node) as redis:
+        def transact(*commands) -> list:
+            return redis.pipeline([("SELECT", 8), ("MULTI",), *commands, ("EXEC",)])[-1]
+
+        def failures(first: tuple, reads: int) -> list:
+            replies = transact(first, ("SELECT", 0), ("SORT_RO", "none", "BY", "weight*"),
+                               *[("LRANGE", "big", 0, -1)] * reads)
+            return [reply for reply in replies if isinstance(reply, Error)]
+
+        assert failures(("GET", "count"), reads=18) == []
+        assert failures(("INCR", "count"), reads=40) == []
+        *_, refused, _, unlocked = transact(
+            ("SELECT", 0), ("INCR", "tries"), ("SELECT", 8), ("SETRANGE", "result", 40 * MIB, "x"),
+            ("SELECT", 0), ("EVAL", "return redis.call('DEL', KEYS[1])", 1, "lock"))
+        assert (refused.code, unlocked.code, redis.call("EXISTS", "lock")) == ("OOM", "OOM", 1)
+
+
+@pytest.mark.heavy
 @pytest.mark.parametrize("fault", ["kill", "stop", "pause"])
 def test_a_failover_loses_doubles_and_reorders_nothing(three, fault):
     victim = primary(three)

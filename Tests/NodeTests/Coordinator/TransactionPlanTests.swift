@@ -44,13 +44,13 @@ struct TransactionPlanTests {
     }
 
     @Test(arguments: ["sort_ro b by w*", "eval return 0"])
-    func aSingleNodeRunsTheCacheAsOnePartIfACommandMayReachAnyKey(_ line: String) throws {
+    func aSingleNodeJoinsTheCachesPartitionsIfACommandMayReachAnyKey(_ line: String) throws {
         let lines = ["set a 1", "set 8 1", "rename b c", line]
         let plan = try plan(lines, isSingleNode: true)
-        #expect(plan.parts.map(\.partition) == [TransactionPlan.wholeCache, Self.durable])
-        #expect(plan.parts.map { $0.places.map(\.command) } == [[0, 2, 3], [1]])
+        #expect(plan.parts.map(\.partition) == [TransactionPlan.wholeCache, Self.durable, TransactionPlan.wholeCache])
+        #expect(plan.parts.map { $0.places.map(\.command) } == [[0], [1], [2, 3]])
         #expect(throws: CommandError.crossSlot) { _ = try self.plan(lines) }
-        #expect(try self.plan(["set a 1", "set 8 1", "del b"], isSingleNode: true).parts.count == 3)
+        #expect(try self.plan(["set 8 1", "set a 1", "del b"], isSingleNode: true).parts.count == 3)
     }
 
     @Test func atomicWorkAcrossPartitionsIsRefused() throws {

@@ -85,9 +85,16 @@ final class PartedTransaction: @unchecked Sendable {
         // A second node may have joined during an earlier round.
         guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }
 
-        Transaction(part.commands, watched: [], requester, executor: executor, scriptsReachAll: true).run { outcome in
+        // As for a primary's part, `received` judges the size of the replies and charges them.
+        var requester = requester
+        requester.weightMax = nil
+        let transaction = Transaction(
+            part.commands, watched: [], requester, executor: executor, scriptsReachAll: true, isPartOfWrite: mayWrite)
+        transaction.run { outcome in
             switch outcome {
-            case .done(let replies, _): completion(.array(replies))
+            case .done(let replies, let charge):
+                charge.lower(to: 0)
+                completion(.array(replies))
             case .watchedKeyChanged: completion(.nullArray)
             case .refused(let error): completion(.error(error))
             }

@@ -60,9 +60,10 @@ final class Transaction: @unchecked Sendable {
     /// Each command's duration in nanoseconds, or 0 if it was not timed.
     private(set) var times: [UInt64] = []
 
+    /// - Parameter isPartOfWrite: the commands belong to a `PartedTransaction` that may write, so replies are kept.
     init(
         _ commands: [QueuedCommand], watched: [WatchedKey], _ requester: Requester, executor: CommandExecutor,
-        scriptsReachAll: Bool = false
+        scriptsReachAll: Bool = false, isPartOfWrite: Bool = false
     ) {
         // Patterns of SORT make up keys, as scripts do.
         self.scriptsReachAll =
@@ -74,7 +75,7 @@ final class Transaction: @unchecked Sendable {
         self.executor = executor
         charge = ReplyCharge(executor.cache.account)
         progress = TransactionProgress(weightMax: requester.weightMax)
-        firstWrite = commands.firstIndex(where: \.command.mayWrite)
+        firstWrite = isPartOfWrite ? 0 : commands.firstIndex(where: \.command.mayWrite)
         needsValues = commands.contains { $0.command.spread.joining != .sum }
     }
 

@@ -11,7 +11,8 @@ import RedisCommands
 /// FLUSHALL, gets its own round, after which partitions begin new parts.
 ///
 /// A single node needs a plan too if the transaction uses a durable database. Its scripts and SORT patterns may still
-/// reach any key of the cache, so for them the whole cache counts as one partition.
+/// reach any key of the cache, so for them the whole cache counts as one partition. It begins a new part after each
+/// durable one, so that a script releases its lock only after the writes before it.
 struct TransactionPlan: Sendable {
     /// The work for one partition.
     struct Part: Sendable {
@@ -38,7 +39,7 @@ struct TransactionPlan: Sendable {
     /// Stands for all partitions that are not durable, if `joinsCache` is set.
     static let wholeCache = PartitionID(rawValue: 0)
 
-    /// The commands for databases that are not durable form one part, which a `Transaction` runs on all loops.
+    /// Commands for databases that are not durable share their parts, which a `Transaction` runs on all loops.
     let joinsCache: Bool
     private(set) var parts: [Part] = []
     private(set) var rounds: [Round] = []
@@ -98,6 +99,7 @@ struct TransactionPlan: Sendable {
     ) throws(CommandError) {
         let partitions = queued.command.partitions(of: queued.list.arguments, partitionOf)
         if joinsCache, !partitions.contains(where: \.isDurable) {
+            if parts.last?.partition != Self.wholeCache { open[Self.wholeCache] = nil }
             return add([(queued, Place(command: number, share: nil))], to: Self.wholeCache)
         }
         // A script without keys can be run anywhere.
