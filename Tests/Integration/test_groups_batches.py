@@ -60,7 +60,8 @@ def test_reads_and_writes_of_many_parts_answer_in_order(cluster):
 @pytest.mark.parametrize("commands, appends_max", [
     ([("LPUSH", "recent", "a"), ("LTRIM", "recent", 0, 9)], 1),
     ([("LPUSH", "recent", "a"), ("LTRIM", "recent", 0, 9)] * 200, 2),
-    ([("MSET", "a", 1, "b", 2), ("MGET", "a", "b"), ("DEL", "a", "b")] * 100, 1)], ids=["pair", "pairs", "several keys"])
+    ([("MSET", "a", 1, "b", 2), ("MGET", "a", "b"), ("DEL", "a", "b")] * 100, 1),
+], ids=["pair", "pairs", "several keys"])
 def test_a_pipeline_shares_its_syncs(cluster, front, commands, appends_max):
     owner = primary(cluster)
     counts = []
