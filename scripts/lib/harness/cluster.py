@@ -51,6 +51,13 @@ class ClusterMember(Tribe):
             assert response.status == 200, response
             return response.json()
 
+    def hears_all(self) -> bool:
+        """False also for 503: a node that is still starting on a busy machine may miss the request's deadline."""
+        with Connection(self.port, self.entry["host"]) as client:
+            response = client.request("GET", "/v1/cluster/status")
+        assert response.status in (200, 503), response
+        return response.status == 200 and not response.json()["missing"]
+
     def takes_traffic(self) -> bool:
         with Connection(self.port, self.entry["host"]) as client:
             return client.request("GET", "/readyz").status == 200
@@ -118,8 +125,7 @@ class Cluster:
             node.start()
         self.wait_until_well()
         # A member may be known to be alive from gossip, before there is a link to it.
-        wait_until(lambda: not any(node.get("/v1/cluster/status")["missing"] for node in self.nodes),
-                   "all nodes answer each other", 15)
+        wait_until(lambda: all(node.hears_all() for node in self.nodes), "all nodes answer each other", 15)
         wait_until(lambda: all(node.takes_traffic() for node in self.nodes), "all nodes are ready", 60)
         if settled:
             self.wait_until_settled()

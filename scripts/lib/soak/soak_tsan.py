@@ -20,7 +20,8 @@ FLAGS = ["-c", "release", "--sanitize=thread", "--scratch-path", SCRATCH, "-debu
 THREADED = {"EventLoop", "LoopGroup", "WorkThread", "NodeRuntime", "TimelineFile", "Thread", "Task", "withTaskGroup",
             "pthread_create"}
 # A node with four loops takes every way that a node with one takes. Browsers and packages add no threads.
-INTEGRATION = ["-m", "not memory and not release and not heavy and not full", "-k", "not 1-loop"]
+MARKS = "not memory and not release and not heavy and not full"
+CONFIGURATIONS = "not 1-loop"
 
 
 @dataclass
@@ -35,7 +36,7 @@ class Outcome:
 
 
 def add_arguments(parser: argparse.ArgumentParser):
-    parser.add_argument("--suite", dest="part", choices=SUITES, help="only this one, which is printed only (both)")
+    parser.add_argument("--suite", dest="part", choices=SUITES, help="only this one, which is printed only (all)")
 
 
 def prove(arguments: argparse.Namespace) -> tuple[str, bool]:
@@ -70,12 +71,21 @@ def run_unit_tests() -> Outcome:
 
 
 def run_integration_tests() -> Outcome:
+    # Instrumented nodes are busy, so more workers than cores would stall them for longer than a node may be silent.
+    return run_pytest("integration", ["-m", f"{MARKS} and not timed", "-n", str(os.cpu_count()), "--dist", "loadfile"])
+
+
+def run_timed_tests() -> Outcome:
+    """These need the machine to themselves, as in scripts/test."""
+    return run_pytest("timed", ["-m", f"{MARKS} and timed"])
+
+
+def run_pytest(name: str, options: list[str]) -> Outcome:
     reports = REPOSITORY / SCRATCH / "races"
-    # A server that saw a race ends with 66 instead of 0, and its test fails. Instrumented nodes are busy, so more
-    # workers than cores would stall them for longer than a node may be silent.
+    # A server that saw a race ends with 66 instead of 0, and its test fails.
     log, exit_code = run(
-        [str(REPOSITORY / ".build-python/bin/python"), "-m", "pytest", "-q", *INTEGRATION,
-         "-n", str(os.cpu_count()), "--dist", "loadfile", "Tests/Integration"], "integration",
+        [str(REPOSITORY / ".build-python/bin/python"), "-m", "pytest", "-q", "-k", CONFIGURATIONS, *options,
+         "Tests/Integration"], name,
         TRIBE_BINARY=str(REPOSITORY / SCRATCH / "release/tribe"), TSAN_OPTIONS=f"exitcode=66 log_path={reports}")
     races = sum(file.read_text(errors="replace").count(WARNING) for file in reports.parent.glob("races.*"))
     passed = re.search(r"(\d+) passed", log)
@@ -95,4 +105,4 @@ def run(command: list[str], name: str, **environment: str) -> tuple[str, int]:
     return file.read_text(errors="replace"), result.returncode
 
 
-SUITES = {"unit": run_unit_tests, "integration": run_integration_tests}
+SUITES = {"unit": run_unit_tests, "integration": run_integration_tests, "timed": run_timed_tests}
