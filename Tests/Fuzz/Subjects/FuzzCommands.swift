@@ -46,8 +46,13 @@ struct FuzzCommands: FuzzSubject {
         check(!work.fitsLine || work.orderedKey != nil, "pipelined work has no key to be ordered by")
 
         // Encoding a script looks up its text, which needs a running node.
-        let mayHaveScript = input.map { $0 | 0x20 }.contains("eval".utf8)
-        check(mayHaveScript || work.forwarded.bytes[...] == input.dropLast(reader.remaining))
+        guard !input.map({ $0 | 0x20 }).contains("eval".utf8) else { return true }
+        // The stamp of an absent key loses its node, so only the second encoding must equal the first.
+        let written = work.forwarded.bytes
+        var again = WireReader(written.span)
+        let rewritten = (try? CommandWork(&again))?.forwarded.bytes
+        let length = input.count - reader.remaining
+        check(rewritten == written && written.count == length)
         return true
     }
 
