@@ -90,6 +90,11 @@ def inline(call: Call) -> bytes:
     return b" ".join(quoted(word) for word in call) + b"\r\n"
 
 
+def without_withscore(calls: list[Call]) -> list[Call]:
+    """For blocks whose replies are compared as a whole. Redis 7.0 refuses a fourth word of ZRANK and ZREVRANK."""
+    return [call[:3] if call[0].upper() in (b"ZRANK", b"ZREVRANK") else call for call in calls]
+
+
 class BlockWriter:
     """`names`: the commands that the tested server has, as COMMAND LIST names them."""
 
@@ -154,8 +159,7 @@ class BlockWriter:
         # A spoilt call may spell a subcommand that is missing, and would abort the transaction only in Tribe.
         calls = [call for call in calls if [word.upper() for word in call[1:2]] != [b"LIST"]
                  or call[0].upper() not in (b"FUNCTION", b"ACL")]
-        # A fourth word of these would abort it only in Redis 7.0, which has no WITHSCORE.
-        calls = [call[:3] if call[0].upper() in (b"ZRANK", b"ZREVRANK") else call for call in calls]
+        calls = without_withscore(calls)
         if self.random.random() < 0.1:
             calls.insert(self.random.randint(0, len(calls)), self.random.choice([[b"MULTI"], [b"WATCH", b"a"], [b"FOO"],
                                                                                 [b"UNWATCH"], [b"GET"]]))
@@ -218,7 +222,7 @@ class BlockWriter:
         # A call of COMMAND's that loses its last word is COMMAND, whose reply has no order.
         inexact = NOT_EXACT | COMPARISONS.keys() | SORTS | {
             form.name for form in FORMS if form.name.endswith("|help") or form.name.startswith("command|")}
-        calls = [[b"CLIENT", b"REPLY", mode], *self._calls(3, NOT_QUEUED | inexact)]
+        calls = [[b"CLIENT", b"REPLY", mode], *without_withscore(self._calls(3, NOT_QUEUED | inexact))]
         return Block([Step([*calls, [b"CLIENT", b"REPLY", b"ON"]])])
 
     def _end(self) -> Block:
