@@ -56,6 +56,17 @@ def test_a_single_node_reaches_all_cache_keys_in_a_transaction_with_a_durable_wr
         assert replies[-1] == [1, OK, 20, OK, expected]
 
 
+def test_such_a_transaction_keeps_the_order_of_writes_to_one_cache_key(start_cluster):
+    node = start_cluster(1, settings=durable(loops=4))["n1"]
+    ask(node)
+    with group(node, 0) as redis:
+        for key in (f"key{number}" for number in range(200)):
+            replies = redis.pipeline([
+                ("MULTI",), ("RPUSH", key, "first"), ("EVAL", "return 1", 0), ("SELECT", 8), ("RPUSH", "log", key),
+                ("SELECT", 0), ("RPUSH", key, "second"), ("EXEC",), ("LRANGE", key, 0, -1)])
+            assert replies[-1] == [b"first", b"second"]
+
+
 @pytest.mark.heavy
 def test_such_a_transaction_keeps_its_order_and_its_replies_in_full_memory(start_cluster):
     node = start_cluster(1, settings=durable(loops=2, cache={"memory": "32MiB", "eviction": "refuse"}))["n1"]

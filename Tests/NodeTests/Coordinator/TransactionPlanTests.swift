@@ -53,6 +53,11 @@ struct TransactionPlanTests {
         #expect(try self.plan(["set 8 1", "set a 1", "del b"], isSingleNode: true).parts.count == 3)
     }
 
+    @Test func partsOfTheWholeCacheNeverShareARound() throws {
+        let plan = try plan(["set a 1", "set 8 1", "set a 2", "eval return 0"], isSingleNode: true)
+        #expect(plan.rounds == [.parts(0..<1), .parts(1..<2), .parts(2..<3)])
+    }
+
     @Test func atomicWorkAcrossPartitionsIsRefused() throws {
         #expect(throws: CommandError.crossSlot) { _ = try plan(["rename a b"]) }
         #expect(throws: CommandError.watchedApart) { _ = try plan(["set b 1"], watching: ["a"]) }

@@ -86,7 +86,8 @@ struct TransactionPlan: Sendable {
     }
 
     private mutating func schedule(_ new: Range<Int>, _ name: String) {
-        if name == beginning, case .parts(let others)? = rounds.last {
+        // Two parts of the whole cache may share keys, so they must not run at the same time.
+        if name == beginning, !joinsCache, case .parts(let others)? = rounds.last {
             rounds[rounds.count - 1] = .parts(others.lowerBound..<new.upperBound)
         } else {
             rounds.append(.parts(new))
