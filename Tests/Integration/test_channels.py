@@ -62,7 +62,6 @@ def test_a_listener_catches_up_on_the_history_and_no_further(node):
     assert [each.next() for each in [*lost, quiet]] == [("a", 1)] * 4
 
 
-@pytest.mark.heavy
 def test_a_listener_that_falls_behind_the_history_ends_without_skipping(node):
     slow = Listener(node, grant(node, "photos"))
     # More than the history and the buffers of both sockets.
