@@ -52,11 +52,11 @@ class ClusterMember(Tribe):
             return response.json()
 
     def hears_all(self) -> bool:
-        """False also for 503: a node that is still starting on a busy machine may miss the request's deadline."""
-        with Connection(self.port, self.entry["host"]) as client:
-            response = client.request("GET", "/v1/cluster/status")
-        assert response.status in (200, 503), response
-        return response.status == 200 and not response.json()["missing"]
+        try:
+            return not self.get("/v1/cluster/status")["missing"]
+        except AssertionError:
+            # A node that has just started may be too busy to answer in time.
+            return False
 
     def takes_traffic(self) -> bool:
         with Connection(self.port, self.entry["host"]) as client:
