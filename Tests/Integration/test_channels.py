@@ -1,6 +1,7 @@
 """A listener misses nothing, or is told of the gap (docs/channels.md)."""
 import json
 from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
 
 import pytest
 from channels import KEYS, LOG, SETTINGS, Listener, command, grant, post, publish
@@ -64,9 +65,13 @@ def test_a_listener_catches_up_on_the_history_and_no_further(node):
 
 def test_a_listener_that_falls_behind_the_history_ends_without_skipping(node):
     slow = Listener(node, grant(node, "photos"))
-    # More than the history and the buffers of both sockets.
-    ids = [publish(node, "photos", LARGE) for _ in range(900)]
-    heard = [slow.position for _ in iter(slow.next, "expired")]
+    positions = (slow.position for _ in iter(slow.next, "expired"))
+    ids, heard = [], []
+    # It lags by more than the history and the buffers of both sockets. One that read nothing would be disconnected.
+    for _ in range(100):
+        ids += [publish(node, "photos", LARGE) for _ in range(10)]
+        heard += islice(positions, 1)
+    heard += positions
     assert heard and heard == ids[:len(heard)]
 
 
