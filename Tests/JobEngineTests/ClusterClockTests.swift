@@ -68,6 +68,19 @@ struct ClusterClockTests {
         #expect(keeper.lead ?? 0 > 3_500_000)
     }
 
+    /// An enqueue that waited for the leader is proposed in the term's first millisecond.
+    @Test func aRewindCoversAJobThatCameWhenTheGapWasNoticed() throws {
+        let (status, settings) = (JobDatabaseStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
+        var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
+        _ = keeper.dueEntry(at: Self.moment(0), status, settings, .machine)
+        let enqueuedAt = keeper.time(at: Self.moment(0), status, .machine)
+        let entry = keeper.dueEntry(at: Self.moment(10_000), status, settings, .machine)
+        let bytes = try #require(entry?.bytes)
+        let rewind = try JobRewind(reading: bytes.span)
+        #expect(rewind.relativeSince == status.time)
+        #expect(enqueuedAt > rewind.relativeSince)
+    }
+
     /// Logs keep rewinds, so their layout is for ever.
     @Test func aRewindKeepsItsLayout() throws {
         let bytes: [UInt8] = [1, 10, 5, 0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0]

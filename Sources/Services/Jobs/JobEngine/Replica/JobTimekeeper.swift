@@ -70,10 +70,12 @@ struct JobTimekeeper: Sendable {
     mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> UInt64 {
         let wall = isUnchecked ? nil : cluster.wall(at: moment) * 1_000
         let time = clock.now(wall: wall, monotonic: moment.monotonic * 1_000)
-        guard time < status.time else { return time }
-        // The last leader's entries were applied only after this term began.
-        clock = JobClock(0, last: status.time, at: moment)
-        return status.time
+        // The last leader's entries may be applied only after this term began. A rewind moves only the waits that began
+        // after the gap was noticed, so no later entry may share that millisecond.
+        let earliest = if let gap, gap.isAhead { max(status.time, gap.time + 1) } else { status.time }
+        guard time < earliest else { return time }
+        clock = JobClock(0, last: earliest, at: moment)
+        return earliest
     }
 
     /// Rewrites when new jobs start and waits end, so that none is early once the partition's time is set. Schedules
