@@ -31,3 +31,11 @@ def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
         assert light.call("SMEMBERS", "set") == [b"member"]
         assert b"may have taken effect" in heavy.read().text
         assert light.call("EXISTS", "union") == 0
+
+
+def test_a_slow_script_that_waits_for_the_lease_is_tried_once(start_cluster):
+    """Trying it again at every retry left the primary no time to get the lease (Cache rule 30)."""
+    slow_push = "local start = os.clock() while os.clock() < start + 0.2 do end return redis.call('RPUSH', KEYS[1], 1)"
+    cluster = start_cluster(3, settings={"jobPartitions": 1, "loops": 2})
+    with client(cluster["n1"]) as redis:
+        assert [redis.call("EVAL", slow_push, 1, f"list:{number}") for number in range(12)] == [1] * 12

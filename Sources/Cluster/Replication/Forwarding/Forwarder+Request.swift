@@ -67,6 +67,8 @@ extension Forwarder {
         var hasBegun = false
         /// A peer's request has run here in a durable group that was then unloaded.
         var wasUnloaded = false
+        /// The work has had to wait for `StructureAccess`.
+        var wasPostponed = false
         /// How many times it was sent, or ran here in a reign that was then lost.
         var tries = 0
         /// The result of the work, kept while the request waits for copies or for its log.

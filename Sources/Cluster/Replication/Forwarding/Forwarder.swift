@@ -141,8 +141,14 @@ extension Forwarder {
 
     /// Called instead of `ran` if the work did nothing and must wait for `StructureAccess`.
     package func postpone(_ number: ForwardNumber) {
-        call { if let request = slots[number], request.state == .executing { parkAndRetry(request) } }
+        call {
+            guard let request = slots[number], request.state == .executing else { return }
+            request.wasPostponed = true
+            parkAndRetry(request)
+        }
     }
+
+    package func wasPostponed(_ number: ForwardNumber) -> Bool { slots[number]?.wasPostponed ?? false }
 
     package func ended(_ token: WriteToken, _ end: WriteEnd) {
         call {

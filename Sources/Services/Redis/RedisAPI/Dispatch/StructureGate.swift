@@ -49,7 +49,9 @@ final class StructureGate {
         _ body: (any Keyspace) -> Reply
     ) {
         replicas.wantStructures(in: partition)
-        if involvement == .possible {
+        // One trial is enough. Repeating a slow one at every retry would leave the loop no time to get its lease.
+        let isKnownToWait = access == .soon && coordinator.forwarder.wasPostponed(number)
+        if involvement == .possible, !isKnownToWait {
             let trial = GatheredKeyspace(over: keyspace, in: coordinator.node.cache)
             let events = KeyEventMark()
             let result = body(trial)
