@@ -59,7 +59,9 @@ def split():
         yield cluster, first, standby, heal
 
 
+@pytest.mark.timed
 def test_the_standby_serves_cache_keys_and_its_return_makes_no_node_load(split):
+    """A primary that has stalled in the last second yields to the rival (Cache rule 41), and then loads again."""
     cluster, first, standby, heal = split
     page = key_of_the_home()
     wait_until(lambda: call(standby, "SET", page, "written alone", number=0) == OK, "it serves the home's keys", 30)

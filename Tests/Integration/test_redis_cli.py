@@ -54,7 +54,9 @@ def test_a_session_of_several_lines(node, key):
     assert answers == [b"OK", b"QUEUED", b"QUEUED", b"OK", b"2", b"2"]
 
 
+@pytest.mark.timed
 def test_pipe_mode_confirms_every_command(node, resp):
+    """The last command has to run within its deadline, which includes its wait for the others."""
     count = 10_000
     commands = b"".join(encode("SET", f"pipe:{index}", index) for index in range(count))
     output = redis_cli(node, "--pipe", stdin=commands)
