@@ -54,8 +54,10 @@ class ClusterMember(Tribe):
     def hears_all(self) -> bool:
         try:
             return not self.get("/v1/cluster/status")["missing"]
-        except AssertionError:
+        except AssertionError as refusal:
             # A node that has just started may be too busy to answer in time.
+            if "status=503" not in str(refusal):
+                raise
             return False
 
     def takes_traffic(self) -> bool:
