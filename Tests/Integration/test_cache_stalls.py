@@ -33,7 +33,8 @@ def test_a_heavy_command_is_not_tried_on_the_second_copy(start_cluster):
         assert light.call("EXISTS", "union") == 0
 
 
-def test_a_slow_script_that_waits_for_the_lease_is_tried_once(start_cluster):
+@pytest.mark.timed
+def test_a_slow_script_gets_the_lease_of_an_idle_partition(start_cluster):
     """Trying it again at every retry left the primary no time to get the lease (Cache rule 30)."""
     slow_push = "local start = os.clock() while os.clock() < start + 0.2 do end return redis.call('RPUSH', KEYS[1], 1)"
     cluster = start_cluster(3, settings={"jobPartitions": 1, "loops": 2})
