@@ -68,8 +68,9 @@ struct ClusterClockTests {
         #expect(keeper.lead ?? 0 > 3_500_000)
     }
 
-    /// An enqueue that waited for the leader is proposed in the term's first millisecond.
-    @Test func aRewindCoversAJobThatCameWhenTheGapWasNoticed() throws {
+    /// An enqueue that waited for the leader is proposed in the term's first millisecond, which is also that of the
+    /// last entry.
+    @Test func aRewindDividesTheEntriesOfTheMillisecondInWhichTheGapWasNoticed() throws {
         let (status, settings) = (JobDatabaseStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
         var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         _ = keeper.dueEntry(at: Self.moment(0), status, settings, .machine)
@@ -77,7 +78,7 @@ struct ClusterClockTests {
         let entry = keeper.dueEntry(at: Self.moment(10_000), status, settings, .machine)
         let bytes = try #require(entry?.bytes)
         let rewind = try JobRewind(reading: bytes.span)
-        #expect(rewind.relativeSince == status.time)
+        #expect(rewind.relativeSince > status.time)
         #expect(enqueuedAt > rewind.relativeSince)
     }
 

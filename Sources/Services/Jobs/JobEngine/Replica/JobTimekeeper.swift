@@ -26,6 +26,10 @@ struct JobTimekeeper: Sendable {
         let since: UInt64
         /// The partition's time then.
         let time: UInt64
+
+        /// A rewind moves the steps' waits from this millisecond on, and the jobs after it. So it must hold no entry:
+        /// it is later than all those before the gap, and `time(at:)` skips it.
+        var boundary: UInt64 { time + 1 }
     }
 
     let term: Term
@@ -70,9 +74,8 @@ struct JobTimekeeper: Sendable {
     mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> UInt64 {
         let wall = isUnchecked ? nil : cluster.wall(at: moment) * 1_000
         let time = clock.now(wall: wall, monotonic: moment.monotonic * 1_000)
-        // The last leader's entries may be applied only after this term began. A rewind moves only the waits that began
-        // after the gap was noticed, so no later entry may share that millisecond.
-        let earliest = if let gap, gap.isAhead { max(status.time, gap.time + 1) } else { status.time }
+        // The last leader's entries may be applied only after this term began.
+        let earliest = if let gap, gap.isAhead { max(status.time, gap.boundary + 1) } else { status.time }
         guard time < earliest else { return time }
         clock = JobClock(0, last: earliest, at: moment)
         return earliest
@@ -128,7 +131,8 @@ extension JobTimekeeper {
         if let gap, gap.isAhead {
             // A tick would start jobs early.
             deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
-            return deadline > now ? nil : .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.time))
+            guard deadline <= now else { return nil }
+            return .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.boundary))
         }
 
         if let ready = status.nextReady { deadline = now + (max(ready, time) - time) }
