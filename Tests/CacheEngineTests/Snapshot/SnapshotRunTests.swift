@@ -112,9 +112,13 @@ import Testing
         _ = write(cache)
         let copy = try TestCache(loops: 1)
         _ = try read(into: copy)
-        let before = cache.each { $0.keyspace.clockReading }[0]
-        let after = copy.on("key") { $0.stamp() }
-        #expect(after.time > before)
+        let next = copy.on("key") { $0.stamp() }
+        let saved = cache.on("key") { shard in
+            var version: Version?
+            _ = shard.withEntry("key".utf8.span, allowStale: false) { version = $0.version }
+            return version
+        }
+        #expect(try next > #require(saved))
     }
 
     @Test func loadingSkipsExpiredEntriesAndThoseFromTheFuture() throws {
