@@ -160,4 +160,24 @@ struct DurableStandbyTests {
         standby.look(log)
         #expect(standby.contents().allSatisfy { $0 == nil } && !standby.core.isCold(now: standby.time))
     }
+
+    /// After a restart, the log can answer and the primary can offer its role before the node has a route to it.
+    @Test func aNodeThatIsUnsureOfThePrimaryIsColdUntilItsStandbyHasCaughtUp() {
+        standby.core.home = .unsure
+        standby.core.isOwner = false
+        standby.step(log)
+        #expect(standby.core.known != nil && standby.core.isCold(now: standby.time))
+        #expect(!standby.report.isCold, "the node may never need a standby")
+
+        standby.core.home = .away
+        standby.core.isOwner = true
+        standby.step(log)
+        #expect(standby.report.isCold)
+        standby.core.home = .unsure
+        #expect(standby.core.phase == .following && standby.core.isCold(now: standby.time))
+        #expect(standby.report.isCold)
+
+        standby.look(log)
+        #expect(!standby.core.isCold(now: standby.time))
+    }
 }

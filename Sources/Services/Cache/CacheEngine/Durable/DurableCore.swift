@@ -191,7 +191,7 @@ package struct DurableCore<Waiter> {
         report.keysElsewhere = max(0, report.size.keys - loaded.keys)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
         report.isStandby = phase == .following && load?.isDone == true
-        report.isCold = isCold(now: now) && hasAsked
+        report.isCold = isCold(now: now) && (wantsStandby || phase == .following)
         report.trouble = home.isHere ? trouble(table, now: now) : nil
         return report
     }
@@ -215,10 +215,12 @@ package struct DurableCore<Waiter> {
     }
 
     /// Whether this node still needs to load its standby copy. Once a standby has caught up with the log, it counts as
-    /// loaded from then on, because it never falls far behind.
+    /// loaded from then on, because it never falls far behind. A node that is unsure of the primary, as just after its
+    /// start, can already be offered the role, so it counts as an owner.
     private var lacksStandby: Bool {
         guard hasAsked else { return !home.isHere }
-        guard wantsStandby, fault == nil, (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }
+        guard wantsStandby || home == .unsure, fault == nil else { return false }
+        guard (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }
         return phase != .following || load?.hasCaughtUp != true
     }
 
