@@ -180,4 +180,13 @@ struct DurableStandbyTests {
         standby.look(log)
         #expect(!standby.core.isCold(now: standby.time))
     }
+
+    /// A call fails at once while a restarted node sees no majority for the log.
+    @Test func aNodeWhoseFirstCallFailsStaysColdForAFewSeconds() throws {
+        standby.answered(try #require(standby.nextCall()).ticket, nil)
+        standby.step(log)
+        #expect(standby.core.known == nil && !standby.report.isCold)
+        #expect(standby.core.isCold(now: standby.time + 2_000))
+        #expect(!standby.core.isCold(now: standby.time + 5_000))
+    }
 }

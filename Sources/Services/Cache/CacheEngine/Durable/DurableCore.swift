@@ -76,8 +76,6 @@ package struct DurableCore<Waiter> {
     private var needsEpoch = false
     /// The time since which this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?
-    /// Whether at least one call to the log has finished, successfully or not.
-    private var hasAsked = false
     private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
 
@@ -154,7 +152,6 @@ package struct DurableCore<Waiter> {
     ) {
         guard let (awaited, count) = call, awaited == ticket else { return }
         call = nil
-        hasAsked = true
         answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil
         guard let answer else { return stepBack(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
@@ -200,8 +197,11 @@ package struct DurableCore<Waiter> {
     func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
 
     /// Whether this node should put off becoming the primary, because its standby is still loading and requests would
-    /// have to wait for that.
-    func isCold(now: UInt64) -> Bool { lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax }
+    /// have to wait for that. Until the log has answered, the database may be empty, so the limit is shorter.
+    func isCold(now: UInt64) -> Bool {
+        let timeMax = known == nil ? DurableLogRequest.time : limits.coldTimeMax
+        return lacksStandby && now < (coldSince ?? now) + timeMax
+    }
 
     /// Whether to delay claiming the log, which could lock out a healthy primary. If there may be another primary, this
     /// node waits until the log has been reachable for a second (Group rule 10).
@@ -218,9 +218,8 @@ package struct DurableCore<Waiter> {
     /// loaded from then on, because it never falls far behind. A node that is unsure of the primary, as just after its
     /// start, can already be offered the role, so it counts as an owner.
     private var lacksStandby: Bool {
-        guard hasAsked else { return !home.isHere }
-        guard wantsStandby || home == .unsure, fault == nil else { return false }
-        guard (known?.state.size.bytes ?? 0) >= limits.coldBytesMin else { return false }
+        guard let bytes = known?.state.size.bytes else { return !home.isHere }
+        guard wantsStandby || home == .unsure, fault == nil, bytes >= limits.coldBytesMin else { return false }
         return phase != .following || load?.hasCaughtUp != true
     }
 
