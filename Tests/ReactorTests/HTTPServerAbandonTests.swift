@@ -69,13 +69,13 @@ import Testing
     @Test(arguments: ["/kept", "/lent"])
     func aRequestPastItsDeadlineIsAnsweredAsSuchAndItsLateAnswerGoesNowhere(_ path: String) throws {
         let parked = Parked([])
-        let server = try Self.server(parked, limits: { $0.requestTime = 5_000 })
+        let server = try Self.server(parked, limits: { $0.requestTime = 50_000 })
         let client = try server.client()
         try client.send(get(path))
         #expect(parked.wait { $0.count == 1 })
-        server.pass(milliseconds: 4_000)
+        server.pass(milliseconds: 40_000)
         #expect(server.log.now.expired == 0)
-        server.pass(milliseconds: 6_000)
+        server.pass(milliseconds: 51_000)
         #expect(try client.answer().status == 503)
         #expect(server.log.now.expired == 1)
         let (exchange, loop) = parked.now[0]

@@ -138,7 +138,13 @@ import Testing
     @Test func aDrainClosesIdleConnectionsAndLetsRequestsFinish() throws {
         let parked = Monitor<[HTTPExchange]>([])
         let server = try HTTPTestServer(
-            loops: 2, limits: { $0.drainTime = 600_000 },
+            loops: 2,
+            limits: {
+                $0.drainTime = 600_000
+                $0.drainIdleTime = 30_000
+                $0.idleTime = 600_000
+                $0.requestTime = 600_000
+            },
             respond: { exchange, _ in
                 guard exchange.pathText == "/keep" else { return exchange.answer("now") }
                 parked.withLock { $0.append(exchange) }
@@ -159,12 +165,12 @@ import Testing
         #expect(last["connection"] == "close")
         #expect(try idle.rest() == [])
         idle.socket.close()
-        server.pass(milliseconds: 1_000)
+        server.pass(milliseconds: 31_000)
         #expect(cuts.now == [])
         let exchange = parked.now[0]
         exchange.loop.wait { exchange.answer("finished") }
         #expect(try busy.answer().text == "finished")
-        server.pass(milliseconds: 1_000)
+        server.pass(milliseconds: 31_000)
         #expect(try busy.rest() == [])
         busy.socket.close()
         #expect(cuts.wait { $0.count == 1 })

@@ -178,6 +178,19 @@ final class ReplicaCluster: @unchecked Sendable {
         return host.loop.wait { body(host, shard) }
     }
 
+    /// Runs `body` at the primary once that takes writes, which it does not just after a stall.
+    @discardableResult
+    func whenServing(_ partition: PartitionID, _ body: @escaping @Sendable (ReplicaHost, NaiveShard) -> Void) -> Bool {
+        let primary = primary(of: partition)
+        return Deadline.waitUntil {
+            ask(primary, partition) { host, shard in
+                guard host.route(partition, isRead: false) == .execute else { return false }
+                body(host, shard)
+                return true
+            }
+        }
+    }
+
     func route(_ id: NodeID, _ partition: PartitionID, isRead: Bool = false) -> ReplicaRoute {
         ask(id, partition) { host, _ in host.route(partition, isRead: isRead) }
     }
@@ -238,19 +251,13 @@ final class ReplicaCluster: @unchecked Sendable {
         demand: AckDemand = .usual
     ) -> WriteEnd? {
         let end = Monitor<WriteEnd?>(nil)
-        let primary = primary(of: partition)
-        func take() -> Bool {
-            ask(primary, partition) { host, shard in
-                guard host.route(partition, isRead: false) == .execute else { return false }
-                shard.put(keyHash, bytes, partition, wall: host.loop.now)
-                host.commit(
-                    partition, id: id ?? WriteID(high: keyHash, low: UInt64(bytes.count)), outcome: [1, 2],
-                    demand: demand
-                ) { result in end.withLock { $0 = result } }
-                return true
-            }
+        let isTaken = whenServing(partition) { host, shard in
+            shard.put(keyHash, bytes, partition, wall: host.loop.now)
+            host.commit(
+                partition, id: id ?? WriteID(high: keyHash, low: UInt64(bytes.count)), outcome: [1, 2], demand: demand
+            ) { result in end.withLock { $0 = result } }
         }
-        guard Deadline.waitUntil(take), end.wait(until: { $0 != nil }) else { return nil }
+        guard isTaken, end.wait(until: { $0 != nil }) else { return nil }
         return end.now
     }
 

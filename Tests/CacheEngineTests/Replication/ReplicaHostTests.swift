@@ -96,7 +96,7 @@ struct ReplicaHostTests {
         }
         // Nothing has changed this time: it waits for copies all the same.
         let end = Monitor<WriteEnd?>(nil)
-        cluster.ask(cluster.primary(of: partition), partition) { host, _ in
+        cluster.whenServing(partition) { host, _ in
             host.commit(partition, id: id, outcome: [9], demand: .usual) { result in end.withLock { $0 = result } }
             #expect(end.now == nil)
         }
@@ -152,7 +152,7 @@ struct ReplicaHostTests {
         let partition = Self.partitions[0]
         let count = UInt64(ReplicaRecord.entriesMax) * 2 + 10
         let end = Monitor<WriteEnd?>(nil)
-        cluster.ask(cluster.primary(of: partition), partition) { host, shard in
+        cluster.whenServing(partition) { host, shard in
             for key in 1...count { shard.put(key << 40, [1], partition, wall: host.loop.now) }
             host.commit(partition, id: WriteID(high: 1, low: 1), outcome: [], demand: .usual) { result in
                 end.withLock { $0 = result }

@@ -124,7 +124,11 @@ import Testing
     @Test func loadingSkipsExpiredEntriesAndThoseFromTheFuture() throws {
         defer { try? FileManager.default.removeItem(at: folder) }
         let cache = try TestCache(loops: 1)
-        cache.put("short", "value", ttl: 30)
+        cache.on("short") { shard in
+            shard.put("short", "value", ttl: 30)
+            // A primary's upkeep could remove the entry before the snapshot reaches it.
+            shard.keyspace.setReign(shard.partition(of: "short".utf8.span), isPrimary: false, leavesTombstones: false)
+        }
         cache.put("long", "value", ttl: 600_000)
         _ = write(cache)
         let copy = try TestCache(loops: 1)

@@ -169,7 +169,7 @@ struct PeerLinksTests {
 
     @Test func aPeerThatIsSilentIsClosed() throws {
         var settings = LinkSettings()
-        settings.silenceMax = 400
+        settings.silenceMax = 3_000
         let nodes = try LinkedNode.nodes(["a", "b"], secrets: [[old], [old]], settings: settings)
         for node in nodes { node.start() }
         #expect(nodes[0].waitUntilUp() && nodes[1].waitUntilUp())

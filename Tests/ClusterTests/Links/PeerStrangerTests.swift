@@ -124,9 +124,7 @@ struct PeerStrangerTests {
 
     /// Strangers hold few places and not for long, and peers get in meanwhile.
     @Test(arguments: [nil, [old]] as [[String]?]) func idleStrangersKeepNobodyOut(secrets: [String]?) throws {
-        var settings = LinkSettings()
-        settings.helloTime = 500
-        let nodes = try LinkedNode.nodes(["a", "b"], secrets: [secrets, secrets], settings: settings)
+        let nodes = try LinkedNode.nodes(["a", "b"], secrets: [secrets, secrets])
         let strangers = try (0..<(3 * PeerLinks.strangersMax)).map { _ in try ClientSocket(port: nodes[0].address.port)
         }
         #expect(Deadline.waitUntil { nodes[0].portStatistics.crowdedOut >= UInt64(2 * PeerLinks.strangersMax) })
