@@ -1,4 +1,4 @@
-# For a tag such as v0.6.0, attaches the packages and their checksums to a GitHub release. The image is kept as an
+# For a tag such as v0.7.0, attaches the packages and their checksums to a GitHub release. The image is kept as an
 # artifact of the run.
 name: Release
 
