@@ -89,6 +89,7 @@ def test_the_first_program_of_the_readme_runs(project):
 
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
+import { createTribe, receive } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
@@ -118,6 +119,10 @@ listen(() => fetch('/api/live', { method: 'POST' }), { onEvent() {}, onReset: fi
 export const GET = withMetrics(
   async (request: Request, context: { id: string }) => new Response(request.url + context.id))
 export const answer: Promise<Response> = withMetrics((request: Request) => new Response(request.url))(new Request(''))
+export const POST = withMetrics(async request => new Response(request.url))
+declare const variable: string | undefined
+createTribe({ url: variable, browserUrl: variable, token: variable })
+receive({}, { key: variable })
 // @ts-expect-error: a plain handler of Express returns no promise.
 withMetrics((_: unknown, response: { statusCode: number }) => response.statusCode)({}, { statusCode: 200 }).catch()
 """

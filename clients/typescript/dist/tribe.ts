@@ -17,11 +17,11 @@ export type TimeSpan = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
 export interface Settings {
   /** Addresses of nodes, with commas between. Default: the variable `TRIBE_URL`. */
-  url?: string
+  url?: string | undefined
   /** The addresses that `grant` gives to pages. Default: the variable `TRIBE_BROWSER_URL`, or else `url`. */
-  browserUrl?: string
+  browserUrl?: string | undefined
   /** Default: the variable `TRIBE_TOKEN`. */
-  token?: string
+  token?: string | undefined
   /** Keeps a serverless function alive for work that outlasts the response. Default: that of the platform, if any. */
   waitUntil?: (work: Promise<unknown>) => void
 }
@@ -97,7 +97,7 @@ export interface WorkOptions {
 
 export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure' | 'keepResult' | 'onError'> {
   /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
-  key?: string
+  key?: string | undefined
 }
 
 export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt'> {
@@ -180,6 +180,7 @@ export interface Steps {
 
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
+ * An array fails if it holds such an `error` for an outage or a 401.
  * `throw new Discard()` makes the attempt the last one.
  */
 export type Handler<Payload> = (payload: Payload, job: Job) => unknown
@@ -212,7 +213,7 @@ export interface CallOptions<Result = unknown> {
   throwIfTried?: boolean
   /** Whether a thrown error is the caller's mistake, and so no outage. `undefined` leaves it to the built-in rule. */
   isCallerError?: (error: any) => boolean | undefined
-  /** Whether a returned value counts as a failure. Default: `{ data: null, error }`, a `Response` with 5xx or 429. */
+  /** Whether a returned value counts as a failure. Default: the values that fail a job's `Handler`. */
   isFailure?: (result: Result) => boolean
 }
 
@@ -378,13 +379,13 @@ export interface Tribe {
    * given, with the names of Next.js' `params` for their values, and `:id` for whatever else looks like an id.
    * A handler of Express or Fastify, which answers through its second argument, is counted when that response closes.
    *
-   * @example export const GET = withMetrics(async request => Response.json(await listProducts()))
+   * @example export const GET = withMetrics(async (request: Request) => Response.json(await search(request.url)))
    */
-  withMetrics<Arguments extends unknown[], Result, This = unknown>(
+  withMetrics<Arguments extends any[], Result, This = unknown>(
     handler: (this: This, ...all: Arguments) => Promise<Result>, route?: string,
   ): (this: This, ...all: Arguments) => Promise<Result>
   /** Counts and times a handler that is not async. With Express or Fastify it stays so; any other returns a promise. */
-  withMetrics<Arguments extends unknown[], Result, This = unknown>(
+  withMetrics<Arguments extends any[], Result, This = unknown>(
     handler: (this: This, ...all: Arguments) => Result | Promise<Result>, route?: string,
   ): (this: This, ...all: Arguments) =>
     unknown extends Arguments[1] ? Promise<Result>
@@ -509,18 +510,25 @@ const spanText = (milliseconds: number) => `${Math.ceil(milliseconds)}ms`
 const after = (milliseconds: number, action: () => void) =>
   setTimeout(action, Math.min(Math.max(milliseconds, 0), 2 ** 31 - 1))
 
+type Timer = ReturnType<typeof after>
+
+/** The `clearTimeout` of Cloudflare's types takes no `undefined`. */
+function stopTimer(timer: Timer | undefined): void {
+  if (timer !== undefined) clearTimeout(timer)
+}
+
 const sleep = (milliseconds: number) => new Promise<void>(resolve => after(milliseconds, resolve))
 
 /** The result of `work`, or of `otherwise` once the time is over. */
 async function within<Result>(
   milliseconds: number, work: Result | Promise<Result>, otherwise: () => Result | Promise<Result>): Promise<Result> {
   if (milliseconds === Infinity) return work
-  let timer: ReturnType<typeof after> | undefined
+  let timer: Timer | undefined
   const late = new Promise<void>(resolve => { timer = after(milliseconds, resolve) }).then(otherwise)
   try {
     return await Promise.race([work, late])
   } finally {
-    clearTimeout(timer)
+    stopTimer(timer)
   }
 }
 
@@ -583,8 +591,14 @@ function encode(value: unknown, isCached: boolean, warn: (text: string) => void)
     // A Buffer has `toJSON`, so `json` is a plain object by now.
     const bytes = typeof json === 'object' && [this[name], json].find(isBytes)
     if (bytes) warn(`the bytes of this ${bytes.constructor.name} will not come back as such; pass them as base64 text`)
-    if (json instanceof RegExp || json instanceof Error || json instanceof Promise || !bytes && isHollow(json)) {
+    // Prisma's queries have `then`, but are no instances of Promise.
+    if (typeof (json as PromiseLike<unknown> | null)?.then === 'function') {
+      warn('a Promise travels as JSON, and will not come back as such; await it first')
+    } else if (json instanceof RegExp || json instanceof Error || !bytes && isHollow(json)) {
       warn(`a ${json.constructor.name} travels as JSON, and will not come back as such`)
+    }
+    if (typeof json === 'string' && typeof this[name]?.toFixed === 'function') {
+      warn('a Decimal comes back as text, whatever its type says; convert it first')
     }
     return typeof json === 'string' && marked.test(json) ? `$${json}` : json
   })
@@ -639,10 +653,6 @@ const isSignal = (error: unknown) => causes(error).some(each =>
   signalDigest.test(each?.digest) || each?.code === 'NEXT_STATIC_GEN_BAILOUT'
   || each?.$$typeof === Symbol.for('react.postpone'))
 
-/** `notFound()` of Next.js, or "no such row" from Prisma's `…OrThrow` and Supabase's `single`. */
-const isNotFound = (error: unknown) => causes(error).some(each =>
-  /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest) || ['P2025', 'PGRST116'].includes(each?.code))
-
 /** A breaker's refusal is no failure of any service. */
 const isBreakerOpen = (error: unknown) => causes(error).some(each => each?.code === 'breaker_open')
 
@@ -674,34 +684,93 @@ function statusOf(error: unknown): number | undefined {
     .find(status => Number.isInteger(status) && status >= 100 && status < 600)
 }
 
-/** Prisma's P2 codes are about one request, except those about pools, connectors and expired transactions. */
-const prismaMistake = /^P2(?!024|028|036|037)\d{3}$/
-/** The SQL classes for bad data and broken constraints, and PostgREST's errors about a request. */
-const sqlMistake = /^(2[23][\dA-Z]{3}|PGRST1\d\d)$/
+/** The names, codes and SQL states of an error and its causes. */
+const codesOf = (error: unknown): string[] => causes(error).flatMap(each => [
+  each?.name, each?.code, each?.sqlState,
+  // Prisma wraps SQL states of every kind in P2010 or P2039.
+  each?.meta?.code, each?.meta?.driverAdapterError?.cause?.originalCode,
+  // Nodemailer names the command that the mail server has refused for good.
+  each?.code === 'EENVELOPE' && each.responseCode >= 500 && `SMTP ${each.command ?? 'RCPT TO'}`,
+]).filter(code => typeof code === 'string')
 
-/** A database or a mail server has refused one request. MySQL's drivers have the SQL state in `sqlState`. */
-const isBadQuery = (error: unknown) => causes(error).some(each =>
-  prismaMistake.test(each?.code) || each?.code === 'EENVELOPE' && each.responseCode >= 500
-  || [each?.code, each?.sqlState].some(code => typeof code === 'string' && sqlMistake.test(code)))
+const hasCode = (error: unknown, list: (string | RegExp)[]): boolean =>
+  codesOf(error).some(code => list.some(each => typeof each === 'string' ? each === code : each.test(code)))
 
-/** The call ended on the caller's side: its query was never sent, or the visitor has left. */
-const isUnanswered = (error: unknown) => causes(error).some(each =>
-  ['PrismaClientValidationError', 'ResponseAborted'].includes(each?.name))
+/** From `…OrThrow` of Prisma 7 and 8, and from Supabase's `single`. */
+const missingRowCodes = ['P2025', 'RUNTIME.NO_ROWS', 'PGRST116']
+const invalidFormCodes = ['ZodError', '$ZodError']
+/** Prisma 7 or 8 has refused to send a query. */
+const invalidQueryCodes = ['PrismaClientValidationError', /^ORM\.\w+$/]
 
-/** Stripe reports some of its rate limits with status 400. */
+/** About one row, address or form. */
+const requestCodes = [
+  ...missingRowCodes, ...invalidFormCodes,
+  // SQL: bad data, a broken constraint, and `RAISE EXCEPTION`.
+  /^22[\dA-Z]{3}$/, /^23[\dA-Z]{3}$/, 'P0001',
+  // Prisma: values, constraints, relations and write conflicts.
+  /^P200[0-7]$/, /^P201[1-9]$/, 'P2020', 'P2023', 'P2033', 'P2034',
+  /^PGRST1\d\d$/, 'SMTP RCPT TO', 'SMTP DATA',
+]
+
+/** The application does not fit the schema, or lacks a right. */
+const applicationCodes = [
+  ...invalidQueryCodes,
+  // SQL: syntax, unknown names and rights.
+  /^42[\dA-Z]{3}$/,
+  // Prisma: a missing table or column, and queries that this database cannot run.
+  'P2021', 'P2022', 'P2008', 'P2009', 'P2026', 'P2027', 'P2029', 'P2030', 'P2031', 'P2035',
+  /^PGRST2\d\d$/, 'SMTP MAIL FROM',
+]
+
+/** MySQL gives its limits on one account the SQL state of a syntax error. */
+const accountLimitCodes = ['ER_TOO_MANY_USER_CONNECTIONS', 'ER_USER_LIMIT_REACHED']
+
+/** Stripe and AWS report these rate limits with status 400. */
+const rateLimitCodes = [
+  'rate_limit', /^Throttling/, 'ProvisionedThroughputExceededException', 'RequestLimitExceeded',
+  'TooManyRequestsException',
+]
+
+/** A database, a mail server or a validator has refused one call. */
+const isBadQuery = (error: unknown) => isCallerError(error) && hasCode(error, [...requestCodes, ...applicationCodes])
+
+const hasVisitorLeft = (error: unknown): boolean => hasCode(error, ['ResponseAborted'])
+
+/** The call ended on the caller's side, so it does not show that the service answers. */
+const isUnanswered = (error: unknown) =>
+  hasVisitorLeft(error) || hasCode(error, [...invalidQueryCodes, ...invalidFormCodes])
+
 const isRateLimit = (error: unknown) =>
-  statusOf(error) === 429 || statusOf(error) === 400 && causes(error).some(each => each?.code === 'rate_limit')
+  statusOf(error) === 429 || statusOf(error) === 400 && hasCode(error, rateLimitCodes)
 
 /** An outage with a status that nodes ignore by default. 424: a service behind the called one has failed. */
 const isDisguisedOutage = (error: unknown) =>
   statusOf(error) === 424 || statusOf(error) === 400 && isRateLimit(error)
 
-/** A declined card or a duplicate row says nothing about the service. */
-function isCallerError(error: unknown): boolean {
-  if (isDisguisedOutage(error)) return false
+/**
+ * Whose failure it is, whether it was thrown or returned. Only what is listed is excused.
+ *
+ * - `visitor`: a declined card, or one who has left. No breaker or step reports it.
+ * - `request`: one row, address or form. A breaker does not report it, as one job's retries would raise the alert.
+ * - `application`: its key, schema or code. It is reported wherever it is hidden, and opens no breaker.
+ * - `service`: everything else. It counts towards the breaker.
+ */
+function blameOf(error: unknown): 'visitor' | 'request' | 'application' | 'service' {
+  if (isDisguisedOutage(error) || hasCode(error, accountLimitCodes)) return 'service'
   const status = statusOf(error) ?? 0
-  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) || isBadQuery(error) || isUnanswered(error)
+  if (status === 402 || hasVisitorLeft(error)) return 'visitor'
+  if (hasCode(error, applicationCodes)) return 'application'
+  if (hasCode(error, requestCodes) || [404, 409, 410, 422].includes(status)) return 'request'
+  return status >= 400 && status < 500 && ![408, 425, 429].includes(status) ? 'application' : 'service'
 }
+
+/** A declined card or a duplicate row says nothing about the service. */
+const isCallerError = (error: unknown): boolean => blameOf(error) !== 'service'
+
+/** `notFound()` of Next.js, a missing row, or a 404 that is not about a missing table. */
+const isNotFound = (error: unknown): boolean =>
+  causes(error).some(each => /^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(each?.digest))
+  || hasCode(error, missingRowCodes) || statusOf(error) === 404 && blameOf(error) === 'request'
 
 /** A caller's error that every call may get, as after a key was revoked. */
 const isAccessDenied = (error: unknown): boolean => [401, 403].includes(statusOf(error) ?? 0)
@@ -730,8 +799,22 @@ function retryAfterOf(error: any): number | undefined {
 const looksLikeResponse = (result: any): boolean =>
   typeof result?.ok === 'boolean' && typeof result.status === 'number' && 'headers' in result
 
+const answerMembers = ['data', 'error', 'headers', 'success', 'count', 'status', 'statusText']
+
+/** An answer of Resend or Supabase with an error. A table's row may have such columns, but it has others too. */
+const isFailedAnswer = (part: any): boolean => typeof part?.error?.message === 'string'
+  && ('headers' in part || 'statusText' in part) && Object.keys(part).every(name => answerMembers.includes(name))
+
+/**
+ * An outage or a revoked key among the results of `Promise.all`. A retry repeats the parts that succeeded, so neither
+ * one bad address counts, nor a `Response`, which may be from one of many receivers.
+ */
+const errorAmong = (parts: unknown[]): Error | undefined => parts.filter(isFailedAnswer)
+  .map(part => returnedError(part)).find(error => error && (!isCallerError(error) || statusOf(error) === 401))
+
 /** The error that a returned value stands for; undefined if it is a success. */
 function returnedError(result: any, isFailure?: (result: any) => boolean): Error | undefined {
+  if (!isFailure && Array.isArray(result)) return errorAmong(result)
   const isResponse = looksLikeResponse(result)
   // Supabase's auth has `data: { user: null, session: null }`.
   const isRefusal = !isResponse && result?.error && 'data' in result
@@ -773,10 +856,12 @@ function describe(error: unknown, length = 1000): { name: string; message: strin
     const words = all.map(each =>
       typeof each?.message === 'string' ? each.message || each.code
         : typeof each === 'object' ? plainJSON(each) : String(each))
-    const { name = 'Error', constructor } = typeof error === 'object' && error || {} as any
+    const { name = 'Error', type, constructor } = typeof error === 'object' && error || {} as any
+    // A bundler shortens the names of classes. Stripe's errors have theirs in `type` too.
+    const className = typeof type === 'string' && /^\w+Error$/.test(type) ? type : constructor?.name
     const stacks = all.map(each => each?.stack ?? (each?.message && plainJSON(each))).filter(stack => stack)
     return {
-      name: shortened(name === 'Error' && error instanceof Error && constructor.name || name, 80),
+      name: shortened(name === 'Error' && error instanceof Error && className || name, 80),
       message: joinedWithin(length, [...new Set(words)].filter(text => text).map(withoutParameters)),
       detail: stacks.map(stack => shortened(withoutParameters(stack), 4000 / stacks.length)).join('\nCaused by: '),
     }
@@ -802,8 +887,15 @@ function variable(name: string, isNeeded = false): string | undefined {
   }
 }
 
-/** Node.js 18 has no global `crypto`. */
-const randomName = () => globalThis.crypto?.randomUUID?.()
+/** `next build` is rendering routes, to find out which of them are static. */
+const isBuilding = () => variable('NEXT_PHASE') === 'phase-production-build'
+
+/** Node.js 18 has no global `crypto` or `navigator`. */
+const globals = globalThis as { crypto?: typeof crypto; navigator?: { userAgent?: string } }
+
+const isCloudflare = () => globals.navigator?.userAgent === 'Cloudflare-Workers'
+
+const randomName = () => globals.crypto?.randomUUID?.()
   ?? [Date.now(), Math.random(), Math.random()].map(number => number.toString(36).replace('0.', '')).join('-')
 
 /** The request that the caller serves, where Next.js or Vercel tells. */
@@ -883,9 +975,13 @@ function platformOf(settings: Settings) {
     try {
       const platform = settings.waitUntil ? settings : currentRequest()
       platform?.waitUntil?.(work)
+      if (!platform?.waitUntil && !standIn && isCloudflare()) {
+        warn("refreshes, breaker reports and metrics are lost: give createTribe the waitUntil of 'cloudflare:workers'")
+      }
       return Boolean(platform?.waitUntil)
-    } catch {
-      // Outside a request there is nothing to keep alive.
+    } catch (error) {
+      // Outside a request there is nothing to keep alive. A TypeError comes from a method without its object.
+      if (error instanceof TypeError) warnOfError('waitUntil failed; pass work => context.waitUntil(work)', error)
       return false
     }
   }
@@ -901,8 +997,12 @@ function platformOf(settings: Settings) {
     if (!handOver(quiet)) await quiet
   }
 
-  /** Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later. */
-  function batched(interval: number, send: (items: string) => Promise<unknown>): (item: object) => void {
+  /**
+   * Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later.
+   * `isAwaited`: a node waits for this item, as for the outcome of a probe.
+   */
+  function batched(
+    interval: number, send: (items: string) => Promise<unknown>): (item: object, isAwaited?: boolean) => void {
     let items: string[] = []
     let sentAt = 0
     let dueAt = 0
@@ -920,9 +1020,11 @@ function platformOf(settings: Settings) {
       }
     }
     onReset(() => { items = [] })
-    return item => {
+    return (item, isAwaited) => {
       // A test leaves no timer behind.
       if (standIn) return inBackground(send(JSON.stringify([item])))
+      // A build serves nobody, so it has nothing else to report.
+      if (isBuilding() && !isAwaited) return
       // Some platforms drop the timers of a request that has ended.
       if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
@@ -952,7 +1054,7 @@ type Leave = () => void
 
 interface Waiter<Target> {
   target: Target
-  timer?: ReturnType<typeof after>
+  timer?: Timer
   resolve(leave: Leave): void
   reject(error: TribeError): void
 }
@@ -990,7 +1092,7 @@ function makePlaces<Target>(count = placesMax, holdTime = placeTime): Places<Tar
 
   function remove(waiter: Waiter<Target>): Waiter<Target> {
     waiters.delete(waiter)
-    clearTimeout(waiter.timer)
+    stopTimer(waiter.timer)
     return waiter
   }
 
@@ -1140,7 +1242,7 @@ function connect(settings: Settings) {
     }
     if (question.signal?.aborted) abort()
     question.signal?.addEventListener('abort', abort)
-    let timer: ReturnType<typeof after> | undefined
+    let timer: Timer | undefined
     let hasEnded = false
     function startTimer(): void {
       began = clock()
@@ -1167,6 +1269,8 @@ function connect(settings: Settings) {
           return controller.signal
         },
         cache: 'no-store',
+        // Without this undocumented option, Next.js fails the request or holds it back while it regenerates a page.
+        ...{ next: { internal: true } } as object,
       })
       const response = await new Promise<Response>((resolve, reject) => {
         sent.catch(rethrow).then(resolve, reject)
@@ -1176,7 +1280,7 @@ function connect(settings: Settings) {
           else abort()
         }
       })
-      clearTimeout(timer)
+      stopTimer(timer)
       timer = after(10_000, abort)
       const answer = await readAnswer(response).catch(rethrow)
       checkServes(answer)
@@ -1186,7 +1290,7 @@ function connect(settings: Settings) {
       return answer
     } finally {
       hasEnded = true
-      clearTimeout(timer)
+      stopTimer(timer)
       question.signal?.removeEventListener('abort', abort)
     }
   }
@@ -1232,6 +1336,8 @@ function connect(settings: Settings) {
   async function ask(method: string, path: string, question: Question = {}): Promise<Answer> {
     const standIn = platform.standIn()
     if (standIn) return standIn.answer(method, path, question)
+    // Makes the route dynamic, even if no node is going to be asked.
+    if (isBuilding()) await fetch('data:,', { cache: 'no-store' })
     const all = allNodes()
     if (!all.length) throw new TribeError('TRIBE_URL is not set', 0, 'no_url')
     const failing = all.filter(node => node.failingSince)
@@ -1411,7 +1517,7 @@ function hiddenWorkOver({ hasNodes, onReset, warn }: Connection, track: Tracker)
   return {
     maybeReportError,
     beginLoad: (key: string) => begin(`refresh ${/^[a-z]*/i.exec(key)![0]}`, refreshNamesMax),
-    beginStep: (type: string, name: string) => begin(`step ${type} ${name.split(/[\d:/]/, 1)[0]}`, hiddenNamesMax),
+    beginStep: (type: string, name: string) => begin(`step ${type} ${/^\p{L}*/u.exec(name)![0]}`, hiddenNamesMax),
   }
 }
 
@@ -1804,8 +1910,8 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
     try {
       const value = (await loadAndStore(key, load, storing, lease))()
       const error = returnedError(value)
-      if (error && statusOf(error) !== 404) throw error
-      if (!error && value !== undefined) return
+      if (error) throw error
+      if (value !== undefined) return
     } catch (error) {
       if (!isNotFound(error)) throw error
     }
@@ -1870,7 +1976,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   function share(key: string, begin: () => Found, isPatient = false): Found {
     const other = loading.get(key)
     const left = (other?.until ?? 0) - clock()
-    if (other && left > 0) {
+    if (other && left > 0 && !isBuilding()) {
       // A redirect or a prerender belongs to the request that began the load.
       const joined = other.found.catch(error => isSignal(error) ? begin() : Promise.reject(error))
       return isPatient ? joined : within(left + 10, joined, () => share(key, begin, true))
@@ -1879,6 +1985,8 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
       if (loading.get(key)?.found === found) loading.delete(key)
     }) as Found
     loading.set(key, { found, until: clock() + loadTime })
+    // Other requests join this load, so it must outlast a request that answers without waiting for it.
+    inBackground(found.catch(() => undefined))
     return found
   }
 
@@ -2201,13 +2309,13 @@ async function isSigned(headers: Headers, body: string, keys: string) {
   const [id, time, signatures] = ['id', 'timestamp', 'signature'].map(name => headers.get(`webhook-${name}`) ?? '')
   if (!(Math.abs(Date.now() / 1000 - +time!) < 300)) return false
   const content = new TextEncoder().encode(`${id}.${time}.${body}`)
-  const subtle = globalThis.crypto?.subtle
+  const subtle = globals.crypto?.subtle
   for (const [, secret] of keys.matchAll(/whsec_([\w+/=]+)/g)) {
     const bytes = bytesOf(secret!)
     const key = await subtle?.importKey('raw', bytes, { name: 'HMAC', hash: 'SHA-256' }, false, ['verify'])
     for (const [, text] of signatures!.matchAll(/v1,([a-z\d+/]{43}=)/gi)) {
       const signature = bytesOf(text!)
-      if (key ? await subtle.verify('HMAC', key, signature, content) : isHMAC(signature, bytes, content)) return true
+      if (key ? await subtle!.verify('HMAC', key, signature, content) : isHMAC(signature, bytes, content)) return true
     }
   }
   return false
@@ -2578,8 +2686,7 @@ class Run {
   private async saveFailure(name: string, label: string, error: unknown, call: HiddenCall): Promise<StoredStep> {
     const { detail, ...failure } = describe(error)
     const step = await this.save(name, label, { [failureMark]: failure }, () => {
-      const concernsOneJob = isDiscard(error) || isCallerError(error) && !isAccessDenied(error)
-      if (!concernsOneJob) call.fail(error)
+      if (!isDiscard(error) && blameOf(error) !== 'visitor') call.fail(error)
       this.settings.onSavedFailure(error)
     })
     // If the error came from a nested step, it has stopped this run. It is handled now, so a new run goes on.
@@ -3148,8 +3255,8 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
     const now = clock()
-    // A test may open a breaker or move the clock between any two calls.
-    const age = connection.standIn() ? Infinity : now - verdict.heardAt
+    // A test may open a breaker or move the clock between any two calls. A build has to see every call.
+    const age = connection.standIn() || isBuilding() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
     if (isDenied) return decideLocally({ allow: false })
@@ -3167,18 +3274,20 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     function report(outcome: string, details?: object) {
       if (outcome === 'failure' || outcome === 'running') failedAt = clock()
       const duration = spanText(Math.min(performance.now() - began, 86_400_000))
-      send({ outcome, duration, ...details, ...token ? { token } : { local: true }, ...wasRunning && { wasRunning } })
+      const origin = token ? { token } : { local: true }
+      send({ outcome, duration, ...details, ...origin, ...wasRunning && { wasRunning } }, isProbe)
     }
 
-    const timer = slowAfter && after(slowAfter, () => {
+    function reportSlow() {
       report('running')
       wasRunning = true
-    })
+    }
+    const timer = slowAfter ? after(slowAfter, reportSlow) : undefined
 
-    // `accessError`: the service has rejected the credentials. That opens no breaker, so it is reported as an error.
+    // `ownError`: the application is to blame. That opens no breaker, so it is reported as an error.
     // `isDenied`: the call has returned a 401 or 403, which must not end an alert.
-    return (failure: Failure | undefined, accessError: unknown, isDenied = false) => {
-      clearTimeout(timer)
+    return (failure: Failure | undefined, ownError: unknown, isDenied = false) => {
+      stopTimer(timer)
       const wasRefused = isBreakerOpen(failure?.error)
       endProbe?.(wasRefused)
       if (wasRefused || isSignal(failure?.error)) {
@@ -3186,7 +3295,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
         return
       }
       track.operation(name, !failure && !isDenied, performance.now() - began)
-      if (accessError) hidden.maybeReportError(name, accessError)
+      if (ownError) hidden.maybeReportError(name, ownError)
       if (!failure) {
         own.note(false)
         return report('success')
@@ -3208,6 +3317,18 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     }
   }
 
+  /** A 401 is reported even if the caller sees it. */
+  const isReported = (error: unknown, isHidden: boolean): boolean =>
+    isHidden && blameOf(error) === 'application' || statusOf(error) === 401
+
+  /** Without a fallback, the caller may rely on failures being thrown. One missing row is not worth a warning. */
+  function warnOfReturned(error: Error): void {
+    if (!['service', 'application'].includes(blameOf(error))) return
+    const subject = `a call through the breaker '${name}' returned a failure`
+    warn(`${subject} (${error.name}: ${error.message}); a job completes unless the caller checks, returns or throws it`,
+      subject)
+  }
+
   async function call(work: (signal?: AbortSignal) => unknown, fallback?: unknown, options?: CallOptions) {
     checkOptions('a breaker', options ?? {}, 'timeout throwCallerErrors throwIfTried isCallerError isFailure')
     const timeout = inMilliseconds(options?.timeout ?? Infinity, 'timeout')
@@ -3223,16 +3344,16 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       const result = await limited(timeout, controller, () => options ? work(controller.signal) : work())
       const error = returnedError(result, options?.isFailure)
       const rejection = error ?? deniedResponse(result)
-      const lacksAccess = statusOf(rejection) === 401 && !classify(rejection, options)
+      const isOwn = isReported(rejection, error !== undefined) && !classify(rejection, options)
       const failure = error && { error, ...options?.isFailure && { isMistake: false } }
-      finish(failure, lacksAccess ? rejection : undefined, isAccessDenied(rejection))
+      finish(failure, isOwn ? rejection : undefined, rejection !== undefined)
+      if (error && fallback === undefined && !options?.isFailure) warnOfReturned(error)
       return result
     } catch (error) {
       const isMistake = classify(error, options)
       const isThrown = fallback === undefined || isSignal(error) || options?.throwIfTried
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
-      const lacksAccess = !isMistake && (statusOf(error) === 401 || statusOf(error) === 403 && !isThrown)
-      finish({ error, isMistake }, lacksAccess ? error : undefined)
+      finish({ error, isMistake }, !isMistake && isReported(error, !isThrown) ? error : undefined)
 
       if (isThrown) throw error
       warnOfError(`the breaker '${name}' gave its fallback`, error)
@@ -3286,25 +3407,66 @@ interface Outgoing {
 interface WatchedRequest {
   route: string
   isErrorReported: boolean
-  /** The latest error that a handler gave to `next`. */
+  /** The latest error that a handler gave to `next`, or threw as its answer. */
   passedError?: unknown
   /** Set once the response has closed. */
   status?: number
 }
 
-/** The status to count for a closed response. 499 is nginx's status for a visitor who has left. */
+/** Hono passes one object for both request and response. `error`: what a handler behind a middleware has thrown. */
+interface HonoContext {
+  req: { raw: unknown }
+  res: unknown
+  error?: unknown
+}
+
+/** 499 is nginx's status for a visitor who has left. */
+const abandonedStatus = (milliseconds: number) => milliseconds >= hangTime ? 504 : 499
+
+/** The status to count for a closed response. */
 function finalStatus(incoming: Incoming, outgoing: Outgoing, hasError: boolean, milliseconds: number): number {
   // A response that was never sent still has the status 200.
   const isUnsent = outgoing.headersSent === false
   // An error handler may have answered a broken upload, but nobody got that answer.
   if (incoming.complete === false && (isUnsent || incoming.aborted)) return 499
   if (hasError && !outgoing.headersSent) return 500
-  if (isUnsent) return milliseconds >= hangTime ? 504 : 499
+  if (isUnsent) return abandonedStatus(milliseconds)
   return outgoing.statusCode
 }
 
 const outgoingOf = (argument: any): Outgoing | undefined =>
   [argument, argument?.raw].find(each => typeof each?.statusCode === 'number' && typeof each.once === 'function')
+
+const honoContextOf = (argument: any): HonoContext | undefined => argument?.req?.raw ? argument : undefined
+
+/** A 4xx that a handler throws as its answer. One from another service comes with that one's headers or response. */
+const isThrownAnswer = (error: any): boolean => (statusOf(error) ?? 500) < 500 && !error.headers && !error.response
+
+/** A server action returns data, whose `status` may be that of an order. */
+const returnedStatus = (result: any): number =>
+  typeof result?.status === 'number' && result.status >= 100 ? result.status : 200
+
+/** Undefined: the end of a prerender, which is no request. */
+function thrownStatus(error: any, milliseconds: number): number | undefined {
+  // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
+  const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(error?.digest) ?? []
+  if (kind) return Number(status ?? (kind === 'REDIRECT' ? 307 : 404))
+  if (isSignal(error)) return undefined
+  if (hasVisitorLeft(error)) return abandonedStatus(milliseconds)
+  // So does Hono, with an `HTTPException`.
+  return typeof error?.getResponse === 'function' ? statusOf(error) ?? 500 : 500
+}
+
+/** Collects the errors of `request.json()`, which look just like those of another service's broken answer. */
+function watchBody(request: any, errors: Set<unknown>): void {
+  // Next.js ends the prerender of a GET whose `json` is touched.
+  const read = ['POST', 'PUT', 'PATCH', 'DELETE'].includes(request?.method) && request.json
+  if (typeof read !== 'function') return
+  Reflect.set(request, 'json', () => Promise.resolve(read.call(request)).catch(error => {
+    if (error?.name === 'SyntaxError') errors.add(error)
+    throw error
+  }))
+}
 
 function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   const report = batched(1000, events =>
@@ -3394,7 +3556,8 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
     request.route = route
 
     function rethrow(error: unknown): never {
-      if (!isSignal(error)) reportOnce(request, error, route)
+      if (isThrownAnswer(error) && !request.status) request.passedError = error
+      else if (!isSignal(error)) reportOnce(request, error, route)
       throw error
     }
 
@@ -3410,12 +3573,15 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   /** For a handler that takes a Request and returns a Response. */
   async function countAtReturn([request, context]: unknown[], route: string | undefined, run: () => unknown) {
     const began = performance.now()
+    const hono = honoContextOf(request)
+    const bodyErrors = new Set<unknown>()
+    for (const each of hono ? [hono.req, hono.req.raw] : [request]) watchBody(each, bodyErrors)
 
     function count(status: number, failure?: { error: unknown }) {
       const took = performance.now() - began
       const send = (params: unknown) => {
-        const pattern = route ?? routeOf(String(Object(request).url), Object(params))
-        if (failure) track.error(failure.error, pattern)
+        const pattern = route ?? routeOf(String(Object(hono?.req ?? request).url), Object(params))
+        if (failure && status >= 500 && !hasVisitorLeft(failure.error)) track.error(failure.error, pattern)
         track.request(pattern, status, took)
       }
       // From Next.js 15 they are a promise, which a prerender never settles.
@@ -3425,13 +3591,13 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
 
     try {
       const response = await run()
-      count(Object(response).status ?? 200)
+      // A middleware of Hono returns nothing, or the context that it gets from `next`.
+      const answer = hono && (!response || response === hono) ? hono.res : response
+      count(bodyErrors.has(hono?.error) ? 400 : returnedStatus(answer), hono?.error ? { error: hono.error } : undefined)
       return response
     } catch (error) {
-      if (!isSignal(error)) count(500, { error })
-      // Next.js also answers by throwing: NEXT_REDIRECT;push;/pay;307; and NEXT_HTTP_ERROR_FALLBACK;404.
-      const [, kind, status] = /^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(Object(error).digest) ?? []
-      if (kind) count(Number(status ?? (kind === 'REDIRECT' ? 307 : 404)))
+      const status = bodyErrors.has(error) ? 400 : thrownStatus(error, performance.now() - began)
+      if (status) count(status, { error })
       throw error
     }
   }
@@ -4422,6 +4588,10 @@ function pushedRequest(job: object, secret: Uint8Array): Request {
 }
 
 function testTribeOver(connection: Connection, runLeased: RunLeased, testOptions: TestOptions): TestTribe {
+  if (typeof TextEncoder === 'undefined' || typeof Headers === 'undefined') {
+    const advice = 'In Jest, begin this file with /** @jest-environment node */'
+    throw new TribeError(`The client is server code. ${advice}`, 0, 'not_imitated')
+  }
   const secret = utf8Of(randomName())
   let node = imitatedNode()
   const standIn: StandIn = {

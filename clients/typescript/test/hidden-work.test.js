@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard, enqueue, processQueue, receive, useTestTribe, worker } from '../dist/tribe.js'
-import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
+import { connect, gate, passTime, shopNode, warnings } from './scripted-node.js'
 
 const throws = details => () => { throw Object.assign(new Error('refused'), details) }
 const discards = () => { throw new Discard('sold out') }
@@ -10,18 +10,9 @@ const redirects = throws({ digest: 'NEXT_REDIRECT;push;/;307;' })
 const meetsOpenBreaker = throws({ code: 'breaker_open' })
 const failed = name => [`${name}: failure`, `${name}: error`]
 
-/** The events that `use` causes. Keys are stale unless they begin with `new`, and a job is always due. */
-async function eventsOf(use, { attempt = 3, steps = [] } = {}) {
-  const job = { id: '1', type: 'order', token: 't', attempt, maxAttempts: 20 }
-  const node = stubNode(({ method, path, body }) => {
-    if (method === 'GET' && path.includes('/cache/')) {
-      return { status: path.includes('/new') ? 404 : 200, headers: { 'X-Tribe-Refresh': 'lease' } }
-    }
-    const bodies = {
-      acquire: { allow: true, state: 'closed' }, lease: { jobs: [job] }, steps: { steps }, step: { ...body, state: 'done' },
-    }
-    return { body: bodies[path.split('/').at(-1)] }
-  })
+/** The events that `use` causes. */
+async function eventsOf(use, job) {
+  const node = shopNode(job)
   const tribe = connect(node)
   await use(tribe).catch(error => assert.equal(error.message, 'refused'))
   await tribe.settled()
@@ -61,9 +52,9 @@ test('a refresh reports how it ends, and a load after a miss only its success', 
   assert.deepEqual(await read('new-7', () => 1), ['refresh new: success'])
 })
 
-test('step.try reports its successes, and saved failures that concern more than one job', async test => {
+test('step.try reports its successes, and saved failures for which no visitor is to blame', async test => {
   warnings(test)
-  for (const name of ['ship', 'ship 7', 'ship:a', 'ship/a']) {
+  for (const name of ['ship', 'ship 7', 'ship:a', 'ship/a', 'ship ada@example.com', 'ship-ada']) {
     assert.deepEqual(await eventsOf(tries(name, () => 1)), ['step order ship: success'])
   }
   for (const status of [undefined, 401, 403, 500]) {

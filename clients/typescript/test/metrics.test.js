@@ -79,3 +79,74 @@ test('a response that closes unanswered is a time-out after 5 s, unless its uplo
     assert.deepEqual(events(node).map(({ status, message }) => status ?? message), expected)
   }
 })
+
+/** The events of one call of a handler, as 'route status' or 'route error'. */
+async function countsOf(call) {
+  const node = stubNode(() => ({ status: 202 }))
+  const { withMetrics, settled } = connect(node)
+  await call(withMetrics)
+  await settled()
+  return events(node).map(({ kind, route, status }) => `${route} ${status ?? kind}`)
+}
+
+const rejects = members => () => Promise.reject(Object.assign(new Error('thrown'), members))
+
+test("a server action's own status is no HTTP status", async () => {
+  for (const result of [{ status: 'success' }, { status: 2 }, undefined]) {
+    assert.deepEqual(await countsOf(wrap => wrap(async () => result, 'book')(null, new FormData())), ['book 200'])
+  }
+})
+
+test("a broken request body counts as 400, but another service's broken answer as an error", async () => {
+  const post = handler => countsOf(wrap =>
+    assert.rejects(wrap(handler)(new Request('http://shop/book', { method: 'POST' })), SyntaxError))
+  assert.deepEqual(await post(request => request.json()), ['/book 400'])
+  assert.deepEqual(await post(() => new Response('<html>').json()), ['/book error', '/book 500'])
+})
+
+test('the body of a GET is not touched, which would end a prerender', async () => {
+  const request = { method: 'GET', url: 'http://shop/tours', get json() { assert.fail('touched') } }
+  assert.deepEqual(await countsOf(wrap => wrap(() => new Response(''))(request)), ['/tours 200'])
+})
+
+test('a visitor who has left is no error, and a time-out after 5 s', async test => {
+  let now = performance.now()
+  test.mock.method(performance, 'now', () => now)
+  for (const [time, expected] of [[4900, '/page 499'], [5100, '/page 504']]) {
+    const handler = () => rejects({ name: 'ResponseAborted' })().finally(() => { now += time })
+    assert.deepEqual(await countsOf(wrap => assert.rejects(wrap(handler, '/page')())), [expected])
+  }
+})
+
+test("Hono's handlers and middleware are counted with their route and status", async () => {
+  const raw = new Request('http://shop/tours/7')
+  const visit = handler => countsOf(wrap => wrap(handler)({ req: { url: raw.url, raw } }, () => {}).catch(() => {}))
+  const middleware = async context => { Object.assign(context, { res: { status: 500 }, error: new Error('thrown') }) }
+  assert.deepEqual(await visit(() => new Response('')), ['/tours/:id 200'])
+  assert.deepEqual(await visit(rejects({ status: 404, getResponse() {} })), ['/tours/:id 404'])
+  // `next()` resolves to the context.
+  const returnsNext = context => middleware(context).then(() => context)
+  for (const handler of [rejects({ status: 404 }), middleware, returnsNext]) {
+    assert.deepEqual(await visit(handler), ['/tours/:id error', '/tours/:id 500'])
+  }
+})
+
+test('a broken request body counts as 400 in Hono too', async () => {
+  const middleware = context => context.req.json().catch(error => Object.assign(context, { res: { status: 500 }, error }))
+  for (const handler of [({ req }) => req.json(), ({ req }) => req.raw.json(), middleware]) {
+    const raw = new Request('http://shop/book', { method: 'POST' })
+    const req = { url: raw.url, method: raw.method, raw, json: () => raw.text().then(JSON.parse) }
+    assert.deepEqual(await countsOf(wrap => wrap(handler)({ req }, () => {}).catch(() => {})), ['/book 400'])
+  }
+})
+
+test("a 4xx that Express or Fastify answers for a thrown error is no error, unless it is another service's", async () => {
+  const visit = (members, statusCode) => countsOf(async wrap => {
+    const response = Object.assign(new EventEmitter(), { statusCode, headersSent: true })
+    await assert.rejects(wrap(rejects(members), '/tour')({ complete: true }, response))
+    response.emit('close')
+  })
+  assert.deepEqual(await visit({ statusCode: 404 }, 404), ['/tour 404'])
+  assert.deepEqual(await visit({ statusCode: 404 }, 500), ['/tour error', '/tour 500'])
+  assert.deepEqual(await visit({ statusCode: 401, headers: {} }, 401), ['/tour error', '/tour 401'])
+})

@@ -58,6 +58,15 @@ test('the refusal of one request is no outage, whichever library reports it', as
   ]) assert.deepEqual(await guard(thrown(members)), ['fallback', 'failure', undefined])
 })
 
+test("MySQL's limits on connections and DynamoDB's on throughput are outages, whatever their state or status", async () => {
+  for (const members of [
+    ...['ER_TOO_MANY_USER_CONNECTIONS', 'ER_USER_LIMIT_REACHED'].map(code => ({ code, sqlState: '42000' })),
+    ...['ProvisionedThroughputExceededException', 'RequestLimitExceeded', 'TooManyRequestsException']
+      .map(name => ({ name, $metadata: { httpStatusCode: 400 } })),
+  ]) assert.deepEqual(await guard(thrown(members)), ['fallback', 'failure', undefined])
+  assert.deepEqual(await guard(thrown({ code: 'ER_PARSE_ERROR', sqlState: '42000' })), ['thrown', 'ignored', 400])
+})
+
 test('isCallerError overrides the rule, unless it returns undefined or throws', async () => {
   const classified = (status, isCallerError) => guard(thrown({ status }), { throwCallerErrors: true, isCallerError })
   assert.deepEqual((await classified(500, () => true)).slice(0, 2), ['thrown', 'ignored'])

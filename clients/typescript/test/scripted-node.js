@@ -50,6 +50,20 @@ export function stubNode(answer) {
   return { url: `stub://${host}`, requests }
 }
 
+/** Breakers are closed, keys are stale unless they begin with `new`, and a job is always due. */
+export function shopNode({ attempt = 3, steps = [] } = {}) {
+  const job = { id: '1', type: 'order', token: 't', attempt, maxAttempts: 20 }
+  return stubNode(({ method, path, body }) => {
+    if (method === 'GET' && path.includes('/cache/')) {
+      return { status: path.includes('/new') ? 404 : 200, headers: { 'X-Tribe-Refresh': 'lease' } }
+    }
+    const bodies = {
+      acquire: { allow: true, state: 'closed' }, lease: { jobs: [job] }, steps: { steps }, step: { ...body, state: 'done' },
+    }
+    return { body: bodies[path.split('/').at(-1)] }
+  })
+}
+
 /** A promise that is pending until its `open` is called. */
 export function gate() {
   let open

@@ -43,3 +43,17 @@ test('there is no warning where the items survive', async test => {
   await publish('a', [5n, Object.assign(new Set([1]), { toJSON: () => [1] })])
   assert.equal(said(), '')
 })
+
+for (const [name, member, warning] of [
+  ['a Decimal', { toFixed: () => '9.50', toJSON: () => '9.5' }, /a Decimal comes back as text/],
+  ['a promise', Promise.resolve(1), /^Tribe: a Promise .* await it first$/],
+  ["Prisma's query that was not awaited", { then() {}, spec: { action: 'findMany', model: 'Tour' } }, /await it first/],
+]) {
+  test(`${name} inside a value brings a warning`, async test => {
+    const said = warnings(test)
+    const tribe = useTestTribe()
+    test.after(() => tribe.restore())
+    await set('key', { member })
+    assert.match(said(), warning)
+  })
+}
