@@ -15,6 +15,7 @@ from standardwebhooks import Webhook
 from waiting import wait_until
 
 EXAMPLE = REPOSITORY / "examples/nextjs"
+GUIDE = (REPOSITORY / "docs/nextjs.md").read_text()
 SERVE = """
 const { serve } = await import(process.env.SERVE)
 const load = async path => (await import(`${process.env.BUILT}/${path}.js`)).default
@@ -25,6 +26,16 @@ await serve({
   'POST /api/bookings': (await load('app/api/bookings/route')).POST,
   'POST /api/jobs': (await load('app/api/jobs/route')).POST,
   'GET /sent': async () => Response.json([...(await load('lib/services')).sent.values()]),
+  'POST /refuse-next-mail': async request => {
+    const { emails } = (await load('lib/services')).resend
+    const { send } = emails
+    const answer = await request.json()
+    emails.send = async () => {
+      emails.send = send
+      return answer
+    }
+    return Response.json(null)
+  },
   'POST /more': receive({
     discard() { throw new Discard('no such user') },
     limited() { throw Object.assign(new Error('slow down'), { status: 429, headers: { 'retry-after': '120' } }) },
@@ -84,7 +95,8 @@ class Application(Server):
     def __init__(self, node):
         super().__init__()
         self.node = node
-        source = shutil.copytree(EXAMPLE, self.folder / "source")
+        leftovers = shutil.ignore_patterns(*(EXAMPLE / ".gitignore").read_text().split())
+        source = shutil.copytree(EXAMPLE, self.folder / "source", ignore=leftovers)
         (source / "lib/tribe.ts").write_bytes(send(node, "GET", "/assets/tribe.ts").body)
         (source / "next-env.d.ts").write_text("declare const process: { env: Record<string, string | undefined> }\n")
         package = self.folder / "node_modules/next"
@@ -116,13 +128,15 @@ def app():
 
 
 def test_the_page_quotes_the_example():
-    quoted = re.findall(r"`([\w/]+\.ts)`:\n\n```ts\n(.*?)```", (REPOSITORY / "docs/nextjs.md").read_text(), re.DOTALL)
-    assert len(quoted) == 4 and all((EXAMPLE / name).read_text() == code for name, code in quoted)
+    quoted = re.findall(r"In\s`([\w/]+\.tsx?)`:\n\n```tsx?\n(.*?)```", GUIDE, re.DOTALL)
+    assert len(quoted) == GUIDE.count("```ts")
+    for name, code in quoted:
+        source = (EXAMPLE / name).read_text()
+        assert source.endswith(code) if name == "lib/services.ts" else source == code, name
 
 
 def test_the_live_component_follows_the_user_and_gathers_refreshes(tmp_path):
-    (code,) = re.findall(r"```tsx\n(.*?)```", (REPOSITORY / "docs/nextjs.md").read_text(), re.DOTALL)
-    (tmp_path / "live.ts").write_text(code)
+    shutil.copy(EXAMPLE / "app/live.tsx", tmp_path / "live.ts")
     (tmp_path / "imports.d.ts").write_text(LIVE_IMPORTS)
     subprocess.run(["tsc", "--strict", "--skipLibCheck", "live.ts", "imports.d.ts"], cwd=tmp_path, check=True)
 
@@ -141,9 +155,20 @@ def test_a_booking_gets_its_mails_and_the_report_is_scheduled(app):
     assert send(app.node, "POST", f"/v1/jobs/{job['id']}/retry").status == 200
     job_in(app.node, job["id"], "completed")
     assert send(app.node, "POST", "/v1/queues/default/schedules/nightly/run").status == 202
-    subjects = ["Your booking", "See you tomorrow", "1 bookings"]
+    subjects = ["Your booking", "See you tomorrow", "Nightly report"]
     wait_until(lambda: [mail["subject"] for mail in app_json(app, "/sent")] == subjects, "three mails")
+    mails = app_json(app, "/sent")
+    assert all(mail["from"] and mail["text"] for mail in mails) and mails[-1]["text"] == "1 bookings"
     assert send(app, "POST", "/unschedule").json() == [5, True, False]
+
+
+def test_an_error_that_resend_returns_fails_the_job_and_keeps_its_retry_after(app):
+    configure(app.node, "refused", push={"url": f"http://127.0.0.1:{app.port}/api/jobs"})
+    error = {"name": "rate_limit_exceeded", "message": "Too many requests", "statusCode": 429}
+    send(app, "POST", "/refuse-next-mail", {"data": None, "error": error, "headers": {"retry-after": "120"}})
+    job = job_in(app.node, enqueue(app.node, "refused", type="report"), "retrying")
+    assert "Too many requests" in str(job["attempts"])
+    assert datetime.fromisoformat(job["runAt"]).timestamp() - time.time() > 100
 
 
 def app_json(app, path: str):

@@ -72,12 +72,14 @@ export function startPayments(port) {
 export function startMail(port) {
   const tooMany = { statusCode: 429, name: 'rate_limit_exceeded', message: 'Only 2 requests a second are allowed.' }
   const outage = { statusCode: 500, name: 'application_error', message: 'Mail is down.' }
+  const incomplete = { statusCode: 422, name: 'missing_required_field', message: 'A mail needs `from` and a body.' }
   const sent = new Map()
   let times = []
   return startService({ paths: ['/emails'], port, outage, list: () => [...sent.values()] }, async (mail, key, delay) => {
     times = times.filter(time => Date.now() - time < 1000)
     if (times.length >= 2) return Response.json(tooMany, { status: 429, headers: { 'Retry-After': '1' } })
     times.push(Date.now())
+    if (!mail.from || !(mail.text || mail.html)) return Response.json(incomplete, { status: 422 })
     if (!sent.has(key)) sent.set(key, { id: randomUUID(), ...mail })
     await delay
     return Response.json(sent.get(key))

@@ -75,7 +75,8 @@ export async function followBooking({ id }, { step }) {
   if (!booking) return
   // Mails have a queue of their own, because a queue's rate and breaker apply to whole runs and not to steps.
   const mail = subject => async key => {
-    await enqueue('send_mail', { to: booking.email, subject }, { queue: 'shop-mail', idempotencyKey: key })
+    const text = `Your booking number is ${booking.id}.`
+    await enqueue('send_mail', { to: booking.email, subject, text }, { queue: 'shop-mail', idempotencyKey: key })
   }
   const show = (name, text) => step.run(`show ${name}`, key => progress.report(booking, text, key))
 
@@ -166,8 +167,12 @@ async function startMissingJobs() {
 }
 
 /** No fallback: the job has to fail while the breaker is open. The key keeps a second attempt from sending twice. */
-const deliver = (mail, job) =>
-  safeEmailCall(() => resend.emails.send(mail, { idempotencyKey: job.id }), undefined, { timeout: '10s' })
+const deliver = (mail, job) => safeEmailCall(async () => {
+  const message = { from: 'tours@example.com', ...mail }
+  const { error, headers } = await resend.emails.send(message, { idempotencyKey: job.id })
+  // Resend returns its errors. The headers tell Tribe how long to wait after a rate limit.
+  if (error) throw Object.assign(error, { headers })
+}, undefined, { timeout: '10s' })
 
 /** Tribe calls this route the moment a job is ready, at the rate that the queue allows. */
 export const jobs = receive({
@@ -175,7 +180,8 @@ export const jobs = receive({
   booking: followBooking,
   async report(_, job) {
     await startMissingJobs()
-    const mail = { to: 'owner@example.com', subject: `Bookings so far: ${await database.countBookings()}` }
+    const subject = `Bookings so far: ${await database.countBookings()}`
+    const mail = { to: 'owner@example.com', subject, text: 'This is your nightly report.' }
     await enqueue('send_mail', mail, { queue: 'shop-mail', idempotencyKey: job.id })
   },
 })
@@ -186,10 +192,8 @@ export const scheduleReport = () =>
 /** The alternative to push: for cron, every five minutes. With `withMetrics` its long runs would pass for slow pages. */
 export async function sendMail() {
   return Response.json(await processQueue('send_mail', async (mail, job) => {
-    const result = await deliver(mail, job)
     // The mail service takes two calls a second.
-    await sleep(500)
-    return result
+    await deliver(mail, job).finally(() => sleep(500))
   }, { queue: 'shop-mail' }))
 }
 

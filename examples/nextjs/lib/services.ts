@@ -3,12 +3,18 @@
 export interface Mail {
   to: string
   subject: string
+  text: string
 }
 
 export interface Booking {
   id: string
   email: string
   dayBefore: string
+}
+
+interface MailAnswer {
+  error: { name: string; message: string; statusCode: number | null } | null
+  headers: Record<string, string> | null
 }
 
 const bookings: Booking[] = []
@@ -25,6 +31,19 @@ export async function addBooking(email: string, startsAt: Date) {
   return booking
 }
 
+/** Replace this with `new Resend(process.env.RESEND_API_KEY)`, from the package `resend`. */
+export const resend = {
+  emails: {
+    async send(mail: Mail & { from: string }, { idempotencyKey }: { idempotencyKey: string }): Promise<MailAnswer> {
+      if (!sent.has(idempotencyKey)) console.log(`Mail to ${mail.to}: ${mail.subject}`)
+      sent.set(idempotencyKey, mail)
+      return { error: null, headers: {} }
+    },
+  },
+}
+
 export async function sendMail(mail: Mail, idempotencyKey: string) {
-  sent.set(idempotencyKey, mail)
+  const { error, headers } = await resend.emails.send({ from: 'tours@example.com', ...mail }, { idempotencyKey })
+  // Resend returns its errors. The headers tell Tribe how long to wait after a rate limit.
+  if (error) throw Object.assign(error, { headers })
 }
