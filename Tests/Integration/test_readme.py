@@ -22,7 +22,10 @@ PATH_LINE, INSTALL, CODE, ANY_NODE, GROW = re.findall(r"```\w*\n(.*?)```", READM
 
 STAND_INS = """
 const database = { findTours: async () => ['Bruges'] }
-const mailer = { send: async mail => console.log('mail to', mail.to) }
+const resend = { emails: { async send(mail) {
+  if (mail.from && mail.text) console.log('mail to', mail.to)
+  return { error: null }
+} } }
 const bank = { fetchRates: async () => { throw new Error('the bank is down') } }
 const lastRates = { USD: 1.1 }
 const makeReport = () => console.log('report made')
