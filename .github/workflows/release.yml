@@ -18,6 +18,9 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      # Before scripts/install, which would fall back to Debian's older versions. Those make a much larger program.
+      - name: Get the Swift packages from GitHub
+        run: swift package resolve
       - name: Install the build tools
         run: |
           apt-get update -qq
