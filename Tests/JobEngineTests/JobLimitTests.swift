@@ -82,11 +82,11 @@ struct JobLimitTests {
         var (gate, tried) = (BreakerGate(), 0)
         for now in stride(from: 0 as UInt64, to: 3_600_000, by: 250) {
             // Half open for two seconds of each minute.
-            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), at: now) { _ in
+            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), of: 1, at: now) { _ in
                 now % 60_000 < 2_000 ? .trickle : .none
             }
             let leased = request.queues.isEmpty ? [] : try jobs.lease(request, request.max)
-            gate.settle(turns, taken: leased)
+            _ = gate.settle(turns, taken: leased)
             for job in leased { try jobs.settle(job, .release(after: nil)) }
             tried += leased.count
         }

@@ -125,9 +125,12 @@ extension LeaseWaiters {
     }
 
     /// Wakes all workers of a queue that may have jobs of any type. Returns those that were not already busy.
-    package mutating func wakeAll(of queue: String) -> [UInt64] {
-        (lines[queue] ?? []).map(\.id).filter { id in
-            let wasBusy = seats[id]?.isBusy == true
+    package mutating func wakeAll(of queue: String) -> [UInt64] { call((lines[queue] ?? []).map(\.id)) }
+
+    /// Tells these workers to look again. Returns those that were not already busy.
+    package mutating func call(_ ids: [UInt64]) -> [UInt64] {
+        ids.filter { id in
+            guard let wasBusy = seats[id]?.isBusy else { return false }
             if wasBusy { seats[id]?.isCalled = true } else { seats[id]?.isBusy = true }
             return !wasBusy
         }

@@ -8,10 +8,17 @@ package struct BreakerGate: Sendable {
         case none
     }
 
+    /// The workers that a queue has refused, and that are still waiting.
+    private struct Line: Sendable {
+        /// Their ids rise in the order of their arrival.
+        var waiters: Set<UInt64> = []
+        /// A refused worker has left. It may have been woken for jobs that no other worker has heard of.
+        var hasLostWaiter = false
+    }
+
     /// When each half-open queue may hand out its next job.
     private var nextAt: [String: UInt64] = [:]
-    /// Queues that were left out of a lease request, so workers may be waiting for them.
-    private var barred: Set<String> = []
+    private var barred: [String: Line] = [:]
 
     private static let trickleInterval: UInt64 = 1_000
 
@@ -21,8 +28,10 @@ package struct BreakerGate: Sendable {
     package var isBusy: Bool { !barred.isEmpty || !nextAt.isEmpty }
 
     /// Returns the request without the barred queues, and the half-open queues whose turn the request has taken.
+    ///
+    /// - Parameter waiter: nil if the worker does not wait for jobs.
     package mutating func admit(
-        _ request: LeaseRequest, at now: UInt64, _ passage: (String) -> Passage
+        _ request: LeaseRequest, of waiter: UInt64?, at now: UInt64, _ passage: (String) -> Passage
     ) -> (request: LeaseRequest, turns: [String]) {
         var admitted = request
         var turns = [String]()
@@ -32,9 +41,10 @@ package struct BreakerGate: Sendable {
             case .trickle where (nextAt[queue] ?? 0) <= now:
                 nextAt[queue] = now + Self.trickleInterval
                 turns.append(queue)
+                if let waiter { barred[queue]?.waiters.remove(waiter) }
                 return true
             case .trickle, .none:
-                barred.insert(queue)
+                if let waiter { barred[queue, default: Line()].waiters.insert(waiter) }
                 return false
             }
         }
@@ -42,16 +52,31 @@ package struct BreakerGate: Sendable {
         return (admitted, turns)
     }
 
-    /// Gives back the turns that a lease has not used.
-    package mutating func settle(_ turns: [String], taken: [LeasedJob]) {
-        for queue in turns where !taken.contains(where: { $0.queue == queue }) { nextAt[queue] = nil }
+    /// Gives back the turns that a lease has not used, and returns the refused workers that should get them now.
+    /// Waking all of them would let the same idle worker take every turn.
+    package mutating func settle(_ turns: [String], taken: [LeasedJob]) -> [UInt64] {
+        var next: [UInt64] = []
+        for queue in turns where !taken.contains(where: { $0.queue == queue }) {
+            nextAt[queue] = nil
+            if let waiter = barred[queue]?.waiters.min() {
+                next.append(waiter)
+            } else if barred[queue]?.hasLostWaiter == false {
+                barred[queue] = nil
+            }
+        }
+        return next
     }
 
-    /// The barred queues whose workers should look again.
+    /// Notes that a worker no longer waits for these queues.
+    package mutating func leave(_ waiter: UInt64, queues: [String]) {
+        for queue in queues where barred[queue]?.waiters.remove(waiter) != nil { barred[queue]?.hasLostWaiter = true }
+    }
+
+    /// The barred queues whose workers should all look again.
     package mutating func reopened(at now: UInt64, _ passage: (String) -> Passage) -> [String] {
         nextAt = nextAt.filter { $0.value > now }
-        let open = barred.filter { passage($0) == .all || (passage($0) == .trickle && nextAt[$0] == nil) }
-        barred.subtract(open)
+        let open = barred.keys.filter { passage($0) == .all || (passage($0) == .trickle && nextAt[$0] == nil) }
+        for queue in open { barred[queue] = nil }
         return open.sorted()
     }
 }

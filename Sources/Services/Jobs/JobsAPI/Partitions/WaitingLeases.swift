@@ -107,6 +107,7 @@ extension WaitingLeases {
     private func remove(_ id: UInt64, with taken: [LeasedJob] = []) -> Wait? {
         guard let wait = waits.removeValue(forKey: id) else { return nil }
         ids[wait.asker] = nil
+        if gate.isBusy { gate.leave(id, queues: wait.call.parts.flatMap(\.request.queues)) }
         let woken = waiters.leave(id, with: taken)
         if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { look(other, in: 0) } } }
         return wait
@@ -121,10 +122,13 @@ extension WaitingLeases {
         guard let rules = partition.status.copy?.automation.rules, !rules.isEmpty else {
             return partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
         }
-        let (request, turns) = gate.admit(part.request, at: loop.monotonicNow) { passage(rules[$0]) }
+        let waiter = call.waits ? id : nil
+        let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
         watchGate()
         partition.run(.lease(request), id: call.id) { [self] answer in
-            if case .leased(let jobs) = answer { gate.settle(turns, taken: jobs) }
+            if case .leased(let jobs) = answer, !turns.isEmpty {
+                for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
+            }
             looked(id, place, answer)
         }
     }
