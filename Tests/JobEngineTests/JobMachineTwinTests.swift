@@ -103,7 +103,7 @@ struct JobMachineTwinTests {
     @Test(.optimisedOnly, arguments: 1...4 as ClosedRange<UInt64>)
     func machineAnswersLikeItsNaiveTwin(_ seed: UInt64) throws {
         let machine = try JobMachine(try Database(nil), Self.partition)
-        try machine.raiseTurns()
+        try machine.raiseOrder()
         var twin = NaiveJobs(Self.partition)
         var commands = JobCommands(seed: seed)
         var time: UInt64 = 1_766_000_000_000

@@ -34,7 +34,8 @@ final class TurnRun {
         select = try jobs.machine.database.prepare("SELECT \(JobTables.columns) FROM jobs ORDER BY id")
         random = SeededRandom(seed: seed)
         self.isChecked = isChecked
-        try jobs.transact { try version == 7 ? jobs.machine.raiseTurns() : jobs.machine.raiseSteps() }
+        let raises = [6: jobs.machine.raiseSteps, 7: jobs.machine.raiseTurns, 8: jobs.machine.raiseOrder]
+        try jobs.transact(raises[version]!)
         rules.isOrdered = seed % 2 == 0
         rules.limit = JobLimit(concurrency: pick([nil, 1, 2, 3]), rate: rate())
         for key in ["x", "y"] { keyRates[key] = rate() }
@@ -117,8 +118,10 @@ final class TurnRun {
     /// Each look of one wait has the same id.
     private func look(_ seat: UInt64) throws {
         repeat {
+            let before = try rows()
             let answer = try jobs.apply(.lease(seats[seat]!), id: WriteID(high: 1, low: seat))
             guard case .leased(let granted) = answer, !granted.isEmpty else { continue }
+            if rules.isOrdered, jobs.machine.hasStrictTurns { try checkOrder(of: granted, before: before) }
             leases += granted
             for job in granted {
                 try checkConcurrency(of: job)
@@ -133,7 +136,7 @@ final class TurnRun {
     }
 
     private func report(_ job: LeasedJob) throws {
-        let wasLeased = try jobs.machine.findJob(job.id)?.state == .leased
+        let before = try jobs.machine.findJob(job.id)
         let name = pick(["one", "two", "three"])
         switch random.next() % 10 {
         case 0, 1:
@@ -142,12 +145,14 @@ final class TurnRun {
         case 2: try jobs.apply(.step(StepRequest(id: job.id, name: name, .wait(job.token, until: .after(300)))))
         case 3:
             try jobs.settle(job, .extend(lease: nil, progress: nil))
+            if let before, before.token == job.token, before.ending == .lost { try checkLateExtension(of: before) }
             leases.append(job)
         case 4, 5: try jobs.settle(job, .release(after: pick([nil, nil, 30])))
         case 6: try jobs.settle(job, .fail(JobError(kind: "E"), retryIn: 40, isFinal: pick([false, true])))
         default: try jobs.settle(job)
         }
-        if !wasLeased, try jobs.machine.findJob(job.id)?.state == .leased { try checkConcurrency(of: job) }
+        guard before?.state != .leased, try jobs.machine.findJob(job.id)?.state == .leased else { return }
+        try checkConcurrency(of: job)
     }
 
     private func operate() throws {
@@ -180,6 +185,28 @@ final class TurnRun {
             return
         }
         try require(figures.running <= figures.limit.concurrency ?? .max, "a key's concurrency holds")
+    }
+
+    /// A job that its key has held back in the same lease may be overtaken.
+    private func checkOrder(of granted: [LeasedJob], before: [JobRow]) throws {
+        let held = Set(try rows().filter { $0.state == .held }.map(\.id))
+        let slots = (rules.limit.concurrency ?? 1) - before.count { $0.state == .leased || $0.state == .retrying }
+        let ready = before.filter { $0.state == .ready && !held.contains($0.id) }
+        let first = ready.sorted { ($0.rank, $0.id) < ($1.rank, $1.id) }.prefix(max(0, slots)).map(\.id)
+        try require(granted.allSatisfy { first.contains($0.id) }, "no type overtakes another")
+    }
+
+    private func checkLateExtension(of job: JobRow) throws {
+        guard !job.state.isSettled, try jobs.machine.findJob(job.id)?.state != .leased else { return }
+        let hasRival = try rows().contains { other in
+            let hasSlot =
+                other.state == .leased || other.rank == JobRank.front || (rules.isOrdered && other.state == .retrying)
+            let competes =
+                rules.effectiveLimit.concurrency != nil
+                || (job.extras.contains(.limit) && other.head.tags == job.head.tags)
+            return other.id != job.id && hasSlot && competes
+        }
+        try require(hasRival, "a late worker is refused only for a rival")
     }
 
     /// Lets the woken workers look, and then checks the promises that hold at rest.

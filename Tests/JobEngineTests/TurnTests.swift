@@ -23,21 +23,29 @@ struct TurnTests {
     }
 
     @Test(.optimisedOnly) func allFeaturesOfAQueueTogetherKeepTheirPromises() throws {
-        let found = try broken(1...Self.seeds, version: 7)
+        let found = try broken(1...Self.seeds, version: 8)
         #expect(found == [:])
     }
 
     @Test func theChecksFindTheFaultsOfVersion6() throws {
         #expect(try broken(1...6, version: 6)["a started job keeps its slot"] != nil)
-        #expect(try broken(1...6, version: 7) == [:])
     }
 
-    /// The checksums are those of the machine of 0.5.0, whose copies must stay equal to ours.
+    @Test func theChecksFindTheFaultsOfVersion7() throws {
+        let found = try broken(1...20, version: 7)
+        #expect(Set(found.keys) == ["a late worker is refused only for a rival", "no type overtakes another"])
+        #expect(try broken(1...20, version: 8) == [:])
+    }
+
+    /// The checksums are those of the machines of 0.5.0 and 0.6.0, whose copies must stay equal to ours.
     @Test(
-        arguments: [(1, 13_977_461_025_490_500_625), (2, 2_312_089_996_326_944_598), (4, 5_727_987_736_871_524_178)]
-            as [(UInt64, UInt64)])
-    func version6AppliesEntriesAsItAlwaysHas(seed: UInt64, checksum: UInt64) throws {
-        let run = try TurnRun(seed: seed, version: 6, isChecked: false)
+        arguments: [
+            (6, 1, 13_977_461_025_490_500_625), (6, 2, 2_312_089_996_326_944_598), (6, 4, 5_727_987_736_871_524_178),
+            (7, 1, 5_888_111_229_286_022_578), (7, 2, 4_695_248_808_607_981_128), (7, 3, 6_957_983_397_377_880_455),
+            (7, 4, 1_784_396_624_576_635_698), (7, 5, 2_272_963_203_880_424_304), (7, 6, 8_707_735_202_581_447_227),
+        ] as [(Int, UInt64, UInt64)])
+    func anOlderVersionAppliesEntriesAsItAlwaysHas(version: Int, seed: UInt64, checksum: UInt64) throws {
+        let run = try TurnRun(seed: seed, version: version, isChecked: false)
         try run.mix(steps: 500)
         let found = try run.jobs.machine.checksum(from: .lowest).value
         #expect(found == checksum)
@@ -46,9 +54,10 @@ struct TurnTests {
     @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
         let machine = try RaisedMachine().machine
         try machine.begin()
-        try machine.raiseTurns()
-        #expect(try JobSchema.version(of: machine.database).tables == 7 && machine.last.number == 0)
+        try machine.raiseOrder()
+        #expect(try JobSchema.version(of: machine.database).tables == 8 && machine.last.number == 0)
         try machine.undo()
+        #expect(!machine.hasStrictOrder)
         #expect(try machine.retry(.lowest, if: SeenState(.dead, at: 1)) == .refused(.upgradePending))
     }
 
@@ -69,7 +78,7 @@ struct TurnTests {
 
     @Test(arguments: [false, true]) func aLateWorkerDoesNotGetBetweenTwoSteps(isKeyed: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseTurns() }
+        try jobs.transact { try jobs.machine.raiseOrder() }
         let one = JobLimit(concurrency: 1)
         if !isKeyed { try jobs.setRules { $0.limit = one } }
         var job: NewJob = isKeyed ? .keyed("k", one) : .make()
@@ -99,5 +108,44 @@ struct TurnTests {
         try jobs.settle(leases[2])
         #expect(try jobs.machine.findJob(leases[2].id)?.state == (hasFollowUp ? .dead : .completed))
         #expect(jobs.count(.ready) == 1)
+    }
+
+    @Test(arguments: 1...2) func aLateWorkerGoesOnWhileOthersOfItsKeyAreMerelyReady(count: Int) throws {
+        let jobs = try RaisedMachine()
+        try jobs.transact { try jobs.machine.raiseOrder() }
+        var job = NewJob.keyed("k", JobLimit(concurrency: 1))
+        job.timeout = 100
+        try jobs.enqueue(Array(repeating: job, count: count))
+        let late = try jobs.lease()[0]
+        try jobs.pass(100)
+        try jobs.settle(late, .extend(lease: nil, progress: nil))
+        #expect(try jobs.machine.findJob(late.id)?.state == .leased)
+        #expect(try jobs.lease().isEmpty)
+        try jobs.settle(late)
+        #expect(try jobs.lease().count == count - 1)
+    }
+
+    @Test(arguments: [false, true]) func aJobWithoutAWorkerBlocksItsOrderedQueueUntilItGoes(isPurged: Bool) throws {
+        let jobs = try RaisedMachine()
+        try jobs.transact { try jobs.machine.raiseOrder() }
+        try jobs.setRules { $0.isOrdered = true }
+        let ids = try jobs.enqueue([.make("charge"), .make("refund")])
+        var refunds = LeaseRequest(queues: ["q"])
+        refunds.types = ["refund"]
+        #expect(try jobs.lease(refunds, 1).isEmpty && !jobs.machine.mayGrant(refunds, id: nil))
+
+        jobs.wakeUps = []
+        if isPurged { try jobs.transact { try jobs.machine.drop(ids[0]) } } else { try jobs.apply(.cancel(ids[0])) }
+        #expect(jobs.wakeUps == [[ReadyJobs(queue: "q", type: "refund", count: 1)]])
+        #expect(try jobs.lease(refunds, 1).map(\.id) == [ids[1]])
+    }
+
+    @Test func theEndOfAJobAnnouncesNoOthersWithoutAConcurrency() throws {
+        let jobs = try RaisedMachine()
+        try jobs.setRules { $0.breaker = "mail" }
+        try jobs.enqueue([.make("a"), .make("b")])
+        jobs.wakeUps = []
+        try jobs.settle(try jobs.lease(1)[0])
+        #expect(jobs.wakeUps.isEmpty)
     }
 }

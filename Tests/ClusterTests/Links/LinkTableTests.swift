@@ -75,7 +75,7 @@ struct LinkTableTests {
         #expect(table.outdatedPeers == (required == 7 ? [c] : []))
         _ = table.closeLinks(to: b, at: moment)
         greet(c, 6, 4...8)
-        #expect(table.peers(below: 8).isEmpty && table.versions == 4...9)
+        #expect(table.peers(below: 8).isEmpty && table.versions == 4...10)
     }
 
     /// The secret of a link goes, at one end or at both at once.

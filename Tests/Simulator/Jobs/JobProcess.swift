@@ -213,6 +213,7 @@ struct JobProcess: SimulatedProcess {
         // The gates open in mid-run, so some files have steps by then and others have none.
         if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.readableVersion = 6 }
         if replica?.status.applied.rawValue ?? 0 > 80 { replica?.settings.readableVersion = 7 }
+        if replica?.status.applied.rawValue ?? 0 > 120 { replica?.settings.readableVersion = 8 }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

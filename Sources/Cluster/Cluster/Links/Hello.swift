@@ -27,9 +27,9 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, version 7 adds
-    /// the steps of jobs, version 8 their checksums and events, and version 9 is that of 0.6.0. Never raise the lower
-    /// bound: a peer takes a bound of 5 or more to mean that the cluster has switched to durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...9
+    /// the steps of jobs, version 8 their checksums and events, and 9 and 10 are those of 0.6.0 and 0.7.0. Never raise
+    /// the lower bound: a peer takes a bound of 5 or more to mean that the cluster has switched to durable groups.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...10
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 7
@@ -40,7 +40,9 @@ package struct Hello: Hashable, Sendable {
     private static let roundMax = UInt32.max / 2
 
     /// The release that introduced a version from `versionOldest` on.
-    package static func release(of version: UInt16) -> String { [7: "0.4.0", 8: "0.5.0"][version] ?? "0.6.0" }
+    package static func release(of version: UInt16) -> String {
+        [7: "0.4.0", 8: "0.5.0", 9: "0.6.0"][version] ?? "0.7.0"
+    }
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }
 

@@ -196,8 +196,8 @@ extension JobService.Parts {
             calls.changed(held.currentRoutes())
         }
 
-        if held.gate != .nine, held.isAlone, held.statuses.contains(where: { $0.copy?.isUsed == true }) {
-            cluster.openGate(.nine) { _ in }
+        if held.gate != .latest, held.isAlone, held.statuses.contains(where: { $0.copy?.isUsed == true }) {
+            cluster.openGate(.latest) { _ in }
         }
         pusher.review()
         schedules.review()

@@ -12,6 +12,7 @@ extension ProtocolGate {
         switch self {
         case .eight: 6
         case .nine: 7
+        case .ten: 8
         }
     }
 }

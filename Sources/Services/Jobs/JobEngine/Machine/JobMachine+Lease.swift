@@ -65,11 +65,12 @@ extension JobMachine {
     private func candidates(
         _ queue: QueueID, _ request: LeaseRequest, _ max: Int
     ) throws(DatabaseFault) -> [JobPosition] {
-        guard !request.types.isEmpty else { return try eligible(tables.first(max, .ready, in: queue), in: queue) }
+        let line = try line(of: queue)
+        guard !request.types.isEmpty else { return line.eligible(try tables.first(max, .ready, in: queue)) }
         var found: [JobPosition] = []
         for type in request.types { found += try tables.first(max, .ready, in: queue, type: type) }
         if request.types.count > 1 { found.sort { ($0.rank, $0.id) < ($1.rank, $1.id) } }
-        return try eligible(Array(found.prefix(max)), in: queue)
+        return line.eligible(Array(found.prefix(max)))
     }
 
     private func lease(_ id: JobID, _ grant: inout Grant) throws(DatabaseFault) {

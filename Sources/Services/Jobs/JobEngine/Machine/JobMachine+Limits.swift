@@ -32,10 +32,12 @@ extension JobMachine {
         return Turns(row.setup.rules, row.window, counts: counts, isStrict: hasStrictTurns, at: time)
     }
 
-    /// Those of a queue's `ready` jobs that may start.
-    func eligible(_ ready: [JobPosition], in queue: QueueID) throws(DatabaseFault) -> [JobPosition] {
+    /// Reads which of a queue's ready jobs may start. The answer holds until one of its jobs changes.
+    func line(of queue: QueueID) throws(DatabaseFault) -> Turns.Line {
         let turns = turns(of: queue)
-        return turns.eligible(ready, frontCount: try tables.countAtFront(of: queue, max: turns.frontCountMax))
+        let frontCount = try tables.countAtFront(of: queue, max: turns.frontCountMax)
+        guard hasStrictOrder, let length = turns.lineLength else { return turns.line(frontCount: frontCount) }
+        return turns.line(frontCount: frontCount, first: try tables.first(length, .ready, in: queue))
     }
 
     /// Whether the concurrencies of its queue and its key let a ready or held job run out of turn. Jobs at the front
@@ -48,7 +50,11 @@ extension JobMachine {
         let key = try keys.key(of: job)
         guard var slots = try keys.row(of: key)?.limit.concurrency else { return true }
         if job.rank != JobRank.front {
-            slots -= try keys.countAtFront(.ready, of: key, max: slots) + keys.countAtFront(.held, of: key, max: slots)
+            // Version 7 takes all ready jobs of the key for jobs at the front, even the late one itself.
+            let ready =
+                hasStrictOrder
+                ? try keys.countReadyAtFront(of: key, max: slots) : try keys.count(.ready, of: key, max: slots)
+            slots -= try ready + keys.countHeldAtFront(of: key, max: slots)
         }
         return try keys.count(.leased, of: key) < slots
     }
@@ -102,7 +108,7 @@ extension JobMachine {
         row.window.prune(at: time)
         let room = min(try keys.room(of: key, row, at: time), JobLimits.jobsPerEntryMax)
         let ready = try keys.count(.ready, of: key, max: room)
-        let heldAtFront = ready == 0 ? 0 : try keys.countAtFront(.held, of: key, max: room)
+        let heldAtFront = ready == 0 ? 0 : try keys.countHeldAtFront(of: key, max: room)
         let wanted = turns(of: key.queue).admissions(room: room, ready: ready, heldAtFront: heldAtFront)
         let held = try keys.firstHeld(min(wanted, budget) + 1, of: key)
         let admitted = held.prefix(min(wanted, budget))

@@ -82,10 +82,11 @@ extension JobMachine {
         let row = queues.rows[place]
         let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
+        let line = try line(of: row.id)
         var firsts: [(type: String, job: JobPosition)] = []
         var type = ""
         for _ in 0..<JobLimits.jobsPerEntryMax {
-            let found = try eligible(tables.first(room, .ready, in: row.id, type: type), in: row.id)
+            let found = line.eligible(try tables.first(room, .ready, in: row.id, type: type))
             if let first = found.first {
                 ready.add(found.count, queue: row.name, type: type)
                 firsts.append((type, first))

@@ -23,8 +23,10 @@ final class JobMachine {
     private(set) var groups: DurableTables?
     /// Nil until the first step.
     private(set) var steps: StepTable?
-    /// The tables have version 7 (Job rule 67).
+    /// The tables have version 7 or later (Job rule 67).
     private(set) var hasStrictTurns: Bool
+    /// The tables have version 8 (Job rule 70).
+    private(set) var hasStrictOrder: Bool
 
     private(set) var last: LastEntry
     private let saveLast: Statement
@@ -58,6 +60,7 @@ final class JobMachine {
             groups = try DurableTables(database)
             steps = try StepTable(database)
             hasStrictTurns = try JobSchema.hasStrictTurns(database)
+            hasStrictOrder = try JobSchema.hasStrictOrder(database)
             last = try Self.readLast(database)
             beginning = try database.prepare("BEGIN IMMEDIATE")
             committing = try database.prepare("COMMIT")
@@ -130,6 +133,7 @@ extension JobMachine {
         groups = try DurableTables(database)
         steps = try StepTable(database)
         hasStrictTurns = try JobSchema.hasStrictTurns(database)
+        hasStrictOrder = try JobSchema.hasStrictOrder(database)
         last = try Self.readLast(database)
     }
 
@@ -169,6 +173,15 @@ extension JobMachine {
         try JobSchema.raiseTurns(database)
         automation?.keys.forgetWake()
         hasStrictTurns = true
+        isChanged = true
+    }
+
+    /// Takes the tables through version 7 to 8, likewise.
+    func raiseOrder() throws(DatabaseFault) {
+        guard !hasStrictOrder else { return }
+        try raiseTurns()
+        try JobSchema.raiseOrder(database)
+        hasStrictOrder = true
         isChanged = true
     }
 
@@ -329,13 +342,10 @@ extension JobMachine {
         try move(&job, to: place.state, rank: place.rank)
     }
 
-    /// The job is about to leave its state, which may free a slot of its queue.
+    /// The job is about to leave its state, which may let other jobs of its queue start.
     private func noteVacancy(_ job: JobRow) {
-        let hasSlot =
-            job.state == .leased || job.state == .retrying
-            || (job.rank == JobRank.front && turns(of: job.queue).reservesSlots)
-        guard hasSlot, let rules = automation?.rules, rules[job.queue] != nil else { return }
-        rules.freed.insert(job.queue)
+        guard let rules = automation?.rules, rules[job.queue] != nil else { return }
+        if turns(of: job.queue).mayHoldUpOthers(job) { rules.freed.insert(job.queue) }
     }
 
     func noteReady(_ job: JobRow, _ place: Int) {

@@ -90,6 +90,7 @@ enum JobSchema {
         """,
         // A held job at the front now blocks its ordered queue, so its key has to be looked at again.
         "UPDATE limits SET wake = 0 WHERE (queue, key) IN (SELECT queue, key FROM keyed WHERE state = 2 AND rank = 0);",
+        "-- Version 8 changes only how entries are applied.",
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -170,6 +171,15 @@ enum JobSchema {
 
     /// Upgrades from version 6 to 7, within the caller's transaction.
     static func raiseTurns(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: turnsVersion) }
+
+    static let orderVersion = 8
+
+    static func hasStrictOrder(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables >= orderVersion
+    }
+
+    /// Upgrades from version 7 to 8, within the caller's transaction.
+    static func raiseOrder(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: orderVersion) }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {

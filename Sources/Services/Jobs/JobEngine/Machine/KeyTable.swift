@@ -36,7 +36,8 @@ final class KeyTable {
     private let deleteJob: Statement
     private let selectKey: Statement
     private let countJobs: Statement
-    private let countFront: Statement
+    private let countHeldFront: Statement
+    private let countReadyFront: Statement
     private let selectHeld: Statement
 
     init(_ database: Database) throws(DatabaseFault) {
@@ -54,8 +55,14 @@ final class KeyTable {
         selectKey = try database.prepare("SELECT key FROM keyed WHERE id = ?")
         let jobs = "FROM keyed INDEXED BY keyed_by_state \(ofKey)"
         countJobs = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND state BETWEEN ? AND ? LIMIT ?)")
-        let atFront = "state = ? AND rank = \(JobRank.front)"
-        countFront = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND \(atFront) LIMIT ?)")
+        let atFront = "state = \(JobState.held.rawValue) AND rank = \(JobRank.front)"
+        countHeldFront = try database.prepare("SELECT count(*) FROM (SELECT 1 \(jobs) AND \(atFront) LIMIT ?)")
+        countReadyFront = try database.prepare(
+            """
+            SELECT count(*) FROM (
+                SELECT 1 \(jobs) AND state = \(JobState.ready.rawValue)
+                AND (SELECT rank FROM jobs WHERE jobs.id = keyed.id) = \(JobRank.front) LIMIT ?)
+            """)
         selectHeld = try database.prepare(
             "SELECT id \(jobs) AND state = \(JobState.held.rawValue) ORDER BY rank, id LIMIT ?")
     }
@@ -176,8 +183,13 @@ extension KeyTable {
         return try countJobs.bind(max).first { $0.int(0) } ?? 0
     }
 
-    func countAtFront(_ state: JobState, of key: Key, max: Int) throws(DatabaseFault) -> Int {
-        try countFront.bind(key).bind(Int(state.rawValue)).bind(max).first { $0.int(0) } ?? 0
+    func countHeldAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
+        try countHeldFront.bind(key).bind(max).first { $0.int(0) } ?? 0
+    }
+
+    /// Looks up each ready job, because `keyed` has the ranks of held jobs only.
+    func countReadyAtFront(of key: Key, max: Int) throws(DatabaseFault) -> Int {
+        try countReadyFront.bind(key).bind(max).first { $0.int(0) } ?? 0
     }
 
     func firstHeld(_ max: Int, of key: Key) throws(DatabaseFault) -> [JobID] {

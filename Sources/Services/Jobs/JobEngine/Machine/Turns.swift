@@ -1,10 +1,10 @@
-/// Decides who runs next in one queue (Job rules 20, 47, 48, 68 and 69). A pure value, made for one moment.
+/// Decides who runs next in one queue (Job rules 20, 47, 48 and 68 to 70). A pure value, made for one moment.
 ///
 /// A job has *started* once it has had a lease. In an ordered queue it then keeps its slot until it ends: it waits as
 /// `retrying`, and returns with `JobRank.front`. Files before version 7 give it only its old place in the line.
 struct Turns {
     private let isOrdered: Bool
-    /// The file has version 7.
+    /// The file has version 7 or later.
     private let isStrict: Bool
     /// Slots that no leased job has, nor a retrying one of an ordered queue. Below zero after a limit was lowered.
     private let slots: Int
@@ -31,7 +31,7 @@ struct Turns {
     // MARK: Room
 
     /// Whether ready and held jobs at the front occupy slots.
-    var reservesSlots: Bool { isOrdered && isStrict }
+    private var reservesSlots: Bool { isOrdered && isStrict }
 
     /// The most jobs at the front that are worth counting for a lease.
     var frontCountMax: Int { reservesSlots ? freeSlots ?? .max : 0 }
@@ -45,10 +45,41 @@ struct Turns {
     /// Whether the concurrency lets a job of this rank run, whatever the rate.
     func hasSlot(rank: UInt64, frontCount: Int) -> Bool { slots > (rank == JobRank.front ? 0 : frontCount) }
 
-    /// Those of the `ready` jobs, which are sorted by rank, that leave the jobs at the front their slots.
-    func eligible(_ ready: [JobPosition], frontCount: Int) -> [JobPosition] {
-        guard frontCount > 0 else { return ready }
-        return Array(ready.prefix(ready.count { $0.rank == JobRank.front } + max(0, slots - frontCount)))
+    /// Whether other jobs may be waiting for this one to leave its state.
+    func mayHoldUpOthers(_ job: JobRow) -> Bool {
+        guard freeSlots != nil else { return false }
+        return job.state == .leased || job.state == .retrying || (isOrdered && job.state == .ready)
+            || (reservesSlots && job.rank == JobRank.front)
+    }
+
+    // MARK: The line of ready jobs
+
+    /// Tells which ready jobs may start, for a worker that sees only those of its own types.
+    enum Line {
+        case open
+        /// Jobs at the front keep their slots, which leaves `spare` for the others.
+        case reserved(spare: Int)
+        /// Only the queue's ready jobs up to this one, whatever their types. Nil admits none.
+        case through(JobPosition?)
+
+        /// `ready` is sorted by rank.
+        func eligible(_ ready: [JobPosition]) -> [JobPosition] {
+            switch self {
+            case .open: ready
+            case .reserved(let spare): Array(ready.prefix(ready.count { $0.rank == JobRank.front } + spare))
+            case .through(nil): []
+            case .through(let last?): Array(ready.prefix { ($0.rank, $0.id) <= (last.rank, last.id) })
+            }
+        }
+    }
+
+    /// How many of the first ready jobs may start, if types must not overtake each other.
+    var lineLength: Int? { isOrdered ? freeSlots.map { min($0, JobLimits.jobsPerEntryMax) } : nil }
+
+    /// - Parameter first: the queue's first `lineLength` ready jobs. Nil lets types overtake each other.
+    func line(frontCount: Int, first: [JobPosition]? = nil) -> Line {
+        let line: Line = frontCount > 0 ? .reserved(spare: max(0, slots - frontCount)) : .open
+        return first.map { .through(line.eligible($0).last) } ?? line
     }
 
     // MARK: Returning jobs

@@ -164,7 +164,7 @@ extension JobDatabase {
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.groups?.rows ?? [:],
             hasSteps: machine.steps != nil, areStepsRaised: machine.steps?.isRaised == true,
-            hasStrictTurns: machine.hasStrictTurns)
+            hasStrictTurns: machine.hasStrictTurns, hasStrictOrder: machine.hasStrictOrder)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -274,16 +274,13 @@ extension JobDatabase {
             try machine.rewind(rewind)
             return .changed(count: 0, hasMore: false)
         }
-        if bytes == JobEntry.raise {
-            try machine.raise()
-            return .changed(count: 0, hasMore: false)
-        }
-        if bytes == JobEntry.raiseSteps {
-            try machine.raiseSteps()
-            return .changed(count: 0, hasMore: false)
-        }
-        if bytes == JobEntry.raiseTurns {
-            try machine.raiseTurns()
+        if JobEntry.raises.contains(bytes) {
+            switch bytes {
+            case JobEntry.raise: try machine.raise()
+            case JobEntry.raiseSteps: try machine.raiseSteps()
+            case JobEntry.raiseTurns: try machine.raiseTurns()
+            default: try machine.raiseOrder()
+            }
             return .changed(count: 0, hasMore: false)
         }
 

@@ -180,6 +180,7 @@ extension JobReplica {
 
     private var mayRaiseSteps: Bool { settings.readableVersion >= 6 && !status.areStepsRaised }
     private var mayRaiseTurns: Bool { settings.readableVersion >= 7 && !status.hasStrictTurns }
+    private var mayRaiseOrder: Bool { settings.readableVersion >= 8 && !status.hasStrictOrder }
 
     /// Whether a copy that runs an older release would stop at the command's entry.
     private func isTooNew(_ command: JobCommand) -> Bool {
@@ -188,7 +189,7 @@ extension JobReplica {
         return false
     }
 
-    /// Puts an entry that raises the tables into the log (Job rules 46, 63 and 67). Returns whether it is there.
+    /// Puts an entry that raises the tables into the log (Job rules 46, 63, 67 and 70). Returns whether it is there.
     private mutating func raise(_ entry: [UInt8], at moment: Moment) -> Bool {
         guard !raising.contains(entry) else { return true }
         guard timekeeper != nil, !disk.isFull, case .accepted = raft.propose(entry, at: moment.monotonic) else {
@@ -348,6 +349,7 @@ extension JobReplica {
         if !status.automation.isRaised { _ = raise(JobEntry.raise, at: moment) }
         if status.hasSteps, mayRaiseSteps { _ = raise(JobEntry.raiseSteps, at: moment) }
         if mayRaiseTurns { _ = raise(JobEntry.raiseTurns, at: moment) }
+        if mayRaiseOrder { _ = raise(JobEntry.raiseOrder, at: moment) }
         releaseAnswers(at: moment)
 
         let next = raft.takeWork()

@@ -68,6 +68,8 @@ package struct JobDatabaseStatus: Sendable {
     var hasSteps = false
     /// The tables have version 6 or later.
     var areStepsRaised = false
-    /// The tables have version 7.
+    /// The tables have version 7 or later.
     var hasStrictTurns = false
+    /// The tables have version 8.
+    var hasStrictOrder = false
 }

@@ -62,6 +62,7 @@ extension JobSalvage {
         }
         if version > JobSchema.stepsVersion { try machine.raiseSteps() }
         if version >= JobSchema.turnsVersion { try machine.raiseTurns() }
+        if version >= JobSchema.orderVersion { try machine.raiseOrder() }
 
         let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
         for table in tables

@@ -20,8 +20,10 @@ package struct JobEntry: Hashable, Sendable {
     static let raiseSteps: [UInt8] = [format, 21]
     /// The entry that gives a file version 7 (Job rule 67).
     static let raiseTurns: [UInt8] = [format, 23]
-    static let raises = [raise, raiseSteps, raiseTurns]
-    static let kindMax = Kind.retryIf.rawValue
+    /// The entry that gives a file version 8 (Job rule 70).
+    static let raiseOrder: [UInt8] = [format, 25]
+    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder]
+    static let kindMax = raiseOrder[1]
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -47,6 +49,7 @@ package struct JobEntry: Hashable, Sendable {
         case waitForAny = 22
         // 23 is `raiseTurns`.
         case retryIf = 24
+        // 25 is `raiseOrder`.
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {

@@ -267,7 +267,7 @@ extension NodeCluster: ClusterObserver {
         if rosterChanged { departIfRemoved(by: snapshot.roster) }
         publish(snapshot, members: events, rosterChanged: rosterChanged)
         // Deferred until after the shell's step, because changing the registry sends messages to peers.
-        if !registry.view.isOpen(.nine) { loop.execute { [self] in reviewGates() } }
+        if !registry.view.isOpen(.latest) { loop.execute { [self] in reviewGates() } }
 
         for event in events {
             log(event)

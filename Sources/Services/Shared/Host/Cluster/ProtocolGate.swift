@@ -15,6 +15,10 @@ package enum ProtocolGate: UInt16, CaseIterable, Sendable {
     case eight = 8
     /// Job files of version 7, since 0.6.0.
     case nine = 9
+    /// Job files of version 8, since 0.7.0.
+    case ten = 10
+
+    package static let latest = ten
 
     fileprivate var key: String { "\(RegistryView.gateKeyPrefix)-\(rawValue)" }
 }
@@ -67,7 +71,7 @@ extension NodeCluster {
             registry.change(RegistryView.formerGateKey, to: Array("\(Hello.versionOldest)".utf8), by: "upgrade") { _ in
             }
         }
-        if !otherNodes.isEmpty { openGate(.nine) { _ in } }
+        if !otherNodes.isEmpty { openGate(.latest) { _ in } }
     }
 
     private var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
