@@ -16,6 +16,7 @@ final class JobWorker: @unchecked Sendable {
     private var wasBusy = false
     /// A limit kept jobs from the latest request.
     private var wasHeldBack = false
+    private var holdWatch = HoldWatch()
     /// Milliseconds until the next attempt to reach a node.
     private var pause = pauseMin
     /// Why it ends before it was told to.
@@ -56,10 +57,17 @@ final class JobWorker: @unchecked Sendable {
             isLeasing = false
             switch result {
             case .success(let answer):
-                wasHeldBack = answer.isHeldBack
+                wasHeldBack = !holdWatch.passing(answer.holds, at: loop.monotonicNow).isEmpty
+                if !wasHeldBack, !wasBusy { warn(of: answer.holds) }
                 take(answer.jobs)
             case .failure(let failure): leaseFailed(failure)
             }
+        }
+    }
+
+    private func warn(of holds: [JobHold]) {
+        for case .blocked(let queue, let id, let type) in holds {
+            say("jobs are left in the ordered queue '\(queue)': they wait for job \(id), and no worker takes '\(type)'")
         }
     }
 

@@ -121,8 +121,8 @@ struct WorkerPlan: Sendable {
     /// How long a request for jobs waits for one, in seconds.
     static let patience = 20
 
-    /// Asks for up to `max` jobs. Blocks. `isHeldBack`: a limit keeps jobs from a worker that ends when none is left.
-    func leaseJobs(max: Int, wasHeldBack: Bool) -> Result<(jobs: [WorkerJob], isHeldBack: Bool), CommandFailure> {
+    /// Asks for up to `max` jobs. Blocks. `holds`: the reasons for a worker that ends when none is left to stay.
+    func leaseJobs(max: Int, wasHeldBack: Bool) -> Result<(jobs: [WorkerJob], holds: [JobHold]), CommandFailure> {
         let wait = !endsWhenEmpty ? Self.patience : wasHeldBack ? 1 : 0
         var json = JSONWriter()
         json.object { json in
@@ -142,43 +142,10 @@ struct WorkerPlan: Sendable {
             }
             guard answer.status == 200 else { throw NodeClient.failure(answer) }
             let jobs = try WorkerJob.read(answer.body)
-            if jobs.isEmpty, endsWhenEmpty {
-                for queue in queues where try holdsJobsBack(queue) { return .success(([], true)) }
-            }
-            return .success((jobs, false))
+            return .success((jobs, jobs.isEmpty && endsWhenEmpty ? try holds() : []))
         } catch {
             return .failure(error)
         }
-    }
-
-    /// Whether jobs wait only for a limit. A pause or an open breaker may last for hours.
-    private func holdsJobsBack(_ name: String) throws(CommandFailure) -> Bool {
-        let name = NodeClient.percentEncoded(name)
-        let answer = try client.ask("GET", "/v1/queues/" + name)
-        guard answer.status != 404 else { return false }
-        guard answer.status == 200, let queue = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
-        let breaker = queue.root.member("breakerState")?.string
-        guard queue.root.member("paused")?.boolean != true, breaker != "open" else { return false }
-        let isLimited =
-            breaker == "half_open" || ["rate", "concurrency"].contains { queue.root.member($0)?.isNull == false }
-        for state in isLimited ? ["held", "ready"] : ["held"] {
-            for type in types.isEmpty ? [""] : types.map({ "&type=" + NodeClient.percentEncoded($0) }) {
-                if try hasJob("queue=\(name)&state=\(state)\(type)") { return true }
-            }
-        }
-        return false
-    }
-
-    /// A page may be empty before the end of its list.
-    private func hasJob(_ filter: String) throws(CommandFailure) -> Bool {
-        var cursor: String? = ""
-        while let more = cursor {
-            let answer = try client.request("GET", "/v1/jobs?limit=1&" + filter + more)
-            guard let page = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
-            if (page.root.member("items")?.elements?.count ?? 0) > 0 { return true }
-            cursor = page.root.member("next")?.string.map { "&cursor=" + NodeClient.percentEncoded($0) }
-        }
-        return false
     }
 
     /// Settles or extends; the status of the answer, 0 if there was none. Blocks.

@@ -1,0 +1,70 @@
+import Reactor
+
+/// The reason why a queue has jobs for a worker, but hands out none just now.
+enum JobHold: Hashable, Sendable {
+    case limit
+    /// An ordered queue is idle, and its first ready job is of a type that this worker does not take.
+    case blocked(queue: String, id: String, type: String)
+}
+
+/// Decides how long a worker with `--until-empty` waits for held jobs. A pure core; times are monotonic milliseconds.
+struct HoldWatch {
+    private var blockedSince: [JobHold: UInt64] = [:]
+
+    /// A job that nobody takes within this time probably has no worker.
+    private static let blockedTimeMax: UInt64 = 5_000
+
+    /// Returns those of the current holds that are worth waiting for.
+    mutating func passing(_ holds: [JobHold], at now: UInt64) -> [JobHold] {
+        blockedSince = Dictionary(holds.map { ($0, blockedSince[$0] ?? now) }) { first, _ in first }
+        return holds.filter { $0 == .limit || now - (blockedSince[$0] ?? now) < Self.blockedTimeMax }
+    }
+}
+
+extension WorkerPlan {
+    func holds() throws(CommandFailure) -> [JobHold] {
+        try queues.map(hold).compactMap(\.self)
+    }
+
+    /// A pause or an open breaker does not count, since it may last for hours.
+    private func hold(of name: String) throws(CommandFailure) -> JobHold? {
+        let encoded = NodeClient.percentEncoded(name)
+        let answer = try client.ask("GET", "/v1/queues/" + encoded)
+        guard answer.status != 404 else { return nil }
+        guard answer.status == 200, let queue = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
+        let breaker = queue.root.member("breakerState")?.string
+        guard queue.root.member("paused")?.boolean != true, breaker != "open" else { return nil }
+        let isLimited =
+            breaker == "half_open" || ["rate", "concurrency"].contains { queue.root.member($0)?.isNull == false }
+        guard try hasOwnJob(in: encoded, states: isLimited ? ["held", "ready"] : ["held"]) else { return nil }
+
+        let isIdle = ["leased", "retrying"].allSatisfy { queue.root.member("counts")?.member($0)?.int64 == 0 }
+        guard isIdle, queue.root.member("ordered")?.boolean == true, !types.isEmpty,
+            let first = try firstJob("queue=\(encoded)&state=ready"), !types.contains(first.type)
+        else { return .limit }
+        return .blocked(queue: name, id: first.id, type: first.type)
+    }
+
+    private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {
+        for state in states {
+            for type in types.isEmpty ? [""] : types.map({ "&type=" + NodeClient.percentEncoded($0) }) {
+                if try firstJob("queue=\(queue)&state=\(state)\(type)") != nil { return true }
+            }
+        }
+        return false
+    }
+
+    /// A page may be empty before the end of its list.
+    private func firstJob(_ filter: String) throws(CommandFailure) -> (id: String, type: String)? {
+        var cursor: String? = ""
+        while let more = cursor {
+            let answer = try client.request("GET", "/v1/jobs?limit=1&" + filter + more)
+            guard let page = try? JSONDocument(answer.body) else { throw NodeClient.failure(answer) }
+            if var items = page.root.member("items")?.elements, let job = items.next() {
+                return (job.member("id")?.string ?? "", job.member("type")?.string ?? "")
+            }
+            cursor = page.root.member("next")?.string.map { "&cursor=" + NodeClient.percentEncoded($0) }
+        }
+        return nil
+    }
+}
