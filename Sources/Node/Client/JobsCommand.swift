@@ -11,7 +11,7 @@ package struct JobsCommand: ParsableCommand {
               tribe jobs enqueue send_email '{"to":"user@example.com"}'
               tribe jobs list --state dead
               tribe jobs show 019b4c2f8a100003
-              tribe jobs retry 019b4c2f8a100003
+              tribe jobs retry --safe 019b4c2f8a100003
             """,
         subcommands: [
             Enqueue.self, List.self, Show.self, Notify.self, Cancel.self, Retry.self, Delete.self, Begin.self,
@@ -180,23 +180,15 @@ extension JobsCommand {
 
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try JobsCommand.change(ids, "cancel", options) } }
-    }
-
-    struct Retry: ParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Rerun finished jobs, or run scheduled ones now.",
-            discussion: """
-                EXAMPLES
-                  tribe jobs retry 019b4c2f8a100003
-                """)
-
-        @Argument(help: "Ids of the jobs.")
-        var ids: [String]
-
-        @OptionGroup var options: ClientOptions
-
-        func run() throws { try reportingFailures { try JobsCommand.change(ids, "retry", options) } }
+        func run() throws {
+            try reportingFailures {
+                let client = try options.client()
+                for id in ids {
+                    let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/cancel")
+                    if options.json { Terminal.print(json: answer.body) }
+                }
+            }
+        }
     }
 
     struct Delete: ParsableCommand {
@@ -220,14 +212,6 @@ extension JobsCommand {
                     if options.json { Terminal.print { $0.member("deleted", id) } }
                 }
             }
-        }
-    }
-
-    private static func change(_ ids: [String], _ word: String, _ options: ClientOptions) throws {
-        let client = try options.client()
-        for id in ids {
-            let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/\(word)")
-            if options.json { Terminal.print(json: answer.body) }
         }
     }
 }

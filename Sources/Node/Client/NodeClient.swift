@@ -1,4 +1,5 @@
 package import Reactor
+import Web
 
 /// Asks a node over HTTP, and turns what goes wrong into one line for people.
 package struct NodeClient {
@@ -121,6 +122,11 @@ package struct NodeClient {
 extension HTTPTransfer.Response {
     /// The body with one line feed at its end, whether the node has sent one or not.
     package var line: [UInt8] { body.last == UInt8(ascii: "\n") ? body : body + [UInt8(ascii: "\n")] }
+
+    func hasProblem(_ code: ProblemCode) -> Bool {
+        guard status >= 400, let problem = try? JSONDocument(body) else { return false }
+        return problem.root.member("code")?.string == code.rawValue
+    }
 
     /// Warns if the answer to a change says that its queue or breaker did not exist: the name may be misspelled.
     func warnIfNew(_ noun: String, _ name: String) {

@@ -46,8 +46,7 @@ extension QueuesCommand {
                 HostProcess.writeToStandardError("tribe: use --yes when there is no terminal to ask on\n")
                 return false
             }
-            HostProcess.writeToStandardError("\(question) [y/N] ")
-            return ["y", "yes"].contains(readLine()?.lowercased())
+            return Terminal.confirm(question)
         }
     }
 
@@ -96,11 +95,15 @@ extension QueuesCommand {
         let client = try options.client()
         var count: Int64 = 0
         var hasMore = true
+        var query = ""
         while hasMore {
-            let answer = try client.send("POST", path(name, word), body)
+            let answer = try client.send("POST", path(name, word) + query, body)
             let document = try JSONDocument(answer.body)
             count += document.root.member("jobs")?.int64 ?? 0
             hasMore = (document.root.member("more")?.boolean ?? false) && !once
+            if let time = document.root.member("diedBy")?.string {
+                query = "?diedBy=" + NodeClient.percentEncoded(time)
+            }
         }
         if options.json {
             Terminal.print { $0.member("jobs", Int(count)) }

@@ -5,26 +5,32 @@ import Web
 enum StepText {
     /// The job has just been removed, or the node is of an older release and has no steps yet.
     static func meansNone(_ answer: HTTPTransfer.Response) -> Bool {
-        guard answer.status != 404 else { return true }
-        guard let problem = try? JSONDocument(answer.body) else { return false }
-        return problem.root.member("code")?.string == ProblemCode.upgradePending.rawValue
+        answer.status == 404 || answer.hasProblem(.upgradePending)
     }
 
     /// Empty if there are no steps.
     static func table(_ list: JSONValue, of job: JSONValue) -> String {
         guard var steps = list.member("steps")?.elements, steps.count > 0 else { return "" }
         var rows = [["STEP", "STATE", "AT", "RESULT"]]
-        var wait = ""
         while let step = steps.next() {
             let cells = ["name", "state", "at"].map { Terminal.plain(step.member($0)?.string ?? "") }
             let outcome = [step.member("event")?.string, step.member("result")?.sourceText].compactMap(\.self)
             rows.append(cells + [Terminal.printable(outcome.joined(separator: " "))])
-            guard cells[1] == "waiting", let deadline = step.member("runAt")?.string,
-                deadline == job.member("runAt")?.string
-            else { continue }
-            wait = "\nwaits for \(awaited(by: step)), \(timeLeft(until: deadline)) left\n"
         }
-        return "\n" + Terminal.table(rows) + wait
+        let deadline = job.member("runAt")?.string ?? ""
+        let wait = openWait(in: list, of: job).map { "\nwaits for \($0), \(timeLeft(until: deadline)) left\n" }
+        return "\n" + Terminal.table(rows) + (wait ?? "")
+    }
+
+    /// The name or the events of the wait on which the job is parked.
+    static func openWait(in list: JSONValue, of job: JSONValue) -> String? {
+        guard var steps = list.member("steps")?.elements, let deadline = job.member("runAt")?.string else { return nil }
+        var found: String?
+        while let step = steps.next() {
+            guard step.member("state")?.string == "waiting", step.member("runAt")?.string == deadline else { continue }
+            found = awaited(by: step)
+        }
+        return found
     }
 
     private static func awaited(by step: JSONValue) -> String {

@@ -5,6 +5,12 @@ package enum Terminal {
     /// Whether standard output is read by a person.
     static var isOutput: Bool { HostProcess.isTerminal(descriptor: 1) }
 
+    /// Asks on standard error. Anything but yes means no.
+    static func confirm(_ question: String) -> Bool {
+        HostProcess.writeToStandardError("\(question) [y/N] ")
+        return ["y", "yes"].contains(readLine()?.lowercased())
+    }
+
     /// Only on a terminal, and not if NO_COLOR is set (no-color.org).
     static var hasColours: Bool {
         isOutput && (HostProcess.environment("NO_COLOR") ?? "").isEmpty && HostProcess.environment("TERM") != "dumb"

@@ -20,23 +20,6 @@ enum JobHandlers {
         change(service, exchange) { call, id in try await call.run(.cancel(id), in: call.home(of: id)) }
     }
 
-    static let retry: APIRoute.Handler = { service, exchange, body in
-        // Programs written for earlier releases may send any body, which was ignored.
-        let hasCondition = String(copying: body).contains(#""if""#)
-        let asked: SeenState?? =
-            hasCondition ? exchange.readJSON(body) { .some($0.optional("if", seenState)) } : .some(nil)
-        guard let seen = asked else { return }
-        change(service, exchange) { call, id in try await call.retry(id, if: seen) }
-    }
-
-    private static let seenState = JSONShape<SeenState>.object { fields in
-        let state = fields.required(
-            "state", .text("a job's state") { word in JobState.allCases.first { $0.word == word } })
-        let isWaitingForWorker = state == .ready || state == .held
-        let at = isWaitingForWorker ? fields.optional("at", .time) : fields.required("at", .time)
-        return state.map { SeenState($0, at: at) }
-    }
-
     static let delete: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         guard let id = call.jobInPath() else { return }
@@ -51,7 +34,7 @@ enum JobHandlers {
         }
     }
 
-    private static func change(
+    static func change(
         _ service: APIService, _ exchange: HTTPExchange,
         _ run: @escaping @Sendable (JobExchange, JobID) async throws -> JobAnswer
     ) {
@@ -69,20 +52,6 @@ enum JobHandlers {
 extension JobExchange {
     /// The shortest and longest pause between polls, in milliseconds.
     private static let watchPauses: ClosedRange<UInt64> = 20...500
-
-    fileprivate func retry(_ id: JobID, if seen: SeenState?) async throws -> JobAnswer {
-        guard let seen else { return try await run(.retry(id), in: home(of: id)) }
-        if isOpen(.nine) {
-            let reply = await jobs.run([(.retry(id, if: seen), home(of: id))], time: time)[0]
-            // The leader may not have heard of the gate yet.
-            guard case .answer(.refused(.upgradePending)) = reply else { return try reply.answer }
-        }
-
-        // A copy of 0.5.0 cannot compare, so this leaves a short gap between the read and the retry.
-        guard case .job(let job) = try await ask(.job(id), in: home(of: id)) else { throw Problem.unexpectedAnswer }
-        guard seen.matches(job.summary) else { throw Problem(.conflict, "The job is no longer as `if` describes it.") }
-        return try await run(.retry(id), in: home(of: id))
-    }
 
     /// Responds with the job once it has finished, or with its current state after `wait` milliseconds. Polling with
     /// backoff is enough: clients wait for few jobs, and most jobs take longer than a pause.

@@ -67,7 +67,7 @@ extension JobService {
         APIRoute(Route(.get, "/v1/jobs/{id}", .getJob, .anywhere(JobHandlers.get))),
         APIRoute(Route(.delete, "/v1/jobs/{id}", .deleteJob, .anywhere(JobHandlers.delete))),
         APIRoute(Route(.post, "/v1/jobs/{id}/cancel", .cancelJob, .anywhere(JobHandlers.cancel))),
-        APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(JobHandlers.retry))),
+        APIRoute(Route(.post, "/v1/jobs/{id}/retry", .retryJob, .anywhere(RetryRequest.handler))),
     ]
 
     private static let queueRoutes: [APIRoute] = [

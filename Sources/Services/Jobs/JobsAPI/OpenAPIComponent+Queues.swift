@@ -86,6 +86,7 @@ extension OpenAPIComponent {
     static let queueSweepSchema = Schema.object([
         .required("jobs", .integer, "Number of jobs affected."),
         .required("more", .boolean, "Whether there are more: ask again."),
+        .optional("diedBy", .formatted("date-time"), "If a redrive has more to do: send it in the next query."),
         .optional("dryRun", .boolean, "true: nothing was changed."),
     ])
 }

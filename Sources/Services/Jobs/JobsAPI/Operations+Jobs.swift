@@ -109,13 +109,17 @@ extension Operation {
 
     static let retryJob = Operation(
         "retryJob", "Rerun a job, or run it now",
-        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready. Steps stay.",
-        tag: .jobs, role: .jobs, parameters: [job],
+        detail: "A finished job starts over with all its attempts; a scheduled one becomes ready, and its wait ends. "
+            + "Steps stay. To retry a job because it has failed, use safe=true.",
+        tag: .jobs, role: .jobs,
+        parameters: [
+            job, .query("safe", .boolean, "true: answer 409 job_spared if the job has completed or is in a wait."),
+        ],
         body: .json(
             .object([.optional("if", .object(seenState), "Answer 409 unless the job is still as the caller saw it.")]),
             "A condition that makes the request safe to repeat.", isRequired: false),
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
-        problems: [.notFound, .conflict] + jobProblems)
+        problems: [.notFound, .conflict, .jobSpared] + jobProblems)
 
     // MARK: Shared
 

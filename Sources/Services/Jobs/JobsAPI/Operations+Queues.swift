@@ -91,8 +91,12 @@ extension Operation {
 
     static let redriveQueue = Operation(
         "redriveQueue", "Retry the dead jobs of a queue",
-        detail: "Each starts over with all its attempts. If more is true, repeat the request for the rest.",
-        tag: .jobs, role: [.jobs, .admin], parameters: [queue],
+        detail: "Each starts over with all its attempts. If more is true, repeat the request with the answer's diedBy.",
+        tag: .jobs, role: [.jobs, .admin],
+        parameters: [
+            queue,
+            .query("diedBy", .formatted("date-time"), "Only jobs that had died by then, so that none runs twice."),
+        ],
         body: .json(
             .object([
                 .optional("filter", .object([.optional("type", .string, "Only jobs of this type.")]), "Which jobs."),

@@ -111,7 +111,7 @@ enum QueueHandlers {
                 ?? [PurgedState.scheduled, .ready, .held, .retrying]
         }
         guard let states else { return }
-        call.sweep(queue) { _ in .purge(queue: queue, states: states.map(\.state)) }
+        call.purge(queue, states: states.map(\.state))
     }
 
     /// The states that can be purged: all except `leased`.
@@ -134,9 +134,13 @@ enum QueueHandlers {
     static let redrive: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         guard let queue = call.queueInPath() else { return }
+        let head = exchange.head
+        var query = QueryFields(head.query, only: "diedBy")
+        let diedBy = query.time("diedBy")
+        guard query.finish(exchange) else { return }
         guard let asked = exchange.readJSON(body, isOptional: true, RedriveBody.read) else { return }
-        guard !asked.isDryRun else { return call.countDead(in: queue, asked) }
-        call.sweep(queue, max: asked.max) { .redrive(queue: queue, type: asked.type, max: $0) }
+        guard !asked.isDryRun else { return call.countDead(in: queue, asked, diedBy: diedBy) }
+        call.redrive(queue, asked, diedBy: diedBy)
     }
 }
 

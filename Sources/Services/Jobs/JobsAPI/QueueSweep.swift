@@ -6,45 +6,62 @@ import Web
 // They stop after half of the request's timeout, and the response says whether there is more to do.
 
 extension JobExchange {
-    /// `command` gets the number of jobs that a step may touch.
-    func sweep(_ queue: String, max: Int = .max, command: @escaping @Sendable (_ max: Int) -> JobCommand) {
+    func purge(_ queue: String, states: [JobState]) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
             var count = 0
-            while true {
-                let step = command(min(max - count, JobLimits.jobsPerEntryMax))
-                guard case .changed(let changed, let hasMore) = try await run(step, in: jobs.partition(of: queue))
-                else { throw Problem.unexpectedAnswer }
-                count += changed
-                if hasMore, changed > 0, count < max, exchange.isAnswerable, exchange.loop.monotonicNow < end {
-                    continue
-                }
-                return answer { json in
-                    json.member("jobs", count)
-                    json.member("more", hasMore)
-                }
+            var step: (count: Int, hasMore: Bool)
+            repeat {
+                step = try await change(queue, .purge(queue: queue, states: states))
+                count += step.count
+            } while step.hasMore && step.count > 0 && mayGoOn(until: end)
+
+            answer { json in
+                json.member("jobs", count)
+                json.member("more", step.hasMore)
+            }
+        }
+    }
+
+    /// Retries each job once, even if it dies again meanwhile: only jobs that had died by `diedBy` count, and they are
+    /// the oldest, which the command takes first.
+    ///
+    /// - Parameter diedBy: milliseconds since 1970. Nil stands for the newest dead job's time.
+    func redrive(_ queue: String, _ asked: RedriveBody, diedBy: UInt64?) {
+        perform {
+            let end = exchange.loop.monotonicNow + time / 2
+            var left = try await deadJobs(in: queue, asked, after: diedBy.map(JobPosition.init(diedBy:))).jobs
+            let diedBy = diedBy ?? left.first?.stateAt ?? 0
+            var count = 0
+            // An unknown queue has an empty list, but gets 404.
+            if left.isEmpty { _ = try await ask(.queue(queue), in: jobs.partition(of: queue)) }
+
+            while !left.isEmpty, count < asked.max, count == 0 || mayGoOn(until: end) {
+                let max = min(left.count, asked.max - count)
+                let step = try await change(queue, .redrive(queue: queue, type: asked.type, max: max))
+                count += step.count
+                left = step.hasMore ? try await deadJobs(in: queue, asked, after: JobPosition(diedBy: diedBy)).jobs : []
+            }
+
+            answer { json in
+                json.member("jobs", count)
+                json.member("more", !left.isEmpty)
+                if !left.isEmpty { json.member("diedBy", time: diedBy) }
             }
         }
     }
 
     /// Responds with the number of dead jobs that a redrive would retry.
-    func countDead(in queue: String, _ asked: RedriveBody) {
+    func countDead(in queue: String, _ asked: RedriveBody, diedBy: UInt64?) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
-            var filter = JobFilter()
             var count = 0
-            var position: JobPosition?
-            filter.queue = queue
-            filter.state = .dead
-            filter.type = asked.type
-
+            var position = diedBy.map(JobPosition.init(diedBy:))
             repeat {
-                let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
-                guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue))
-                else { throw Problem.unexpectedAnswer }
-                count = min(count + found.count, asked.max)
-                position = next
-            } while position != nil && count < asked.max && exchange.isAnswerable && exchange.loop.monotonicNow < end
+                let page = try await deadJobs(in: queue, asked, after: position)
+                count = min(count + page.jobs.count, asked.max)
+                position = page.next
+            } while position != nil && count < asked.max && mayGoOn(until: end)
 
             answer { json in
                 json.member("jobs", count)
@@ -53,4 +70,33 @@ extension JobExchange {
             }
         }
     }
+
+    private func mayGoOn(until end: UInt64) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
+
+    private func change(_ queue: String, _ command: JobCommand) async throws -> (count: Int, hasMore: Bool) {
+        guard case .changed(let count, let hasMore) = try await run(command, in: jobs.partition(of: queue)) else {
+            throw Problem.unexpectedAnswer
+        }
+        return (count, hasMore)
+    }
+
+    /// One page, newest first.
+    private func deadJobs(
+        in queue: String, _ asked: RedriveBody, after position: JobPosition?
+    ) async throws -> (jobs: [JobSummary], next: JobPosition?) {
+        var filter = JobFilter()
+        filter.queue = queue
+        filter.state = .dead
+        filter.type = asked.type
+        let page = JobQuery.list(filter, after: position, limit: JobLimits.rowsPerPageMax)
+        guard case .jobs(let found, let next) = try await ask(page, in: jobs.partition(of: queue)) else {
+            throw Problem.unexpectedAnswer
+        }
+        return (found, next)
+    }
+}
+
+extension JobPosition {
+    /// The jobs that had died by this time follow it in a list. `JobFilter.to` would compare the time of the enqueue.
+    fileprivate init(diedBy time: UInt64) { self.init(rank: time + 1, id: JobID(rawValue: 0)) }
 }

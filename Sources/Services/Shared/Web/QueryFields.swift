@@ -43,6 +43,14 @@ package struct QueryFields {
         }
     }
 
+    /// For a route whose first release ignored its query: reads only `name`, so that other parameters stay harmless.
+    package init(_ query: Span<UInt8>, only name: String) {
+        self.init(query)
+        values.removeAll { $0.name != name }
+        // A query that is too long or badly encoded may hide the parameter.
+        if !String(copying: query).contains(name + "=") { faults = [] }
+    }
+
     /// Returns a parameter's decoded bytes, or nil if it is absent.
     package mutating func bytes(_ name: String) -> [UInt8]? {
         if known.isEmpty { known.reserveCapacity(16) }

@@ -125,7 +125,7 @@ extension OpenAPIOperation {
         case .tlsRequired, .invalidKey, .badCursor, .notFound, .noSuchRoute, .methodNotAllowed, .conflict,
             .refreshStale,
             .notAnInteger, .integerOverflow, .wrongType, .answerTooLarge, .leaseLost, .jobCancelled,
-            .idempotencyKeyInFlight,
+            .jobSpared, .idempotencyKeyInFlight,
             .preconditionFailed,
             .idempotencyKeyReused,
             .noSettingsFile, .settingsRejected, .outOfMemory, .notEnoughCopies, .noQuorum, .upgradePending,

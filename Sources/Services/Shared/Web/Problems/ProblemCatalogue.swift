@@ -22,6 +22,7 @@ package enum ProblemCode: String, CaseIterable, Sendable {
     case wrongType = "wrong_type"
     case leaseLost = "lease_lost"
     case jobCancelled = "job_cancelled"
+    case jobSpared = "job_spared"
     case idempotencyKeyInFlight = "idempotency_key_in_flight"
     case noSettingsFile = "no_settings_file"
     case settingsRejected = "settings_rejected"
@@ -273,6 +274,10 @@ extension ProblemEntry {
             .jobCancelled, 409, "Job cancelled",
             meaning: "The job was cancelled while the worker had it.",
             remedy: "Stop the work and go on with the next job."),
+        ProblemEntry(
+            .jobSpared, 409, "Job spared",
+            meaning: "A safe retry left the job alone, because it has completed or is in one of its waits.",
+            remedy: "Usually none: the job is not failing. To end its wait or rerun it, retry without safe=true."),
         ProblemEntry(
             .idempotencyKeyInFlight, 409, "Idempotency key in flight",
             meaning: "The first request with this Idempotency-Key has not been answered yet.",

@@ -1,0 +1,113 @@
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// A request to retry one job. A plain retry also ends a wait and reruns a completed job, which is wrong for an
+/// operator who saw the job fail a moment ago. `if` and `safe` guard against that.
+struct RetryRequest: Sendable {
+    /// Retry only while the job is in this state.
+    var seen: SeenState?
+    /// Spare a job that has completed, or that is parked on a wait.
+    var isSafe = false
+
+    static let handler: APIRoute.Handler = { service, exchange, body in
+        let head = exchange.head
+        var query = QueryFields(head.query, only: "safe")
+        let isSafe = query.word("safe", of: [("true", true), ("false", false)]) ?? false
+        guard query.finish(exchange), let seen = readCondition(body, exchange) else { return }
+        JobHandlers.change(service, exchange, RetryRequest(seen: seen, isSafe: isSafe).perform)
+    }
+}
+
+// MARK: - The body
+
+extension RetryRequest {
+    /// Programs written for earlier releases may send any body, which was ignored. Nil if it has responded.
+    private static func readCondition(_ body: Span<UInt8>, _ exchange: HTTPExchange) -> SeenState?? {
+        guard !String(copying: body).contains(#""if""#) else {
+            return exchange.readJSON(body) { .some($0.optional("if", seenState)) }
+        }
+        guard let pointer = misspelledCondition(in: Array(span: body)) else { return .some(nil) }
+        exchange.respond(Problem(member: pointer, "unknown member: a condition is called \"if\""))
+        return nil
+    }
+
+    private static let seenState = JSONShape<SeenState>.object { fields in
+        let state = fields.required("state", .text("a job's state", parse: state(named:)))
+        let isWaitingForWorker = state == .ready || state == .held
+        let at = isWaitingForWorker ? fields.optional("at", .time) : fields.required("at", .time)
+        return state.map { SeenState($0, at: at) }
+    }
+
+    private static func state(named word: String) -> JobState? { JobState.allCases.first { $0.word == word } }
+
+    /// The pointer of a member that consists of a valid `state`, and perhaps `at`.
+    static func misspelledCondition(in body: [UInt8]) -> String? {
+        guard let document = try? JSONDocument(body), var members = document.root.members else { return nil }
+        while let member = members.next() {
+            if isCondition(member.value) { return member.value.pointer }
+        }
+        return nil
+    }
+
+    private static func isCondition(_ value: JSONValue) -> Bool {
+        guard var members = value.members, value.member("state")?.string.flatMap(state(named:)) != nil else {
+            return false
+        }
+        while let member = members.next() {
+            guard member.name.equals("state") || member.name.equals("at") else { return false }
+        }
+        return true
+    }
+}
+
+// MARK: - Retrying
+
+extension RetryRequest {
+    private func perform(_ call: JobExchange, _ id: JobID) async throws -> JobAnswer {
+        guard isSafe else { return try await retry(id, if: seen, call) }
+        let job = try await read(id, call)
+        guard job.summary.state != .completed else { throw Problem(.jobSpared, "The job has completed.") }
+        guard try await !isParkedOnWait(job, call) else {
+            throw Problem(.jobSpared, "The job is in one of its waits, which a retry would end.")
+        }
+        return try await retry(id, if: SeenState(job.summary.state, at: job.summary.shownAt), call)
+    }
+
+    /// Throws unless the job meets the caller's condition.
+    private func read(_ id: JobID, _ call: JobExchange) async throws -> JobDetails {
+        guard case .job(let job) = try await call.ask(.job(id), in: call.home(of: id)) else {
+            throw Problem.unexpectedAnswer
+        }
+        guard seen?.matches(job.summary) != false else {
+            throw Problem(.conflict, "The job is no longer as `if` describes it.")
+        }
+        return job
+    }
+
+    /// In an ordered queue a waiting job is `retrying`, so only its last attempt tells it from a failed one.
+    private func isParkedOnWait(_ job: JobDetails, _ call: JobExchange) async throws -> Bool {
+        guard [.scheduled, .retrying].contains(job.summary.state), job.attempts.last?.ending != .failed else {
+            return false
+        }
+        let reply = await call.askEach(.steps(job.summary.id), of: [call.home(of: job.summary.id)])[0]
+        if case .answer(.refused(.damagedSteps)) = reply { return true }
+        guard case .steps(let steps) = try reply.answer else { throw Problem.unexpectedAnswer }
+        return steps.contains { $0.state == .waiting }
+    }
+
+    private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
+        let home = call.home(of: id)
+        guard let condition else { return try await call.run(.retry(id), in: home) }
+        if call.isOpen(.nine) {
+            let reply = await call.jobs.run([(.retry(id, if: condition), home)], time: call.time)[0]
+            // The leader may not have heard of the gate yet.
+            guard case .answer(.refused(.upgradePending)) = reply else { return try reply.answer }
+        }
+
+        // A copy of 0.5.0 cannot compare, so this leaves a short gap between the read and the retry.
+        _ = try await RetryRequest(seen: condition).read(id, call)
+        return try await call.run(.retry(id), in: home)
+    }
+}
