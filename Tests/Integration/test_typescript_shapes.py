@@ -22,7 +22,7 @@ COLLECT_REPORTS = """
 def test_only_the_failures_of_a_service_open_its_breaker():
     with Application() as application:
         rows = application.run(COLLECT_REPORTS, path=str(SHAPES))
-    assert len(rows) == 92
+    assert len(rows) == 104
 
     # Breakers open in the background. Outages go last, so the node has judged all other rows once theirs are open.
     rows.sort(key=lambda row: row[1] == "service")

@@ -44,17 +44,18 @@ const unconnected=new RegExp([
 ].join("|"),"i");const isUnconnected=e=>causes(e).some(e=>unconnected.test(`${e?.code} ${String(e?.message).replace(
 /\w+:\/\/\S*/g,"")}`));function statusOf(e){return causes(e).flatMap(e=>[e?.statusCode,e?.status,e?.response?.status,
 e?.response?.statusCode,e?.$metadata?.httpStatusCode,e?.errors&&e.code]).map(e=>typeof e==="string"?Number(e):e).find(
-e=>Number.isInteger(e)&&e>=100&&e<600)}const codesOf=e=>causes(e).flatMap(e=>[e?.name,e?.code,e?.sqlState,e?.meta?.code,
-e?.meta?.driverAdapterError?.cause?.originalCode,
-e?.code==="EENVELOPE"&&e.responseCode>=500&&`SMTP ${e.command??"RCPT TO"}`]).filter(e=>typeof e==="string");
+e=>Number.isInteger(e)&&e>=100&&e<600)}const codesOf=e=>causes(e).flatMap(t=>[t?.name,t?.code,t?.sqlState,t?.meta?.code,
+...["originalCode","state","kind"].map(e=>t?.meta?.driverAdapterError?.cause?.[e]),
+t?.code==="EENVELOPE"&&t.responseCode>=500&&`SMTP ${t.command??"RCPT TO"}`]).filter(e=>typeof e==="string");
 const hasCode=(e,n)=>codesOf(e).some(t=>n.some(e=>typeof e==="string"?e===t:e.test(t)));const missingRowCodes=["P2025",
 "RUNTIME.NO_ROWS","PGRST116"];const invalidFormCodes=["ZodError","$ZodError"];const invalidQueryCodes=[
 "PrismaClientValidationError",/^ORM\.\w+$/];const requestCodes=[...missingRowCodes,...invalidFormCodes,/^22[\dA-Z]{3}$/,
-/^23[\dA-Z]{3}$/,"P0001",/^P200[0-7]$/,/^P201[1-9]$/,"P2020","P2023","P2033","P2034",/^PGRST1\d\d$/,"SMTP RCPT TO",
+/^23[\dA-Z]{3}$/,"P0001",/^P200[0-7]$/,/^P201[1-9]$/,"P2020","P2023","P2033","P2034",
+/^(Unique|Null|ForeignKey)ConstraintViolation$/,"LengthMismatch","ValueOutOfRange",/^PGRST1\d\d$/,"SMTP RCPT TO",
 "SMTP DATA"];const applicationCodes=[...invalidQueryCodes,/^42[\dA-Z]{3}$/,"P2021","P2022","P2008","P2009","P2026",
-"P2027","P2029","P2030","P2031","P2035",/^PGRST2\d\d$/,"SMTP MAIL FROM"];const accountLimitCodes=[
-"ER_TOO_MANY_USER_CONNECTIONS","ER_USER_LIMIT_REACHED"];const rateLimitCodes=["rate_limit",/^Throttling/,
-"ProvisionedThroughputExceededException","RequestLimitExceeded","TooManyRequestsException"];
+"P2027","P2029","P2030","P2031","P2035","TableDoesNotExist","ColumnNotFound",/^PGRST2\d\d$/,"SMTP MAIL FROM"];
+const accountLimitCodes=["ER_TOO_MANY_USER_CONNECTIONS","1203","ER_USER_LIMIT_REACHED","1226"];const rateLimitCodes=[
+"rate_limit",/^Throttling/,"ProvisionedThroughputExceededException","RequestLimitExceeded","TooManyRequestsException"];
 const isBadQuery=e=>isCallerError(e)&&hasCode(e,[...requestCodes,...applicationCodes]);const hasVisitorLeft=e=>hasCode(e
 ,["ResponseAborted"]);const isUnanswered=e=>hasVisitorLeft(e)||hasCode(e,[...invalidQueryCodes,...invalidFormCodes]);
 const isRateLimit=e=>statusOf(e)===429||statusOf(e)===400&&hasCode(e,rateLimitCodes);
@@ -109,7 +110,7 @@ return Boolean(t?.waitUntil)}catch(e){if(e instanceof TypeError)warnOfError(
 async function handOverOrFinish(e){const t=a(e);if(!handOver(t))await t}function batched(n,s){let r=[];let a=0;let o=0;
 async function sendLater(){o=Math.max(a+n,clock());await sleep(Math.min(o-clock(),n));a=clock();const e=r;r=[];while(
 e.length){let n=0;const t=e.findIndex((e,t)=>(n+=e.length)>3e5||t===1e3);await s(`[${e.splice(0,t>0?t:e.length)}]`)}}
-onReset(()=>{r=[]});return(e,t)=>{if(i)return inBackground(s(JSON.stringify([e])));if(isBuilding()&&!t)return;if(
+onReset(()=>{r=[]});return e=>{if(i)return inBackground(s(JSON.stringify([e])));if(isBuilding())return;if(
 !r.length||clock()>o+1e3)inBackground(sendLater());if(r.length<1e4)r.push(JSON.stringify(e))}}return{warn:warn,
 warnOfError:warnOfError,checkOptions:checkOptions,inBackground:inBackground,handOverOrFinish:handOverOrFinish,
 batched:batched,onReset:onReset,reset:reset,standIn:()=>i}}const placesMax=64;const placeTime=1e3;const waitersMax=5e4;
@@ -491,22 +492,23 @@ n==="closed")g.reset();return{...t,isProbe:n==="half_open"}}const O=e(200,async 
 body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n}=JSON.parse(e?.status===200?e.text:"{}"
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
-async function askPermission(){const e=clock();const t=r.standIn()||isBuilding()?Infinity:e-i.heardAt;
-const n=t<verdictTime&&e<i.deniedUntil;if(g.letCallsPass()&&(!n||i.state==="half_open"))return{allow:true};if(n
-)return decideLocally({allow:false});const s=t<(i.heardAt<k+1e3?doubtTime:verdictTime);if(s&&["closed","disabled",
-"observe"].includes(i.state))return{allow:true};return hear(await a("POST",`${o}/acquire`,{onGivenUp:c})
-)??decideLocally(y.acquire())}function watch({token:r,isProbe:i}){const c=performance.now();const u=i?g.begin(
-b||ownRule.openFor):undefined;let l=false;function report(e,t){if(e==="failure"||e==="running")k=clock();
-const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{local:true};O({outcome:e,duration:n,...t,
-...s,...l&&{wasRunning:l}},i)}function reportSlow(){report("running");l=true}const d=b?after(b,reportSlow):undefined;
-return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(s||isSignal(e?.error)){if(i||l)report(
-"ignored");return}f.operation(p,!e&&!n,performance.now()-c);if(t)h.maybeReportError(p,t);if(!e){y.note(false);
-return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(r==="failure"||a)y.note(!(e.isMistake??isCallerError(
-e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(e.error).name,status:a,retryAfter:o&&spanText(o)})}}
-function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(`isCallerError threw: ${describe(e).message}`,
-"isCallerError");return undefined}}const v=(e,t)=>t&&blameOf(e)==="application"||statusOf(e)===401;
-function warnOfReturned(e){if(!["service","application"].includes(blameOf(e)))return;
-const t=`a call through the breaker '${p}' returned a failure`;n(
+async function askDuringBuild(){const e=hear(await a("POST",`${o}/report`,{body:'{"reports":[]}'}));return e?{
+allow:!i.deniedUntil}:y.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
+const t=r.standIn()?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(g.letCallsPass()&&(
+!n||i.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
+i.heardAt<k+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
+return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(y.acquire())}function watch({token:r,isProbe:i}
+){const c=performance.now();const u=i?g.begin(b||ownRule.openFor):undefined;let l=false;function report(e,t){if(
+e==="failure"||e==="running")k=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
+local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
+const d=b?after(b,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
+s||isSignal(e?.error)){if(i||l)report("ignored");return}f.operation(p,!e&&!n,performance.now()-c);if(t
+)h.maybeReportError(p,t);if(!e){y.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+r==="failure"||a)y.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(
+e.error).name,status:a,retryAfter:o&&spanText(o)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
+`isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const v=(e,t)=>t&&blameOf(e
+)==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
+)return;const t=`a call through the breaker '${p}' returned a failure`;n(
 `${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}async function call(
 e,t,n){m("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
 n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined)return t;

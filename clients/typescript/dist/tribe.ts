@@ -687,8 +687,8 @@ function statusOf(error: unknown): number | undefined {
 /** The names, codes and SQL states of an error and its causes. */
 const codesOf = (error: unknown): string[] => causes(error).flatMap(each => [
   each?.name, each?.code, each?.sqlState,
-  // Prisma wraps SQL states of every kind in P2010 or P2039.
-  each?.meta?.code, each?.meta?.driverAdapterError?.cause?.originalCode,
+  // Prisma wraps database errors of every kind in P2010 or P2039. For MySQL, the original code is no SQL state.
+  each?.meta?.code, ...['originalCode', 'state', 'kind'].map(name => each?.meta?.driverAdapterError?.cause?.[name]),
   // Nodemailer names the command that the mail server has refused for good.
   each?.code === 'EENVELOPE' && each.responseCode >= 500 && `SMTP ${each.command ?? 'RCPT TO'}`,
 ]).filter(code => typeof code === 'string')
@@ -709,6 +709,7 @@ const requestCodes = [
   /^22[\dA-Z]{3}$/, /^23[\dA-Z]{3}$/, 'P0001',
   // Prisma: values, constraints, relations and write conflicts.
   /^P200[0-7]$/, /^P201[1-9]$/, 'P2020', 'P2023', 'P2033', 'P2034',
+  /^(Unique|Null|ForeignKey)ConstraintViolation$/, 'LengthMismatch', 'ValueOutOfRange',
   /^PGRST1\d\d$/, 'SMTP RCPT TO', 'SMTP DATA',
 ]
 
@@ -719,11 +720,12 @@ const applicationCodes = [
   /^42[\dA-Z]{3}$/,
   // Prisma: a missing table or column, and queries that this database cannot run.
   'P2021', 'P2022', 'P2008', 'P2009', 'P2026', 'P2027', 'P2029', 'P2030', 'P2031', 'P2035',
+  'TableDoesNotExist', 'ColumnNotFound',
   /^PGRST2\d\d$/, 'SMTP MAIL FROM',
 ]
 
-/** MySQL gives its limits on one account the SQL state of a syntax error. */
-const accountLimitCodes = ['ER_TOO_MANY_USER_CONNECTIONS', 'ER_USER_LIMIT_REACHED']
+/** MySQL gives its limits on one account the SQL state of a syntax error. Prisma keeps only their numbers. */
+const accountLimitCodes = ['ER_TOO_MANY_USER_CONNECTIONS', '1203', 'ER_USER_LIMIT_REACHED', '1226']
 
 /** Stripe and AWS report these rate limits with status 400. */
 const rateLimitCodes = [
@@ -997,12 +999,8 @@ function platformOf(settings: Settings) {
     if (!handOver(quiet)) await quiet
   }
 
-  /**
-   * Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later.
-   * `isAwaited`: a node waits for this item, as for the outcome of a probe.
-   */
-  function batched(
-    interval: number, send: (items: string) => Promise<unknown>): (item: object, isAwaited?: boolean) => void {
+  /** Gathers items and sends them as a JSON array: the first at once, the next ones `interval` milliseconds later. */
+  function batched(interval: number, send: (items: string) => Promise<unknown>): (item: object) => void {
     let items: string[] = []
     let sentAt = 0
     let dueAt = 0
@@ -1020,11 +1018,11 @@ function platformOf(settings: Settings) {
       }
     }
     onReset(() => { items = [] })
-    return (item, isAwaited) => {
+    return item => {
       // A test leaves no timer behind.
       if (standIn) return inBackground(send(JSON.stringify([item])))
-      // A build serves nobody, so it has nothing else to report.
-      if (isBuilding() && !isAwaited) return
+      // A build serves nobody, so it has nothing to report.
+      if (isBuilding()) return
       // Some platforms drop the timers of a request that has ended.
       if (!items.length || clock() > dueAt + 1000) inBackground(sendLater())
       if (items.length < 10_000) items.push(JSON.stringify(item))
@@ -3252,11 +3250,21 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     return permission
   }
 
+  /**
+   * Next.js ends a build's workers without waiting for their reports, and an unreported probe counts as failed. So a
+   * build takes none: an empty report only reads the state.
+   */
+  async function askDuringBuild(): Promise<Permission> {
+    const isHeard = hear(await tryToAsk('POST', `${path}/report`, { body: '{"reports":[]}' }))
+    return isHeard ? { allow: !verdict.deniedUntil } : own.acquire()
+  }
+
   /** Asks a node only if there is no recent verdict, or if the breaker is about to let single calls through. */
   async function askPermission(): Promise<Permission> {
+    if (isBuilding()) return askDuringBuild()
     const now = clock()
-    // A test may open a breaker or move the clock between any two calls. A build has to see every call.
-    const age = connection.standIn() || isBuilding() ? Infinity : now - verdict.heardAt
+    // A test may open a breaker or move the clock between any two calls.
+    const age = connection.standIn() ? Infinity : now - verdict.heardAt
     const isDenied = age < verdictTime && now < verdict.deniedUntil
     if (probes.letCallsPass() && (!isDenied || verdict.state === 'half_open')) return { allow: true }
     if (isDenied) return decideLocally({ allow: false })
@@ -3275,7 +3283,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       if (outcome === 'failure' || outcome === 'running') failedAt = clock()
       const duration = spanText(Math.min(performance.now() - began, 86_400_000))
       const origin = token ? { token } : { local: true }
-      send({ outcome, duration, ...details, ...origin, ...wasRunning && { wasRunning } }, isProbe)
+      send({ outcome, duration, ...details, ...origin, ...wasRunning && { wasRunning } })
     }
 
     function reportSlow() {

@@ -34,24 +34,27 @@ test('a route in a build joins no load that began outside it', async test => {
   assert.deepEqual(await Promise.all([readPrice(tribe), render(() => readPrice(tribe))]), ['price', 'dynamic'])
 })
 
-test('a build reports no metrics and no outcomes', async test => {
+test("a build only reads a breaker's state: it takes no probe, and reports nothing", async test => {
   useNext(test, { isBuild: true })
-  const node = shopNode()
-  const tribe = connect(node)
-  tribe.track.query(1)
-  await queryPrice(tribe)
-  await tribe.settled()
-  assert.deepEqual(node.requests.map(({ path }) => path), ['/v1/breakers/database/acquire'])
+  const results = { closed: 'price', half_open: 'price', open: 'fallback', forced_open: 'fallback' }
+  for (const [state, result] of Object.entries(results)) {
+    const node = stubNode(() => ({ body: { state } }))
+    const tribe = connect(node)
+    tribe.track.query(1)
+    assert.equal(await queryPrice(tribe), result, state)
+    await tribe.settled()
+    const asked = node.requests.map(({ path, body, headers }) => [path, body, headers['x-tribe-refused']])
+    assert.deepEqual(asked, [['/v1/breakers/database/report', { reports: [] }, undefined]], state)
+  }
 })
 
-test('a build reports a probe, which would otherwise count as failed and reopen the breaker', async test => {
+test('a build without a node falls back on its own breaker', async test => {
+  warnings(test)
   useNext(test, { isBuild: true })
-  const node = stubNode(() => ({ body: { allow: true, state: 'half_open', token: 'probe' } }))
-  const tribe = connect(node)
-  await queryPrice(tribe)
-  await tribe.settled()
-  const reports = node.requests.flatMap(({ body }) => body.reports ?? [])
-  assert.deepEqual(reports.map(({ token, outcome }) => [token, outcome]), [['probe', 'success']])
+  const tribe = connect()
+  assert.equal(await queryPrice(tribe), 'price')
+  for (let count = 0; count < 20; count++) await tribe.safeDatabaseCall(() => Promise.reject(new Error('down')), null)
+  assert.equal(await queryPrice(tribe), 'fallback')
 })
 
 test("a visitor who joins a prerender's load does not wait for the end of that prerender", async test => {

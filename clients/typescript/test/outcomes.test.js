@@ -67,6 +67,18 @@ test("MySQL's limits on connections and DynamoDB's on throughput are outages, wh
   assert.deepEqual(await guard(thrown({ code: 'ER_PARSE_ERROR', sqlState: '42000' })), ['thrown', 'ignored', 400])
 })
 
+test("Prisma's errors from MySQL are judged by their kind and SQL state", async () => {
+  const judge = cause => guard(thrown({ code: 'P2010', meta: { driverAdapterError: { cause } } }))
+  for (const cause of [
+    ...['NullConstraintViolation', 'ForeignKeyConstraintViolation', 'LengthMismatch', 'ValueOutOfRange']
+      .map(kind => ({ kind })),
+    { kind: 'TableDoesNotExist', originalCode: '1146' }, { kind: 'mysql', originalCode: '1292', state: '22007' },
+  ]) assert.deepEqual(await judge(cause), ['thrown', 'ignored', 400])
+  for (const cause of [{ kind: 'SocketTimeout' }, { kind: 'mysql', originalCode: '1203', state: '42000' }]) {
+    assert.deepEqual(await judge(cause), ['fallback', 'failure', undefined])
+  }
+})
+
 test('isCallerError overrides the rule, unless it returns undefined or throws', async () => {
   const classified = (status, isCallerError) => guard(thrown({ status }), { throwCallerErrors: true, isCallerError })
   assert.deepEqual((await classified(500, () => true)).slice(0, 2), ['thrown', 'ignored'])
