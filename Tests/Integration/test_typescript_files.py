@@ -89,7 +89,7 @@ def test_the_first_program_of_the_readme_runs(project):
 
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
-import { createTribe, receive } from 'tribe-client'
+import { createTribe, receive, retryJob } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
@@ -123,6 +123,9 @@ export const POST = withMetrics(async request => new Response(request.url))
 declare const variable: string | undefined
 createTribe({ url: variable, browserUrl: variable, token: variable })
 receive({}, { key: variable })
+export const retried: Promise<boolean>[] = [...['1', '2'].map(retryJob), retryJob('3', { safe: true })]
+// @ts-expect-error: a misspelled safeguard.
+retryJob('4', { save: true })
 // @ts-expect-error: a plain handler of Express returns no promise.
 withMetrics((_: unknown, response: { statusCode: number }) => response.statusCode)({}, { statusCode: 200 }).catch()
 """

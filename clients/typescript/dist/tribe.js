@@ -285,9 +285,9 @@ let t=100;;t=Math.min(t*2,2e3)){try{const a=await o(s.method??(r?"POST":"GET"),e
 if(a.status>=300)throw problemOf(a);return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clock(
 )+t>n||s.signal?.aborted)throw e}await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,s){try{
 const r=await insist(e,n,clock()+(a.has(t)?0:restartTime),s);a.delete(t);return r}catch(e){if(isPassing(e))a.add(t);
-throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:d,checkOptions:r,standIn:f},{insist:h,
-askQueue:c}){const a=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(
-e.status))return null;throw e});const o=(e,t,n,s=0)=>a(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
+throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:d,checkOptions:a,standIn:f},{insist:h,
+askQueue:c}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(
+e.status))return null;throw e});const o=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
 )=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;async function notify(e,t){return(await o(e,"/notify",t)
 )?.state==="notified"}async function notifyTagged({tag:t,queue:n},s){const r=[];let a=false;for(let e="";e!=null;){
 const o=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const i=await h(`/v1/jobs?${o}`,
@@ -299,14 +299,15 @@ const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const{id:o,
 r,jobOf(e,t,s,d),{headers:a});return{id:o,duplicate:i===true}},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:o,
 misfire:i,...c}=r;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,d)};const{next:l}=await h(p(e,a),u,clock(
 )+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:l}},
-unschedule:async(e,t={})=>await a(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){
+unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){
 const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;
-return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,async retryJob(e){
-const t=e?await o(e,""):null;if(!t||t.state==="leased")return false;if(t.state==="ready"||t.state==="held")return true;
-const n={if:{state:t.state,at:t.runAt??t.finishedAt}};return h(`/v1/jobs/${segment(e)}/retry`,n,clock()+restartTime
-).then(()=>true,e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return e.status===409;throw e})},
+return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,"/cancel",{})!==null,async retryJob(e,t){if(
+typeof t!=="number")a("retryJob",t??{},"safe");const n=e?await o(e,""):null;if(!n||n.state==="leased")return false;if(
+n.state==="ready"||n.state==="held")return true;const s={if:{state:n.state,at:n.runAt??n.finishedAt}};
+const r=`/v1/jobs/${segment(e)}/retry${t?.safe?"?safe=true":""}`;return h(r,s,clock()+restartTime).then(()=>true,e=>{if(
+!(e instanceof TribeError&&[404,409].includes(e.status)))throw e;return e.status===409&&e.code!=="job_spared"})},
 async notifyJob(e,t,n){const s={name:t,result:stepResultOf(n,d)};if(typeof e==="string")return e!==""&&notify(e,s);if(
-!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");r("notifyJob",e,"tag queue");
+!isJobName(e?.tag))throw optionError("notifyJob needs a job's id, or { tag }");a("notifyJob",e,"tag queue");
 return notifyTagged(e,s)}}}const newKey=()=>`${Date.now().toString(36)}-${randomName()}`;
 const bytesOf=e=>Uint8Array.from(atob(e),e=>e.charCodeAt(0));function sha256(e,t){const n=e.length+t.length;
 const s=new Uint8Array(Math.ceil((n+9)/64)*64);s.set(e);s.set(t,e.length);s[n]=128;const l=new DataView(s.buffer);
@@ -408,46 +409,53 @@ n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))o.abort(e);throw s
 );throw n}}const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
 t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const pauseMax=1e4;function workersOver(e,{insist:w,askQueue:k},y){const{warn:O,checkOptions:a,standIn:v,inBackground:g
-}=e;function kept(e){try{const t=plainJSON(e)??"null";if((new TextEncoder).encode(t).length>resultMax)throw new Error(
-"it has more than 64 KiB");warnOfLosses(e,O);return{result:JSON.parse(t)}}catch(e){O(
-`the result of a job is not kept: ${describe(e).message}`);return{}}}async function attempt(t,n,e){const{token:s,
-payload:r,...a}=t;const{lease:o,timeout:i,waitsForBreakers:c=false,isWorkerEnding:u=()=>false}=n;function callOnError(e
-){const{onError:t}=n;if(t)g((async()=>t(e,{...a}))())}const l=new Run({id:t.id,attempt:t.attempt,
-maxAttempts:t.maxAttempts,token:s,lease:o,timeout:i,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:v(
-)?.replay??false,controller:e,insist:w,warn:O,beginTry:e=>y.beginStep(t.type,e),onSavedFailure:callOnError});const d=(
-)=>n.handler(payloadOf(t),{...a,get signal(){return l.readSignal()},set signal(e){Object.defineProperty(this,"signal",{
-value:e,writable:true})},step:l.step});try{const f=await limited(i,e,()=>l.follow(d)).catch(e=>l.timeOut(e));if(
-f.word==="fail")throw f.error;if(f.word!=="complete")return f;const h=returnedError(f.result,n.isFailure);if(h)throw h;
-l.checkNotCutShort();return{word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){O(
+const pauseMax=1e4;const blockedTimeMax=5e3;function holdWatch(r,s,a,o){let i;async function firstJob(t){for(
+let e="";e!=null;){const n=new URLSearchParams({queue:r,...t,limit:"1",...e&&{cursor:e}});const s=await a(
+`/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
+const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
+]&&await firstJob({type:s,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t}){if(
+!e||t.leased||t.retrying)return undefined;const n=await firstJob({state:"ready"});return n?.type===s?undefined:n}
+return async function isHeldBack(){const e=i;i=undefined;const t=await a(`/v1/queues/${segment(r)}`,undefined,0).catch(
+e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;
+const n=await blockingJob(t);if(!n)return true;i=e?.id===n.id?e:{id:n.id,since:clock()};if(clock(
+)-i.since<blockedTimeMax)return true;const s=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
+`jobs are left in the ordered queue '${r}': ${s}`,`blocked ${r} ${n.type}`);return false}}function workersOver(e,{
+insist:O,askQueue:v},w){const{warn:T,checkOptions:a,standIn:x,inBackground:y}=e;const o=e=>T(
+`the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
+new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,T);return{
+result:JSON.parse(t)}}catch(e){o(e);return{}}}async function attempt(t,n,e){const{token:s,payload:r,...a}=t;const{
+lease:o,timeout:i,waitsForBreakers:c=false,isWorkerEnding:u=()=>false}=n;function callOnError(e){const{onError:t}=n;if(t
+)y((async()=>t(e,{...a}))())}const l=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:s,lease:o,
+timeout:i,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:x()?.replay??false,controller:e,insist:O,warn:T,
+beginTry:e=>w.beginStep(t.type,e),onSavedFailure:callOnError});const d=()=>n.handler(payloadOf(t),{...a,get signal(){
+return l.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:l.step});try{
+const f=await limited(i,e,()=>l.follow(d)).catch(e=>l.timeOut(e));if(f.word==="fail")throw f.error;if(
+f.word!=="complete")return f;const h=returnedError(f.result,n.isFailure);if(h)throw h;l.checkNotCutShort();return{
+word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){T(
 `the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
 report:{retryIn:"1m"},error:h}}const{name:p,...m}=l.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
 retryIn:"5s"}}}callOnError(h);return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
 async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;
-const a=new AbortController;let o=clock();const i=setInterval(()=>{w(`${r}/extend`,{token:n,lease:spanText(s)},clock(
+const a=new AbortController;let o=clock();const i=setInterval(()=>{O(`${r}/extend`,{token:n,lease:spanText(s)},clock(
 )+s/3).then(()=>{o=clock()},e=>{if([404,409].includes(e.status)||clock()>o+s)a.abort()})},s/3);const c=await attempt(e,t
-,a).finally(()=>clearInterval(i));return{...c,isNoted:await tell(e,c,s)}}async function tell({id:e,token:t},{word:n,
-report:s},r){return n==="wait"||w(`/v1/jobs/${segment(e)}/${n}`,{token:t,...s},clock()+r).then(()=>true,()=>false)}
-async function isHeldBack(t,n){const s=await w(`/v1/queues/${segment(t)}`,undefined,0).catch(e=>{if(e.status!==404
-)throw e});if(!s||s.paused||s.breakerState==="open")return false;
-const e=s.rate||s.concurrency||s.breakerState==="half_open";for(const r of e?["held","ready"]:["held"]){for(
-let e=s.counts?.[r]?"":undefined;e!=null;){const a=new URLSearchParams({queue:t,type:n,state:r,limit:"1",...e&&{cursor:e
-}});const o=await w(`/v1/jobs?${a}`,undefined,0);if(o.items.length)return true;e=o.next}}return false}
+,a).finally(()=>clearInterval(i));return{...c,isNoted:await tell(e,c,s)}}async function tell(t,{word:n,report:s={}},r){
+if(n==="wait")return true;try{await O(`/v1/jobs/${segment(t.id)}/${n}`,{token:t.token,...s},clock()+r);return true
+}catch(e){if(!("result"in s)||![400,413,422].includes(Object(e).status))return false;o(e);return tell(t,{word:n},r)}}
 async function work(t,e,n,s){const{queue:r="default",concurrency:a=1,max:o=Infinity}=n;const i=s?Infinity:clock(
 )+inMilliseconds(n.time??"50s","time");const c={...planOf(e,n),isWorkerEnding:()=>s?.aborted||clock()>=i};const{lease:u
-}=c;const l=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;let[
-h,p,m]=[0,0,false];let w;function start(e){const s=perform(e,c).then(({word:e,error:t,isNoted:n})=>{f.delete(s);if(
-e==="release"||e==="wait")w??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(t)&&!v())p=clock()+Math.min(
-retryAfterOf(t)??1e3,pauseMax)});f.add(s);h++}while(h<o&&Math.max(clock(),p)<i&&!s?.aborted){if(p>clock())await sleep(
-p-clock());const y=f.size>0;const g=s?2e4:m?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;let e=[];try{({jobs:e
-}=await k(r,`/v1/queues/${segment(r)}/lease`,{worker:l,types:[t],max:Math.min(a-f.size,o-h,1e3),lease:spanText(u),
-wait:spanText(g)},{wait:g,signal:s}));m=!e.length&&!s&&await isHeldBack(r,t)}catch(e){if(!s&&!h||isNotImitated(e)
-)throw e;if(isSignal(e))w=e;if(!s||s.aborted)break;if(!isPassing(e))O(`the worker for '${t}' gets no jobs: ${describe(e
-).message}`);await sleep(1e3)}e.forEach(start);const b=!e.length&&!s&&!m;if(b&&!y)break;if(f.size&&(b||f.size>=a)
-)await Promise.race(f)}await Promise.all(f);if(w&&!s)throw w;return d}const t=(e,t,n)=>perform(e,planOf(t,n));return{
+}=c;const l=`${variable("HOSTNAME")||"client"}-${randomName().slice(-6)}`;const d={done:0,failed:0};const f=new Set;
+const h=holdWatch(r,t,O,T);let[p,m,w]=[0,0,false];let y;function start(e){const s=perform(e,c).then(({word:e,error:t,
+isNoted:n})=>{f.delete(s);if(e==="release"||e==="wait")y??=t;else d[n&&e==="complete"?"done":"failed"]++;if(isRateLimit(
+t)&&!x())m=clock()+Math.min(retryAfterOf(t)??1e3,pauseMax)});f.add(s);p++}while(p<o&&Math.max(clock(),m)<i&&!s?.aborted
+){if(m>clock())await sleep(m-clock());const g=f.size>0;const b=s?2e4:w?Math.max(0,Math.min(1e3,Math.ceil(i-clock()))):0;
+let e=[];try{({jobs:e}=await v(r,`/v1/queues/${segment(r)}/lease`,{worker:l,types:[t],max:Math.min(a-f.size,o-p,1e3),
+lease:spanText(u),wait:spanText(b)},{wait:b,signal:s}));w=!e.length&&!s&&await h()}catch(e){if(!s&&!p||isNotImitated(e)
+)throw e;if(isSignal(e))y=e;if(!s||s.aborted)break;if(!isPassing(e))T(`the worker for '${t}' gets no jobs: ${describe(e
+).message}`);await sleep(1e3)}e.forEach(start);const k=!e.length&&!s&&!w;if(k&&!g)break;if(f.size&&(k||f.size>=a)
+)await Promise.race(f)}await Promise.all(f);if(y&&!s)throw y;return d}const t=(e,t,n)=>perform(e,planOf(t,n));return{
 runLeased:t,processQueue(e,t,n={}){a("processQueue",n,`${workOptions} max time`);return work(e,t,n)},receive:(m,w={}
-)=>async e=>{const t=await e.text();const n=[w.key??variable("TRIBE_SIGNING_KEY",true),v()?.signingKey].filter(e=>e
-).join(" ");if(!n)O("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
+)=>async e=>{const t=await e.text();const n=[w.key??variable("TRIBE_SIGNING_KEY",true),x()?.signingKey].filter(e=>e
+).join(" ");if(!n)T("receive refuses all jobs: set TRIBE_SIGNING_KEY");if(!n||!await isSigned(e.headers,t,n)
 )return new Response("Wrong signature",{status:401});const s=JSON.parse(t);if(s.type==="tribe.test")return new Response(
 "{}");if(!Object.keys(m).includes(s.type))return new Response(`No handler for '${s.type}'`,{status:501});const r={...w,
 handler:m[s.type],lease:pushLease};const a=inMilliseconds(w.timeout??Infinity,"timeout");const o=new AbortController;
@@ -457,7 +465,7 @@ if(isSignal(d))throw d;if(u==="wait"||u==="release"){if(await tell(s,c,pushLease
 return new Response("The job has steps left, and could not be released",{status:500})}const{result:f,retry:h}=Object(l);
 const p=retryAfterOf(d);return new Response(JSON.stringify(u==="complete"?f:l),{
 status:u==="complete"?200:h===false?410:500,headers:p?{"Retry-After":`${Math.ceil(p/1e3)}`}:{}})},worker(t,e,n={}){a(
-"worker",n,workOptions);const s=new AbortController;v()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>O(
+"worker",n,workOptions);const s=new AbortController;x()?.workers.push(s);const r=work(t,e,n,s.signal).catch(e=>T(
 `the worker for '${t}' cannot start: ${describe(e).message}`));return{async stop(){s.abort();await r}}}}}
 const channelBytesMax=128;function checkChannel(e){if(isJobName(e)&&utf8Of(e
 ).length<=channelBytesMax&&!/\*|^\.\.?$/.test(e))return;throw optionError(`'${shortened(e,200
@@ -648,31 +656,36 @@ state:t>n?"waiting":"elapsed",until:t,...s&&{on:s}});if(a)endWaitWith(a,o);retur
 )throw new Refusal(409,"conflict","This wait ends with one of its events.");if(r&&r.state!=="waiting")return{step:r,
 endsWait:false};if(s)throw new Refusal(409,"conflict","The job has ended.");const a=this.put({name:t,state:"notified",
 result:e,notifiedAt:n});const o=this.list().filter(e=>e.on?.includes(t)&&this.findWait(e.name,n).state==="waiting");for(
-const i of o)endWaitWith(a,i);return{step:a,endsWait:r!==undefined||o.length>0}}endOpenWaits(){for(
-const e of this.steps.values())if(e.state==="waiting")e.state="elapsed"}findWait(e,t){const n=this.steps.get(stepLabel(
-true,e));if(n?.state==="waiting"&&n.until<=t)n.state="elapsed";return n}put(e){const t=stepLabel(e.state!=="done",e.name
-);const n=!this.steps.has(t);const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of(e.name+(e.on?.join("\n")??"")
-).length:0);if(s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);
-return e}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=(
-)=>(++lastSerial).toString(16).padStart(16,"0");const priorityOf=e=>e.given.priority??jobDefaults.priority;
+const i of o)endWaitWith(a,i);return{step:a,endsWait:r!==undefined||o.length>0}}hasOpenWait(t){return this.list().some(
+e=>e.state==="waiting"&&e.until>t)}endOpenWaits(){for(const e of this.steps.values())if(e.state==="waiting"
+)e.state="elapsed"}findWait(e,t){const n=this.steps.get(stepLabel(true,e));if(n?.state==="waiting"&&n.until<=t
+)n.state="elapsed";return n}put(e){const t=stepLabel(e.state!=="done",e.name);const n=!this.steps.has(t);
+const s=this.bytes+resultBytesOf(e.result)+(n?utf8Of(e.name+(e.on?.join("\n")??"")).length:0);if(
+s>stepBytesMax||n&&this.steps.size>=stepsMax)throw tooManySteps();this.bytes=s;this.steps.set(t,e);return e}}
+const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
+++lastSerial).toString(16).padStart(16,"0");const priorityOf=e=>e.given.priority??jobDefaults.priority;
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const byTurn=(e,t
 )=>e.keepsPlace||t.keepsPlace?Number(!e.keepsPlace)-Number(!t.keepsPlace):priorityOf(t)-priorityOf(e)||e.runAt-t.runAt;
-const keyIn=(e,t)=>JSON.stringify([e,t]);function shownParts(e){const{type:t,payload:n=null,queue:s,tags:r=[],...a
-}=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);return{type:t,payload:payloadOf({payload:n,tags:r}),
-options:{...a,...o?.length&&{tags:o}}}}function shownJob({id:e,queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){
-const{type:o,payload:i,options:c}=shownParts(n);return{id:e,type:o,payload:i,queue:t,options:{...c,...s&&{
-idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:l,waitFor:c}){const o=new Map;const d=new Map
-const s=new Map;const f=new Map;const a=new Map;function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,t.key));
-return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,
-e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{job:e,
-until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue,
-e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function add(e,t,n){if(o.size>=imitatedJobsMax)throw notImitated(
-`more than ${imitatedJobsMax} jobs`);const s=l();const r=t.runAt?Date.parse(t.runAt):s+inMilliseconds(t.delay??0,"delay"
-);const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:Math.max(r,s),attempt:0,
-attempts:[],steps:new ImitatedSteps};o.set(a.id,a);takeUniqueKey(a);return a}function enqueueOnce({body:e,headers:t,
-query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(
-!isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const o=f.get(keyIn(r,
-a));if(o&&l()<o.until){if(o.body===e)return o.answer;throw new Refusal(422,"idempotency_key_reused",
+const keyIn=(e,t)=>JSON.stringify([e,t]);const jobStates=["scheduled","ready","held","leased","retrying","completed",
+"dead","cancelled"];const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(e=>e==="state"||e==="at");
+function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(isCondition))return t.if;
+throw new Refusal(422,"invalid_body",'unknown member: a condition is called "if"')}function shownParts(e){const{type:t,
+payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e));const o=r?.filter(e=>e!==typedTag);return{type:t,
+payload:payloadOf({payload:n,tags:r}),options:{...a,...o?.length&&{tags:o}}}}function shownJob({id:e,queue:t,given:n,
+idempotencyKey:s,runAt:r,attempt:a}){const{type:o,payload:i,options:c}=shownParts(n);return{id:e,type:o,payload:i,
+queue:t,options:{...c,...s&&{idempotencyKey:s}},runAt:new Date(r),attempt:a}}function imitatedJobs({now:l,waitFor:c}){
+const o=new Map;const d=new Map;const s=new Map;const f=new Map;const a=new Map;function uniqueHolder(e,{unique:t}){
+const n=t&&s.get(keyIn(e,t.key));return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given
+if(!t||uniqueHolder(e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(
+keyIn(e.queue,t.key),{job:e,until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until
+)||uniqueHolder(e.queue,e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function add(e,t,n){if(
+o.size>=imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`);const s=l();const r=t.runAt?Date.parse(
+t.runAt):s+inMilliseconds(t.delay??0,"delay");const a={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
+enqueuedAt:s,runAt:Math.max(r,s),attempt:0,attempts:[],steps:new ImitatedSteps};o.set(a.id,a);takeUniqueKey(a);return a}
+function enqueueOnce({body:e,headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());
+const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a))throw new Refusal(422,
+"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const o=f.get(keyIn(r,a));if(o&&l()<o.until){if(o.body===e
+)return o.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const i=n.get("keyFor");const c=uniqueHolder(r,s);
 const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,i?undefined:a).id});f.set(keyIn(r,a),{
 body:e,answer:u,until:l()+inMilliseconds(i??"24h","keyFor")});return u}function countAgainstLimit({queue:t,given:{
@@ -697,12 +710,13 @@ payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.q
 "lease_lost","The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(
 n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200)};
 function putBack(e,t){e.state="waiting";e.runAt=l()+t}const i=e=>e.state==="waiting"&&e.attempts.at(-1
-)?.outcome==="released";const u=()=>new Refusal(409,"conflict","The job's current state does not allow this.");const t={
-"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);
-const{types:r,max:a,wait:o}=s;const i=await c(()=>{const e=due(r,n).slice(0,a).map(lease);return e.length?e:undefined},
-inMilliseconds(o,"wait"),t);return answerWith(200,{jobs:i??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,
-paused:false}),"POST /v1/jobs/*/extend":e("running",()=>undefined),"POST /v1/jobs/*/complete":e("completed",(e,{result:t
-})=>{e.result=t;end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(
+)?.outcome==="released";const u=e=>stateOf(e)==="scheduled"&&e.steps.hasOpenWait(l());const h=()=>new Refusal(409,
+"conflict","The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,
+async"POST /v1/queues/*/lease"({body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:o}=s;
+const i=await c(()=>{const e=due(r,n).slice(0,a).map(lease);return e.length?e:undefined},inMilliseconds(o,"wait"),t);
+return answerWith(200,{jobs:i??[]})},"GET /v1/queues/*":(e,t)=>answerWith(200,{name:t,paused:false}),
+"POST /v1/jobs/*/extend":e("running",()=>undefined),"POST /v1/jobs/*/complete":e("completed",(e,{result:t})=>{e.result=t
+end(e,"completed",{result:t??null})}),"POST /v1/jobs/*/fail":e("failed",(e,{error:t,retry:n})=>{if(
 n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{error:t});else putBack(e,pauseAfter(e.attempt,e.given))}),
 "POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);
 e.keepsPlace=n===0&&e.savedWith===e.token}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),
@@ -719,18 +733,20 @@ query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Ref
 "wait may be up to a minute")}const n=known(t);if(e.has("wait")&&["waiting","leased"].includes(n.state)
 )throw notImitated("waiting for a job to end");return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),
 result:n.result,attempts:n.attempts})},"POST /v1/jobs/*/cancel"(e,t){const n=known(t);if(
-n.state==="completed"||n.state==="dead")throw u();if(n.state==="leased")n.attempts.at(-1).outcome="cancelled";end(n,
-"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"({body:e},t){const n=known(t);const s=JSON.parse(e).if;if(
-n.state==="leased"||s&&!isAsSeen(n,s))throw u();if(i(n))n.steps.endOpenWaits();if(n.state!=="waiting"){n.attempt=0;
-n.result=undefined;takeUniqueKey(n)}putBack(n,0);return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){
-const{cron:s,timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u
-}=shownParts(o);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});
-return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{
-routes:t,waiting:()=>[...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],
-leaseNext(e){const[t]=due(e);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}
-const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;
-const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[]
-const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+n.state==="completed"||n.state==="dead")throw h();if(n.state==="leased")n.attempts.at(-1).outcome="cancelled";end(n,
+"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);
+const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw h();if(t.get("safe")==="true"&&(
+r.state==="completed"||u(r))){throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}
+if(i(r))r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}putBack(r,0);
+return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:o
+}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u}=shownParts(o);d.set(keyIn(t,n),{id:n,cron:s,
+timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
+"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
+...o.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
+return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
+const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
+function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
 `more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
 "POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
 throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(

@@ -163,13 +163,14 @@ export interface Steps {
   /** Ends this run of the handler. The job continues at a date, or after a time span. */
   sleep(name: string, until: Deadline): Promise<void>
   /**
-   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: none came in time.
+   * Like `sleep`, but ends early with the data of a `notifyJob` for this name. `null`: the wait has run out.
+   * A notification that came before the wait began counts, even if it came after `until`.
    *
    * @example const review = await step.waitFor<Review>('review', '3d')
    */
   waitFor<Data = unknown>(name: string, until: Deadline): Promise<{ data: Data } | null>
   /**
-   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: none came in time.
+   * Waits for the earliest notification of 1 to 16 `events`, which may have come before. `null`: the wait ran out.
    * `name` names the wait, and is not one of the events.
    *
    * @example const decision = await step.waitForAny('decision', ['approved', 'rejected'], '3d')
@@ -302,6 +303,7 @@ export interface Tribe {
   /**
    * Does the waiting jobs of a type and returns how many there were: for a cron route. A job that fails is tried again
    * later, with growing pauses. While a limit of the queue holds jobs back, it waits for them, up to `time`.
+   * It warns and ends once a job that no worker takes has blocked an ordered queue for five seconds.
    *
    * @example await processQueue('send_email', (mail: Mail) => mailer.send(mail))
    */
@@ -330,9 +332,16 @@ export interface Tribe {
   /** Cancels a job. False: it has already ended, or is unknown. */
   cancelJob(id: string): Promise<boolean>
   /**
-   * Runs a job now that has ended or waits for its time. False: it is running, or is unknown. A job that is ready or
-   * held, or that changes during the call, is left alone, and the result is true.
+   * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
+   * job, and ends a wait as if its time were up. Use `safe` for a job that has failed: it may have recovered since.
+   *
+   * Any other job that has ended or is delayed runs now. False: it was spared, is running, or is unknown. A job that is
+   * ready or held, or that changes during the call, is left alone, and the result is true.
+   *
+   * @example await retryJob(id, { safe: true })
    */
+  retryJob(id: string, options: { safe?: boolean } | undefined): Promise<boolean>
+  /** Unlike `retryJob(id, { safe: true })`, this also ends a wait and reruns a completed job. It fits `ids.map`. */
   retryJob(id: string): Promise<boolean>
   /**
    * Ends the wait for this name, in the job with an id or in all jobs with a tag. A job that is not waiting yet
@@ -2217,17 +2226,20 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
 
-    async retryJob(id: string): Promise<boolean> {
+    async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
+      // `ids.map(retryJob)` passes an index.
+      if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
       if (job.state === 'ready' || job.state === 'held') return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
-      return insist(`/v1/jobs/${segment(id)}/retry`, content, clock() + restartTime).then(() => true, error => {
+      const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
+      return insist(path, content, clock() + restartTime).then(() => true, error => {
+        if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         // A conflict may come from this call's own first try, whose answer was lost.
-        if (error instanceof TribeError && [404, 409].includes(error.status)) return error.status === 409
-        throw error
+        return error.status === 409 && error.code !== 'job_spared'
       })
     },
 
@@ -2837,11 +2849,67 @@ const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsF
 const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
+/** A job that blocks an idle queue for this many milliseconds probably has no worker. */
+const blockedTimeMax = 5000
+
+/**
+ * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
+ * for. Those behind a limit are; a pause or an open breaker may last for hours.
+ */
+function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
+  let blocked: { id: string; since: number } | undefined
+
+  async function firstJob(filter: Record<string, string>): Promise<JobDetails | undefined> {
+    // A page may be empty before the end of its list.
+    for (let cursor: string | undefined = ''; cursor != null;) {
+      const query: URLSearchParams = new URLSearchParams({ queue, ...filter, limit: '1', ...cursor && { cursor } })
+      const page = await insist(`/v1/jobs?${query}`, undefined, 0)
+      if (page.items.length) return page.items[0]
+      cursor = page.next
+    }
+    return undefined
+  }
+
+  async function hasOwnJob(rules: any): Promise<boolean> {
+    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
+    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
+      if (rules.counts?.[state] && await firstJob({ type, state })) return true
+    }
+    return false
+  }
+
+  /** The first ready job of an idle ordered queue, if it has another type. */
+  async function blockingJob({ ordered, counts }: any): Promise<JobDetails | undefined> {
+    if (!ordered || counts.leased || counts.retrying) return undefined
+    const first = await firstJob({ state: 'ready' })
+    return first?.type === type ? undefined : first
+  }
+
+  return async function isHeldBack(): Promise<boolean> {
+    const earlier = blocked
+    blocked = undefined
+    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
+      if (error.status !== 404) throw error
+    })
+    if (!rules || rules.paused || rules.breakerState === 'open' || !await hasOwnJob(rules)) return false
+
+    const job = await blockingJob(rules)
+    if (!job) return true
+    blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
+    if (clock() - blocked.since < blockedTimeMax) return true
+
+    const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
+    warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
+    return false
+  }
+}
 
 function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
   const { warn, checkOptions, standIn, inBackground } = connection
 
   /** A result that cannot be kept is no reason to do the job again. */
+  const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
+
   function kept(value: unknown): object {
     try {
       const text = plainJSON(value) ?? 'null'
@@ -2849,7 +2917,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
       warnOfLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
-      warn(`the result of a job is not kept: ${describe(error).message}`)
+      warnOfLostResult(error)
       return {}
     }
   }
@@ -2915,28 +2983,16 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
   }
 
   /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
-  async function tell({ id, token }: LeasedJob, { word, report }: Ending, lease: number): Promise<boolean> {
-    return word === 'wait'
-      || insist(`/v1/jobs/${segment(id)}/${word}`, { token, ...report }, clock() + lease).then(() => true, () => false)
-  }
-
-  /** Whether jobs wait only for a limit. A pause or an open breaker may last for hours. */
-  async function isHeldBack(queue: string, type: string): Promise<boolean> {
-    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
-      if (error.status !== 404) throw error
-    })
-    if (!rules || rules.paused || rules.breakerState === 'open') return false
-    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
-    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
-      // A page may be empty before the end of its list.
-      for (let cursor: string | undefined = rules.counts?.[state] ? '' : undefined; cursor != null;) {
-        const query: URLSearchParams = new URLSearchParams({ queue, type, state, limit: '1', ...cursor && { cursor } })
-        const page = await insist(`/v1/jobs?${query}`, undefined, 0)
-        if (page.items.length) return true
-        cursor = page.next
-      }
+  async function tell(job: LeasedJob, { word, report = {} }: Ending, lease: number): Promise<boolean> {
+    if (word === 'wait') return true
+    try {
+      await insist(`/v1/jobs/${segment(job.id)}/${word}`, { token: job.token, ...report }, clock() + lease)
+      return true
+    } catch (error) {
+      if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
+      warnOfLostResult(error)
+      return tell(job, { word }, lease)
     }
-    return false
   }
 
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
@@ -2948,6 +3004,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
+    const isHeldBack = holdWatch(queue, type, insist, warn)
     let [started, pausedUntil, isHeld] = [0, 0, false]
     let signal: unknown
 
@@ -2973,7 +3030,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
           worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
         }, { wait, signal: stopping }))
-        isHeld = !jobs.length && !stopping && await isHeldBack(queue, type)
+        isHeld = !jobs.length && !stopping && await isHeldBack()
       } catch (error) {
         if (!stopping && !started || isNotImitated(error)) throw error
         if (isSignal(error)) signal = error
@@ -4004,6 +4061,10 @@ class ImitatedSteps {
     return { step, endsWait: found !== undefined || waits.length > 0 }
   }
 
+  hasOpenWait(now: number): boolean {
+    return this.list().some(step => step.state === 'waiting' && step.until! > now)
+  }
+
   endOpenWaits(): void {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
   }
@@ -4076,6 +4137,18 @@ const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPl
   ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
+
+const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
+
+const isCondition = (member: any): boolean =>
+  jobStates.includes(member?.state) && Object.keys(member).every(name => name === 'state' || name === 'at')
+
+/** The `if` of a retry. Under another name it is refused, because ignoring it would make the retry unconditional. */
+function retryConditionOf(body: string): { state: string; at?: string } | undefined {
+  const members = JSON.parse(body)
+  if ('if' in members || !Object.values(members).some(isCondition)) return members.if
+  throw new Refusal(422, 'invalid_body', 'unknown member: a condition is called "if"')
+}
 
 /** A copy for a test to look at, without the marks of the encoding. */
 function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
@@ -4240,6 +4313,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
+  const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
+
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
@@ -4337,10 +4412,14 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200)
     },
 
-    'POST /v1/jobs/*/retry'({ body }, id) {
+    'POST /v1/jobs/*/retry'({ body, query }, id) {
+      const seen = retryConditionOf(body)
       const job = known(id)
-      const seen = JSON.parse(body).if
       if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (query.get('safe') === 'true' && (job.state === 'completed' || isParkedOnWait(job))) {
+        throw new Refusal(409, 'job_spared', 'The job has completed, or is in one of its waits.')
+      }
+
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0

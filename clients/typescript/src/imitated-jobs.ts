@@ -58,6 +58,18 @@ const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPl
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
 
+const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
+
+const isCondition = (member: any): boolean =>
+  jobStates.includes(member?.state) && Object.keys(member).every(name => name === 'state' || name === 'at')
+
+/** The `if` of a retry. Under another name it is refused, because ignoring it would make the retry unconditional. */
+function retryConditionOf(body: string): { state: string; at?: string } | undefined {
+  const members = JSON.parse(body)
+  if ('if' in members || !Object.values(members).some(isCondition)) return members.if
+  throw new Refusal(422, 'invalid_body', 'unknown member: a condition is called "if"')
+}
+
 /** A copy for a test to look at, without the marks of the encoding. */
 function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
   const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
@@ -221,6 +233,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
+  const isParkedOnWait = (job: StoredJob): boolean => stateOf(job) === 'scheduled' && job.steps.hasOpenWait(now())
+
   const wrongState = (): Refusal => new Refusal(409, 'conflict', "The job's current state does not allow this.")
 
   const routes: Routes = {
@@ -318,10 +332,14 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200)
     },
 
-    'POST /v1/jobs/*/retry'({ body }, id) {
+    'POST /v1/jobs/*/retry'({ body, query }, id) {
+      const seen = retryConditionOf(body)
       const job = known(id)
-      const seen = JSON.parse(body).if
       if (job.state === 'leased' || seen && !isAsSeen(job, seen)) throw wrongState()
+      if (query.get('safe') === 'true' && (job.state === 'completed' || isParkedOnWait(job))) {
+        throw new Refusal(409, 'job_spared', 'The job has completed, or is in one of its waits.')
+      }
+
       if (isReleased(job)) job.steps.endOpenWaits()
       if (job.state !== 'waiting') {
         job.attempt = 0

@@ -73,6 +73,10 @@ export class ImitatedSteps {
     return { step, endsWait: found !== undefined || waits.length > 0 }
   }
 
+  hasOpenWait(now: number): boolean {
+    return this.list().some(step => step.state === 'waiting' && step.until! > now)
+  }
+
   endOpenWaits(): void {
     for (const step of this.steps.values()) if (step.state === 'waiting') step.state = 'elapsed'
   }

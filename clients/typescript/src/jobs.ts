@@ -182,17 +182,20 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
     cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
 
-    async retryJob(id: string): Promise<boolean> {
+    async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
+      // `ids.map(retryJob)` passes an index.
+      if (typeof options !== 'number') checkOptions('retryJob', options ?? {}, 'safe')
       const job = id ? await askAbout(id, '') : null
       if (!job || job.state === 'leased') return false
       if (job.state === 'ready' || job.state === 'held') return true
 
       // Without the condition, a request that is sent again would also end the job's next wait.
       const content = { if: { state: job.state, at: job.runAt ?? job.finishedAt } }
-      return insist(`/v1/jobs/${segment(id)}/retry`, content, clock() + restartTime).then(() => true, error => {
+      const path = `/v1/jobs/${segment(id)}/retry${options?.safe ? '?safe=true' : ''}`
+      return insist(path, content, clock() + restartTime).then(() => true, error => {
+        if (!(error instanceof TribeError && [404, 409].includes(error.status))) throw error
         // A conflict may come from this call's own first try, whose answer was lost.
-        if (error instanceof TribeError && [404, 409].includes(error.status)) return error.status === 409
-        throw error
+        return error.status === 409 && error.code !== 'job_spared'
       })
     },
 

@@ -1,4 +1,4 @@
-import type { Handler, Job, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
+import type { Handler, Job, JobDetails, ProcessOptions, ReceiveOptions, WorkOptions } from './api.js'
 import type { Connection } from './connection.js'
 import { describe, isBreakerOpen, isDiscard, isNotImitated, isRateLimit, isSignal, retryAfterOf, returnedError } from './failures.js'
 import type { HiddenWork } from './hidden-work.js'
@@ -45,11 +45,67 @@ const workOptions = 'queue concurrency lease timeout isFailure keepResult waitsF
 const pushLease = 15_000
 /** After a 429, no job is started for as long as the service asks, up to this time. */
 const pauseMax = 10_000
+/** A job that blocks an idle queue for this many milliseconds probably has no worker. */
+const blockedTimeMax = 5000
+
+/**
+ * For one call of `processQueue`. After a lease without jobs, the returned function says whether some are worth waiting
+ * for. Those behind a limit are; a pause or an open breaker may last for hours.
+ */
+function holdWatch(queue: string, type: string, insist: JobRequests['insist'], warn: Connection['warn']) {
+  let blocked: { id: string; since: number } | undefined
+
+  async function firstJob(filter: Record<string, string>): Promise<JobDetails | undefined> {
+    // A page may be empty before the end of its list.
+    for (let cursor: string | undefined = ''; cursor != null;) {
+      const query: URLSearchParams = new URLSearchParams({ queue, ...filter, limit: '1', ...cursor && { cursor } })
+      const page = await insist(`/v1/jobs?${query}`, undefined, 0)
+      if (page.items.length) return page.items[0]
+      cursor = page.next
+    }
+    return undefined
+  }
+
+  async function hasOwnJob(rules: any): Promise<boolean> {
+    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
+    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
+      if (rules.counts?.[state] && await firstJob({ type, state })) return true
+    }
+    return false
+  }
+
+  /** The first ready job of an idle ordered queue, if it has another type. */
+  async function blockingJob({ ordered, counts }: any): Promise<JobDetails | undefined> {
+    if (!ordered || counts.leased || counts.retrying) return undefined
+    const first = await firstJob({ state: 'ready' })
+    return first?.type === type ? undefined : first
+  }
+
+  return async function isHeldBack(): Promise<boolean> {
+    const earlier = blocked
+    blocked = undefined
+    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
+      if (error.status !== 404) throw error
+    })
+    if (!rules || rules.paused || rules.breakerState === 'open' || !await hasOwnJob(rules)) return false
+
+    const job = await blockingJob(rules)
+    if (!job) return true
+    blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
+    if (clock() - blocked.since < blockedTimeMax) return true
+
+    const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
+    warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
+    return false
+  }
+}
 
 export function workersOver(connection: Connection, { insist, askQueue }: JobRequests, hidden: HiddenWork) {
   const { warn, checkOptions, standIn, inBackground } = connection
 
   /** A result that cannot be kept is no reason to do the job again. */
+  const warnOfLostResult = (error: unknown): void => warn(`the result of a job is not kept: ${describe(error).message}`)
+
   function kept(value: unknown): object {
     try {
       const text = plainJSON(value) ?? 'null'
@@ -57,7 +113,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
       warnOfLosses(value, warn)
       return { result: JSON.parse(text) }
     } catch (error) {
-      warn(`the result of a job is not kept: ${describe(error).message}`)
+      warnOfLostResult(error)
       return {}
     }
   }
@@ -123,28 +179,16 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
   }
 
   /** Whether a node knows the ending. Tries as long as the lease lasts: what is done but not noted would be done again. */
-  async function tell({ id, token }: LeasedJob, { word, report }: Ending, lease: number): Promise<boolean> {
-    return word === 'wait'
-      || insist(`/v1/jobs/${segment(id)}/${word}`, { token, ...report }, clock() + lease).then(() => true, () => false)
-  }
-
-  /** Whether jobs wait only for a limit. A pause or an open breaker may last for hours. */
-  async function isHeldBack(queue: string, type: string): Promise<boolean> {
-    const rules = await insist(`/v1/queues/${segment(queue)}`, undefined, 0).catch(error => {
-      if (error.status !== 404) throw error
-    })
-    if (!rules || rules.paused || rules.breakerState === 'open') return false
-    const isLimited = rules.rate || rules.concurrency || rules.breakerState === 'half_open'
-    for (const state of isLimited ? ['held', 'ready'] : ['held']) {
-      // A page may be empty before the end of its list.
-      for (let cursor: string | undefined = rules.counts?.[state] ? '' : undefined; cursor != null;) {
-        const query: URLSearchParams = new URLSearchParams({ queue, type, state, limit: '1', ...cursor && { cursor } })
-        const page = await insist(`/v1/jobs?${query}`, undefined, 0)
-        if (page.items.length) return true
-        cursor = page.next
-      }
+  async function tell(job: LeasedJob, { word, report = {} }: Ending, lease: number): Promise<boolean> {
+    if (word === 'wait') return true
+    try {
+      await insist(`/v1/jobs/${segment(job.id)}/${word}`, { token: job.token, ...report }, clock() + lease)
+      return true
+    } catch (error) {
+      if (!('result' in report) || ![400, 413, 422].includes(Object(error).status)) return false
+      warnOfLostResult(error)
+      return tell(job, { word }, lease)
     }
-    return false
   }
 
   /** Leases no more jobs than it can start at once: a job that waits here could be done elsewhere. */
@@ -156,6 +200,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     const worker = `${variable('HOSTNAME') || 'client'}-${randomName().slice(-6)}`
     const counts = { done: 0, failed: 0 }
     const running = new Set<Promise<unknown>>()
+    const isHeldBack = holdWatch(queue, type, insist, warn)
     let [started, pausedUntil, isHeld] = [0, 0, false]
     let signal: unknown
 
@@ -181,7 +226,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
           worker, types: [type], max: Math.min(concurrency - running.size, max - started, 1000),
           lease: spanText(lease), wait: spanText(wait),
         }, { wait, signal: stopping }))
-        isHeld = !jobs.length && !stopping && await isHeldBack(queue, type)
+        isHeld = !jobs.length && !stopping && await isHeldBack()
       } catch (error) {
         if (!stopping && !started || isNotImitated(error)) throw error
         if (isSignal(error)) signal = error

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Discard } from '../dist/tribe.js'
-import { connect, silence, startNode, stubNode, timed } from './scripted-node.js'
+import { connect, silence, startNode, stubNode, timed, warnings } from './scripted-node.js'
 
 /** A node with these jobs in its queue. `settle` answers what comes later. */
 function startQueue(test, payloads, settle = () => ({})) {
@@ -128,6 +128,29 @@ test('retryJob returns false for a job that is gone, and throws other refusals',
   assert.equal(await retry(dead, { status: 404 }), false)
   await assert.rejects(retry(dead, { status: 422 }), { status: 422 })
 })
+
+test('a safe retry takes a conflict as done, but not a spared job', async () => {
+  for (const [code, isRetried] of [['conflict', true], ['job_spared', false]]) {
+    const answers = [{ body: { state: 'retrying', runAt: 'then' } }, { status: 409, body: { code } }]
+    const node = stubNode(() => answers.shift())
+    assert.equal(await connect(node).retryJob('1', { safe: true }), isRetried)
+    assert.deepEqual(node.requests[1].query, { safe: 'true' })
+  }
+})
+
+for (const [status, keepResult, results] of [
+  [400, true, [7, undefined]], [413, true, [7, undefined]], [422, true, [7, undefined]],
+  [409, true, [7]], [422, false, [undefined]],
+]) {
+  test(`after ${status}, a completion with keepResult ${keepResult} is sent ${results.length} times`, async test => {
+    const warned = warnings(test)
+    const answers = [{ status }]
+    const node = await startQueue(test, ['job'], () => answers.shift() ?? {})
+    const { done } = await connect(node).processQueue('greet', () => 7, { keepResult })
+    assert.deepEqual(settlements(node).map(({ result }) => result), results)
+    assert.deepEqual([done === 1, warned().includes('not kept')], Array(2).fill(results.length === 2))
+  })
+}
 
 test('what is done is noted, though the node is away for a moment', async test => {
   let failures = 3
