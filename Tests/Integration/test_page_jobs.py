@@ -50,7 +50,7 @@ def test_a_waiting_booking_shows_its_steps_and_run_now_completes_it(browser, nod
         wait_for_text(page, f"{MARKUP}Done", ".steps")
         assert json.loads(page.evaluate("document.querySelector('.steps pre').textContent")) == {"receipt": MARKUP}
         judge(page, "jobs-waiting")
-        click(page, "Run now")
+        confirm(page, "Run now")
         wait_for_text(page, "Completed", ".details .headline")
         for text in ("reviewElapsed", "payoutDone"):
             wait_for_text(page, text, ".steps")

@@ -35,7 +35,7 @@ export function render(parent, ...children) {
     const key = described.get(node)?.attributes.key
     if (key == null) continue
     if (keys.has(key) && !keyed.has(key)) keyed.set(key, node)
-    else node.remove()
+    else remove(node)
   }
   let place = parent.firstChild
   for (const child of wanted) {
@@ -46,9 +46,17 @@ export function render(parent, ...children) {
   }
   while (place) {
     const next = place.nextSibling
-    place.remove()
+    remove(place)
     place = next
   }
+}
+
+/** The element that takes the focus if `node` disappears while it has it. */
+export const focusKeeper = (node) => node?.parentElement?.closest('[data-keeps-focus]')
+
+function remove(node) {
+  if (node.contains(document.activeElement)) focusKeeper(node)?.focus({ preventScroll: true })
+  node.remove()
 }
 
 /** An existing node that can be reused for `child`. */

@@ -1,6 +1,6 @@
 // Components shared by the views.
 
-import { h, render } from './dom.js'
+import { focusKeeper, h, render } from './dom.js'
 import { count, percent } from './format.js'
 import { page } from './live.js'
 
@@ -172,10 +172,12 @@ export function ask({ title, text, fields = [], action, tone = '', submit }) {
     const dialog = document.createElement('dialog')
     document.body.append(dialog)
     const former = document.activeElement
+    const keeper = focusKeeper(former)
     const finish = (values) => {
       dialog.close()
       dialog.remove()
-      former?.focus()
+      if (former?.isConnected) former.focus()
+      else keeper?.focus({ preventScroll: true })
       resolve(values)
     }
     dialog.setAttribute('aria-labelledby', 'question')

@@ -25,6 +25,9 @@ export const canRetry = (name) => isOver(name) || isDelayed(name)
 export const retryJob = ({ id, state: seen, runAt, finishedAt }) =>
   post(`/v1/jobs/${id}/retry`, { if: { state: seen, at: runAt ?? finishedAt } })
 
+export const rerunWarning = "A completed job's work may be done a second time."
+const waitWarning = 'The wait will end as if its time were up.'
+
 export const cancelJob = ({ id }) => post(`/v1/jobs/${id}/cancel`)
 
 /** A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. */
@@ -38,7 +41,7 @@ export async function loadJob(id, signal) {
   }
 }
 
-/** job: a `Resource`. back: the address of the list. changed: called after the job was retried, cancelled or deleted. */
+/** job: a `Resource`. back: the address of the list. changed: called after a retry, a cancellation or a deletion. */
 export function jobDetails(job, back, changed) {
   const found = job.data
   const more = {
@@ -50,11 +53,11 @@ export function jobDetails(job, back, changed) {
   const attempts = [...found.attempts].reverse()
   return section(
     found.type,
-    { ...more, key: found.id },
+    { ...more, key: found.id, tabindex: -1, 'data-keeps-focus': true },
     h.p(
       { class: 'headline' },
       stateIn(jobStates, found.state),
-      openWait(found) ?? when(found),
+      timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
     ),
     h.dl(
@@ -88,8 +91,8 @@ function actions(job, back, changed) {
     await job.refresh()
   }
   const retry = async () => {
-    const text = `${found.type} has already completed. Its work may be done a second time.`
-    if (found.state === 'completed' && !(await ask({ title: 'Run this job again?', text, action: 'Run again' }))) return
+    const question = retryQuestion(found)
+    if (question && !(await ask(question))) return
     await act(retryJob, `${found.type} will run again.`)
   }
   const cancel = () => act(cancelJob, `${found.type} was cancelled.`)
@@ -102,13 +105,31 @@ function actions(job, back, changed) {
     changed()
   }
 
-  const offer = (label, action, tone) => button(label, guarded(found.id, action), { class: tone })
+  // Without a key, the focused button would turn into another one, and a second Enter would press that.
+  const offer = (label, action, tone) => button(label, guarded(found.id, action), { class: tone, key: label })
   const over = isOver(found.state)
   return [
     canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
     !over && offer('Cancel', cancel, 'danger'),
     found.state === 'dead' && offer('Delete…', remove, 'danger')
   ]
+}
+
+/** Null unless a retry would rerun a completed job, or might end a wait. */
+function retryQuestion(job) {
+  if (job.state === 'completed') {
+    return { title: 'Run this job again?', text: `${job.type} has completed. ${rerunWarning}`, action: 'Run again' }
+  }
+
+  const wait = openWait(job)
+  if (wait) {
+    const text = `${job.type} waits for ${awaited(wait)} until ${full(wait.runAt)}. ${waitWarning}`
+    return { title: 'End this wait now?', text, action: 'End the wait' }
+  }
+
+  if (!job.stepsProblem || !isDelayed(job.state)) return null
+  const text = `The steps of ${job.type} cannot be read, so it may be in a wait. ${waitWarning}`
+  return { title: 'Run this job now?', text, action: 'Run now' }
 }
 
 export const fact = (name, ...value) => h.div({ key: name }, h.dt(name), h.dd(value))
@@ -120,15 +141,22 @@ function when({ state: now, runAt, expiresAt, readyAt, finishedAt }) {
   return time && h.time({ datetime: time, title: full(time) }, `${words[now] ?? ''} ${text}`)
 }
 
-/** `waits for review, 3 days left`, if the job is waiting between two steps. */
+/** The wait on which the job is parked between two steps, if any. */
 function openWait({ state: now, steps, attempts }) {
-  const wait = steps.findLast((step) => step.state === 'waiting')
   // In an ordered queue, a waiting job is `retrying`.
-  if (!wait || !['scheduled', 'retrying'].includes(now) || attempts.at(-1)?.outcome !== 'released') return null
+  if (!isDelayed(now) || attempts.at(-1)?.outcome !== 'released') return null
+  return steps.findLast((step) => step.state === 'waiting')
+}
+
+const awaited = (wait) => wait.on?.join(' or ') ?? wait.name
+
+/** `waits for review, 3 days left`, or null without a wait. */
+function timeLeft(wait) {
+  if (!wait) return null
   const left = (Date.parse(wait.runAt) - Date.now()) / 1000
   // `span` rounds down, so a wait of three days would begin with two left.
   const unit = left >= 2 * 86_400 ? 86_400 : ([3_600, 60].find((size) => left >= size) ?? 1)
-  const text = `waits for ${wait.on?.join(' or ') ?? wait.name}, ${span(Math.round(left / unit) * unit)} left`
+  const text = `waits for ${awaited(wait)}, ${span(Math.round(left / unit) * unit)} left`
   return h.time({ datetime: wait.runAt, title: full(wait.runAt) }, text)
 }
 

@@ -90,7 +90,10 @@ function retryButton({ name, counts: { dead } }) {
   const confirm = async () => {
     const title = `Retry ${plural(dead, 'dead job')} of ${name}?`
     if (!(await ask({ title, text: 'Each job gets a full set of attempts.', action: 'Retry' }))) return
-    await sweep(dead, (max) => post(`/v1/queues/${segment(name)}/redrive`, { max }), 'job', 'will run again')
+    // Later requests send `diedBy` back, so that they leave out the jobs that have died again since the first.
+    const redrive = (max, previous) =>
+      post(`/v1/queues/${segment(name)}/redrive${query({ diedBy: previous?.diedBy })}`, { max })
+    await sweep(dead, redrive, 'job', 'will run again')
   }
   return dead > 0 && button('Retry dead jobs…', confirm, { key: 'retry' })
 }
@@ -101,7 +104,9 @@ const purges = [
     label: 'Empty queue…',
     noun: 'waiting job',
     states: ['ready', 'scheduled', 'retrying', 'held'],
-    rest: 'They never run. This includes jobs that are waiting between two steps. Jobs that are running or finished stay.'
+    rest:
+      'They never run. This includes jobs that are waiting between two steps. ' +
+      'Jobs that are running or finished stay.'
   }
 ]
 
@@ -119,10 +124,12 @@ function purgeButton({ name, counts }, { label, noun, states, rest }) {
   return total > 0 && button(label, confirm, { class: 'danger', key: label })
 }
 
+/** @typedef {{ jobs: number, more: boolean, diedBy?: string }} SweepAnswer */
+
 /**
  * Repeats a request that changes some of a queue's jobs, and says how many it has changed.
  * @param {number} total Without this bound, jobs that keep arriving or dying would keep it going for ever.
- * @param {(left: number) => Promise<{ jobs: number, more: boolean }>} send
+ * @param {(left: number, previous?: SweepAnswer) => Promise<SweepAnswer>} send
  * @param {string} noun
  * @param {string} outcome
  */
@@ -131,7 +138,7 @@ async function sweep(total, send, noun, outcome) {
     let changed = 0
     let answer
     do {
-      answer = await send(total - changed)
+      answer = await send(total - changed, answer)
       changed += answer.jobs
     } while (answer.more && answer.jobs > 0 && changed < total)
     return changed

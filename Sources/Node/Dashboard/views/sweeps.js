@@ -5,7 +5,7 @@ import { get, query } from '../api.js'
 import { exact, plural } from '../format.js'
 import { page } from '../live.js'
 import { ask, button, state, tell } from '../parts.js'
-import { cancelJob, canRetry, isDelayed, isOver, retryJob } from './job.js'
+import { cancelJob, canRetry, isDelayed, isOver, rerunWarning, retryJob } from './job.js'
 
 /** The most jobs changed at once. */
 const sweepMax = 10_000
@@ -37,7 +37,14 @@ const cancel = {
 const changes = [retry, cancel]
 
 const endsWaits = (change, name) => change === retry && isDelayed(name)
-const waitsWarning = ' Waits between steps end as if their time were up.'
+const waitsWarning = 'Waits between steps end as if their time were up.'
+
+/** Adds the warnings that a change of jobs in these `states` calls for. */
+function withWarnings(text, change, states) {
+  const reruns = change === retry && states.includes('completed')
+  const hasWaits = states.some((name) => endsWaits(change, name))
+  return [text, reruns && rerunWarning, hasWaits && waitsWarning].filter(Boolean).join(' ')
+}
 
 export function selectionColumn(rows) {
   const box = (label, some) => {
@@ -66,8 +73,9 @@ export function sweeps(rows, filter, changed) {
     const offers = changes.map((change) => {
       const some = chosen.filter((row) => change.fits(row.state))
       const jobs = plural(some.length, 'job')
-      const warning = some.some((row) => endsWaits(change, row.state)) ? waitsWarning : ''
-      const question = { action: `${change.name} ${jobs}`, text: `${jobs} of the ${chosen.length} selected.${warning}` }
+      const states = some.map((row) => row.state)
+      const text = withWarnings(`${jobs} of the ${chosen.length} selected.`, change, states)
+      const question = { action: `${change.name} ${jobs}`, text }
       return some.length > 0 && offer(change, question, () => ({ rows: some, hasMore: false }))
     })
     return line(`${chosen.length} selected:`, offers)
@@ -76,12 +84,14 @@ export function sweeps(rows, filter, changed) {
   const { type, queue, tag, search } = filter
   const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, containing: search })
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
-  const text = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
+  const scope = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
   const fitting = changes.filter((change) => change.fits(filter.state))
-  const questionOf = (change) =>
-    endsWaits(change, filter.state)
-      ? { action: 'Run all now', title: 'Run these jobs now?', text: text + waitsWarning }
+  const questionOf = (change) => {
+    const text = withWarnings(scope, change, [filter.state])
+    return endsWaits(change, filter.state)
+      ? { action: 'Run all now', title: 'Run these jobs now?', text }
       : { action: `${change.name} all`, text }
+  }
   return line(
     'All that match:',
     fitting.map((change) => offer(change, questionOf(change), () => everyMatch(filter)))

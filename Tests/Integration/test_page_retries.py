@@ -1,0 +1,182 @@
+"""No slip in the dashboard ends a wait or reruns a completed job without a question, or retries a job twice."""
+import json
+
+import dashboard
+import pytest
+from browser import Page
+from dashboard import click, show
+from dashboard_jobs import confirm, open_page, rows, wait_for_text
+from expectations import post_json
+from http_client import Connection
+from job_client import enqueue, lease, settle, state
+
+pytestmark = pytest.mark.full
+browser, close_pages = dashboard.browser, dashboard.close_pages
+
+HEADLINE = ".details .headline"
+CARD_HAS_FOCUS = "document.activeElement.matches('.details')"
+RERUN_WARNING = "work may be done a second time."
+WAITS_WARNING = "Waits between steps end"
+
+
+@pytest.fixture
+def node(start_node):
+    return start_node()
+
+
+def work(client: Connection, word: str, **members) -> None:
+    assert settle(client, lease(client, "mail")[0], word, **members).status == 200
+
+
+def park(client: Connection) -> None:
+    work(client, "wait", name="review", delay="14d")
+
+
+def press(page: Page, label: str) -> None:
+    wait_for_text(page, label, f"{HEADLINE} .actions")
+    page.tab_to(lambda name: name == label and page.evaluate("document.activeElement.matches('.details *')"))
+    page.press("Enter")
+
+
+def retries(page: Page) -> list[str]:
+    page.evaluate("new Promise(requestAnimationFrame)")
+    return [request["url"] for request in page.requests if request["url"].endswith("/retry")]
+
+
+def test_a_second_enter_presses_no_other_button(browser, node, client):
+    job = enqueue(client, "mail")
+    work(client, "fail", retry=False)
+    page = open_page(browser, node.port, f"jobs/{job}")
+    press(page, "Retry")
+    wait_for_text(page, "Ready", HEADLINE)
+    page.press("Enter")
+    assert page.evaluate(CARD_HAS_FOCUS)
+
+    park(client)
+    wait_for_text(page, "waits for review", HEADLINE)
+    page.press("Enter")
+    press(page, "Cancel")
+    wait_for_text(page, "Cancelled", HEADLINE)
+    page.press("Enter")
+    assert page.evaluate(CARD_HAS_FOCUS)
+    assert len(retries(page)) == 1 and state(client, job) == "cancelled"
+    assert page.errors == []
+
+
+@pytest.mark.parametrize("is_ordered", [False, True])
+def test_run_now_asks_before_it_ends_a_wait(browser, node, client, is_ordered):
+    assert client.request("PUT", "/v1/queues/mail", body=json.dumps({"ordered": is_ordered}).encode()).status == 200
+    job = enqueue(client, "mail", "booking")
+    work(client, "fail", retryIn="1h")
+    page = open_page(browser, node.port, f"jobs/{job}")
+    press(page, "Run now")
+    wait_for_text(page, "Ready", HEADLINE)
+
+    park(client)
+    wait_for_text(page, "waits for review", HEADLINE)
+    deadline = page.evaluate(f"document.querySelector('{HEADLINE} time').title")
+    press(page, "Run now")
+    for _ in range(2):
+        wait_for_text(page, f"booking waits for review until {deadline}.", "dialog")
+        page.press("Enter")
+        page.wait("!document.querySelector('dialog')", "Enter declines")
+        page.press("Enter")
+    assert len(retries(page)) == 1 and state(client, job) == ("retrying" if is_ordered else "scheduled")
+
+    click(page, "End the wait")
+    wait_for_text(page, "reviewElapsed", ".steps")
+    assert state(client, job) == "ready" and page.evaluate(CARD_HAS_FOCUS)
+    assert page.errors == []
+
+
+def test_run_now_asks_if_the_steps_are_unreadable(browser, node, client):
+    job = enqueue(client, "mail")
+    park(client)
+    page = open_page(browser, node.port)
+    page.evaluate("""{
+        const send = fetch
+        window.fetch = async (path, options) =>
+            path.endsWith('/steps') ? Response.json({ title: 'Damaged' }, { status: 500 }) : send(path, options)
+    }""")
+    show(page, f"jobs/{job}")
+    press(page, "Run now")
+    wait_for_text(page, "cannot be read", "dialog")
+    assert retries(page) == []
+
+    page.evaluate("document.querySelector('dialog .main').click()")
+    wait_for_text(page, "Ready", HEADLINE)
+
+
+def test_a_late_confirmation_does_not_end_the_next_wait(browser, node, client):
+    job = enqueue(client, "mail")
+    park(client)
+    page = open_page(browser, node.port, f"jobs/{job}")
+    press(page, "Run now")
+    wait_for_text(page, "waits for review", "dialog")
+    post_json(client, f"/v1/jobs/{job}/notify", {"name": "review"})
+    wait_for_text(page, "Ready", HEADLINE)
+    work(client, "wait", name="payout", delay="30d")
+    wait_for_text(page, "waits for payout", HEADLINE)
+
+    click(page, "End the wait")
+    page.wait("document.querySelector('.news .bad')", "the retry is refused")
+    assert state(client, job) == "scheduled" and page.evaluate(CARD_HAS_FOCUS)
+
+
+def test_questions_about_many_jobs_warn_of_reruns_and_waits(browser, node, client):
+    for word, members in ("complete", {}), ("fail", {"retry": False}), ("wait", {"name": "review", "delay": "14d"}):
+        enqueue(client, "mail")
+        work(client, word, **members)
+    page = open_page(browser, node.port)
+
+    def warnings_of(label: str) -> list[str]:
+        click(page, label)
+        page.wait("document.querySelector('dialog p')", "there is a question")
+        text = page.evaluate("document.querySelector('dialog p').textContent")
+        page.press("Escape")
+        return [warning for warning in (RERUN_WARNING, WAITS_WARNING) if warning in text]
+
+    for view, count, whole, selected, expected in [
+        ("state=completed", 1, "Retry all", "Retry 1 job", [RERUN_WARNING]),
+        ("state=scheduled", 1, "Run all now", "Retry 1 job", [WAITS_WARNING]),
+        ("state=dead", 1, "Retry all", "Retry 1 job", []),
+        ("queue=mail", 3, None, "Retry 3 jobs", [RERUN_WARNING, WAITS_WARNING]),
+    ]:
+        show(page, "overview")
+        show(page, f"jobs?{view}")
+        page.wait(f"{rows('Jobs')}.length === {count}", "the jobs are listed")
+        assert not whole or warnings_of(whole) == expected, view
+        page.evaluate("document.querySelector('thead input').click()")
+        assert warnings_of(selected) == expected, view
+    assert warnings_of("Cancel 1 job") == [] and retries(page) == []
+
+
+def test_a_redrive_of_two_requests_leaves_out_the_jobs_that_die_again(browser, node, client):
+    jobs = []
+    for _ in range(4):
+        jobs.append(enqueue(client, "mail"))
+        work(client, "fail", retry=False)
+    page = open_page(browser, node.port, "queue/mail")
+    # The first request stops after two jobs, as if its time were up. The second waits for the test.
+    page.evaluate("""{
+        const send = fetch
+        let count = 0
+        window.fetch = async (path, options) => {
+            if (!path.includes('/redrive')) return send(path, options)
+            if (++count === 1) return send(path, { ...options, body: '{"max":2}' })
+            await new Promise((resolve) => { window.resume = resolve })
+            return send(path, options)
+        }
+    }""")
+    confirm(page, "Retry dead jobs…")
+    page.wait("'resume' in window", "the first request is answered")
+    for _ in range(2):
+        work(client, "fail", retry=False)
+    # With this job gone, the number in the question would leave room for one that has died again.
+    assert client.request("DELETE", f"/v1/jobs/{jobs.pop()}").status in (200, 204)
+
+    page.evaluate("resume()")
+    wait_for_text(page, "will run again.", ".news")
+    assert [state(client, job) for job in jobs] == ["dead", "dead", "ready"]
+    wait_for_text(page, "3 jobs will run again.", ".news")
+    assert page.errors == []
