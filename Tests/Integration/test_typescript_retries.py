@@ -122,6 +122,15 @@ def test_one_call_for_each_type_finishes_an_ordered_queue_in_order(client, shop:
     assert shop.end() == ""
 
 
+def test_process_queue_does_not_take_a_rate_for_a_missing_worker(client, shop: Application) -> None:
+    queue = new_queue()
+    client.request("PUT", f"/v1/queues/{queue}", body=b'{"ordered": true, "rate": {"count": 2, "per": "8s"}}')
+    assert run_in(queue, shop, """
+        for (const type of 'abab') await add(type, null)
+        return Promise.all([work('a', () => {}), work('b', () => {})])""") == [{"done": 2, "failed": 0}] * 2
+    assert shop.end() == ""
+
+
 def test_a_job_whose_result_is_too_deep_completes_without_it(shop: Application) -> None:
     assert run_in(new_queue(), shop, """
         const { id } = await add('a', null)

@@ -409,17 +409,18 @@ n)this.sources.set(e,t);this.fail(e);if([404,409].includes(d))o.abort(e);throw s
 );throw n}}const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
 t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
-const pauseMax=1e4;const blockedTimeMax=5e3;function holdWatch(r,s,a,o){let i;async function firstJob(t){for(
-let e="";e!=null;){const n=new URLSearchParams({queue:r,...t,limit:"1",...e&&{cursor:e}});const s=await a(
+const pauseMax=1e4;const blockedTimeMax=5e3;function holdWatch(a,r,o,i){let c;async function firstJob(t){for(
+let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await o(
 `/v1/jobs?${n}`,undefined,0);if(s.items.length)return s.items[0];e=s.next}return undefined}async function hasOwnJob(e){
 const t=e.rate||e.concurrency||e.breakerState==="half_open";for(const n of t?["held","ready"]:["held"]){if(e.counts?.[n
-]&&await firstJob({type:s,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t}){if(
-!e||t.leased||t.retrying)return undefined;const n=await firstJob({state:"ready"});return n?.type===s?undefined:n}
-return async function isHeldBack(){const e=i;i=undefined;const t=await a(`/v1/queues/${segment(r)}`,undefined,0).catch(
-e=>{if(e.status!==404)throw e});if(!t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;
-const n=await blockingJob(t);if(!n)return true;i=e?.id===n.id?e:{id:n.id,since:clock()};if(clock(
-)-i.since<blockedTimeMax)return true;const s=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
-`jobs are left in the ordered queue '${r}': ${s}`,`blocked ${r} ${n.type}`);return false}}function workersOver(e,{
+]&&await firstJob({type:r,state:n}))return true}return false}async function blockingJob({ordered:e,counts:t,
+concurrency:n}){if(!e||t.leased||t.retrying>=n)return undefined;const s=await firstJob({state:"ready"});
+return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=undefined;const t=await o(
+`/v1/queues/${segment(a)}`,undefined,0).catch(e=>{if(e.status!==404)throw e});if(
+!t||t.paused||t.breakerState==="open"||!await hasOwnJob(t))return false;const n=await blockingJob(t);if(!n)return true;
+c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
+)-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;i(
+`jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
 insist:O,askQueue:v},w){const{warn:T,checkOptions:a,standIn:x,inBackground:y}=e;const o=e=>T(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
 new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,T);return{

@@ -74,9 +74,9 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     return false
   }
 
-  /** The first ready job of an idle ordered queue, if it has another type. */
-  async function blockingJob({ ordered, counts }: any): Promise<JobDetails | undefined> {
-    if (!ordered || counts.leased || counts.retrying) return undefined
+  /** The first ready job of an idle ordered queue with a free slot, if it has another type. */
+  async function blockingJob({ ordered, counts, concurrency }: any): Promise<JobDetails | undefined> {
+    if (!ordered || counts.leased || counts.retrying >= concurrency) return undefined
     const first = await firstJob({ state: 'ready' })
     return first?.type === type ? undefined : first
   }
@@ -92,7 +92,9 @@ function holdWatch(queue: string, type: string, insist: JobRequests['insist'], w
     const job = await blockingJob(rules)
     if (!job) return true
     blocked = earlier?.id === job.id ? earlier : { id: job.id, since: clock() }
-    if (clock() - blocked.since < blockedTimeMax) return true
+    // The rate may be keeping that job from its own worker.
+    const rateTime = inMilliseconds(rules.rate?.per ?? 0, 'rate')
+    if (clock() - blocked.since < rateTime + blockedTimeMax) return true
 
     const reason = `they wait for job ${job.id}, and no worker takes '${job.type}'`
     warn(`jobs are left in the ordered queue '${queue}': ${reason}`, `blocked ${queue} ${job.type}`)
