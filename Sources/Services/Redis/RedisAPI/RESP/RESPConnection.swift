@@ -27,6 +27,8 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var inputCharge = 0
     /// The number of bytes that are being decoded.
     private var decodingCount = 0
+    /// The latest `decode` stopped for lack of bytes, so `input` holds no whole command.
+    private var needsBytes = true
     var inputCount: Int { input.count + decodingCount }
     @safe @exclusivity(unchecked) var order = ReplyOrder()
     /// Caches `!order.isEmpty`, which every command checks several times.
@@ -145,6 +147,7 @@ extension RESPConnection {
     /// Runs the commands in `bytes`. Returns the number of bytes consumed, and how many of the following ones to keep.
     private func decode(_ bytes: Span<UInt8>) -> (consumed: Int, kept: Int) {
         isDecoding = true
+        needsBytes = false
         decodingCount = bytes.count
         mayRunCacheAtOnce = coordinator.mayRunCacheAtOnce
         // A local decoder avoids several exclusivity checks per command.
@@ -163,7 +166,10 @@ extension RESPConnection {
             guard mayGoOn else { break }
             let rest = bytes.extracting(consumed...)
             do throws(RESPFault) {
-                guard try decoder.next(rest, budget: server.budget) else { return (consumed, decoder.kept(of: rest)) }
+                guard try decoder.next(rest, budget: server.budget) else {
+                    needsBytes = true
+                    return (consumed, decoder.kept(of: rest))
+                }
             } catch {
                 refuse(error)
                 return (bytes.count, 0)
@@ -205,7 +211,8 @@ extension RESPConnection {
         guard !isEnded, !isWaiting, !isHeld else { return }
         if connection.isInputEnded {
             receivedEnd()
-        } else if mayGoOn {
+        } else if mayGoOn, needsBytes || input.isEmpty {
+            // Reading behind whole commands would let a long pipeline pile up here, and pass for one slow command.
             connection.startReading()
         } else {
             connection.stopReading()
