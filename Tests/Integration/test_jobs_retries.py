@@ -11,7 +11,7 @@ import pytest
 from expectations import expect_problem, post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, new_queue, settle, state
-from job_commands import tribe
+from job_commands import start_worker, tribe
 from servers import TRIBE
 
 
@@ -195,8 +195,18 @@ def test_the_command_redrives_each_job_once_beside_a_failing_worker(node, client
 
 
 def test_a_worker_until_empty_ends_behind_a_job_that_nobody_takes(node, client):
-    queue = configured_queue(client, ordered=True)
+    queue = configured_queue(client, ordered=True, concurrency=2)
+    enqueue(client, queue)
+    assert settle(client, lease(client, queue)[0], "wait", name="review", delay="14d").status == 200
     first, charge, last = (enqueue(client, queue, type=type) for type in ("refund", "charge", "refund"))
     done = tribe(node, "worker", "--queue", queue, "--type", "refund", "--exec", "true", "--until-empty")
     assert done.returncode == 0 and done.stderr.count(f"wait for job {charge}, and no worker takes 'charge'") == 1
     assert [state(client, job) for job in (first, charge, last)] == ["completed", "ready", "ready"]
+
+
+def test_workers_until_empty_do_not_take_a_rate_for_a_missing_worker(node, client):
+    queue = configured_queue(client, ordered=True, rate={"count": 2, "per": "8s"})
+    jobs = [enqueue(client, queue, type=type) for type in "abab"]
+    workers = [start_worker(node, "--queue", queue, "--type", type, "--exec", "true", "--until-empty") for type in "ab"]
+    assert not any("no worker" in worker.communicate(timeout=60)[1] for worker in workers)
+    assert {state(client, job) for job in jobs} == {"completed"}

@@ -60,4 +60,19 @@ final class BreakerGateTests {
         #expect(gate.settle(turns, taken: []).isEmpty)
         #expect(gate.reopened(at: 100) { _ in .trickle } == ["q"])
     }
+
+    @Test func aWaiterGetsNoSecondTurnUntilAJobOfItsTypeIsReady() {
+        var request = LeaseRequest(queues: ["q", "r"])
+        request.types = ["report"]
+        func turns() -> [String] {
+            let turns = gate.admit(request, of: 1, at: 0) { _ in .trickle }.turns
+            _ = gate.settle(turns, taken: [])
+            return turns
+        }
+        #expect(turns() == ["q", "r"])
+        gate.noteReady([ReadyJobs(queue: "q", type: "booking", count: 1)])
+        #expect(turns().isEmpty && !gate.isBusy)
+        gate.noteReady([ReadyJobs(queue: "r", type: "report", count: 1)])
+        #expect(turns() == ["r"])
+    }
 }

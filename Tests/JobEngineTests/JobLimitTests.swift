@@ -82,7 +82,7 @@ struct JobLimitTests {
         var (gate, tried) = (BreakerGate(), 0)
         for now in stride(from: 0 as UInt64, to: 3_600_000, by: 250) {
             // Half open for two seconds of each minute.
-            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), of: 1, at: now) { _ in
+            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), of: now, at: now) { _ in
                 now % 60_000 < 2_000 ? .trickle : .none
             }
             let leased = request.queues.isEmpty ? [] : try jobs.lease(request, request.max)

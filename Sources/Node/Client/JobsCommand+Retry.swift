@@ -5,7 +5,7 @@ import Web
 extension JobsCommand {
     struct Retry: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Retry failed jobs (--safe), or run any job now.",
+            abstract: "Retry jobs; use --safe for those that have failed.",
             discussion: """
                 With --safe, a job that has recovered is left alone. Without it, a retry also ends the job's wait, \
                 and reruns a completed job. At a terminal, the command asks before it ends a wait.

@@ -3,8 +3,9 @@ import Reactor
 /// The reason why a queue has jobs for a worker, but hands out none just now.
 enum JobHold: Hashable, Sendable {
     case limit
-    /// An ordered queue is idle, and its first ready job is of a type that this worker does not take.
-    case blocked(queue: String, id: String, type: String)
+    /// An ordered queue is idle and has a free slot, but its first ready job is of a type that this worker does not take.
+    /// The queue's rate may keep that job from its own worker for `rateTime` milliseconds.
+    case blocked(queue: String, id: String, type: String, rateTime: UInt64)
 }
 
 /// Decides how long a worker with `--until-empty` waits for held jobs. A pure core; times are monotonic milliseconds.
@@ -17,7 +18,10 @@ struct HoldWatch {
     /// Returns those of the current holds that are worth waiting for.
     mutating func passing(_ holds: [JobHold], at now: UInt64) -> [JobHold] {
         blockedSince = Dictionary(holds.map { ($0, blockedSince[$0] ?? now) }) { first, _ in first }
-        return holds.filter { $0 == .limit || now - (blockedSince[$0] ?? now) < Self.blockedTimeMax }
+        return holds.filter { hold in
+            guard case .blocked(_, _, _, let rateTime) = hold else { return true }
+            return now - (blockedSince[hold] ?? now) < rateTime + Self.blockedTimeMax
+        }
     }
 }
 
@@ -38,11 +42,13 @@ extension WorkerPlan {
             breaker == "half_open" || ["rate", "concurrency"].contains { queue.root.member($0)?.isNull == false }
         guard try hasOwnJob(in: encoded, states: isLimited ? ["held", "ready"] : ["held"]) else { return nil }
 
-        let isIdle = ["leased", "retrying"].allSatisfy { queue.root.member("counts")?.member($0)?.int64 == 0 }
+        func count(_ state: String) -> Int64 { queue.root.member("counts")?.member(state)?.int64 ?? 0 }
+        let isIdle = count("leased") == 0 && count("retrying") < queue.root.member("concurrency")?.int64 ?? 1
         guard isIdle, queue.root.member("ordered")?.boolean == true, !types.isEmpty,
             let first = try firstJob("queue=\(encoded)&state=ready"), !types.contains(first.type)
         else { return .limit }
-        return .blocked(queue: name, id: first.id, type: first.type)
+        let rateTime = queue.root.member("rate")?.member("per")?.string.flatMap { DurationText.milliseconds(ofSum: $0) }
+        return .blocked(queue: name, id: first.id, type: first.type, rateTime: UInt64(clamping: rateTime ?? 0))
     }
 
     private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {

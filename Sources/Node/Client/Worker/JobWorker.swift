@@ -66,7 +66,7 @@ final class JobWorker: @unchecked Sendable {
     }
 
     private func warn(of holds: [JobHold]) {
-        for case .blocked(let queue, let id, let type) in holds {
+        for case .blocked(let queue, let id, let type, _) in holds {
             say("jobs are left in the ordered queue '\(queue)': they wait for job \(id), and no worker takes '\(type)'")
         }
     }

@@ -19,6 +19,9 @@ package struct BreakerGate: Sendable {
     /// When each half-open queue may hand out its next job.
     private var nextAt: [String: UInt64] = [:]
     private var barred: [String: Line] = [:]
+    /// By queue: the waiters that have had a turn since the last job of their types became ready, with those types.
+    /// Another turn would find nothing, and workers of several queues would keep each other looking for ever.
+    private var served: [String: [UInt64: [String]]] = [:]
 
     private static let trickleInterval: UInt64 = 1_000
 
@@ -38,10 +41,13 @@ package struct BreakerGate: Sendable {
         admitted.queues = request.queues.filter { queue in
             switch passage(queue) {
             case .all: return true
+            case _ where waiter.flatMap { served[queue]?[$0] } != nil: return false
             case .trickle where (nextAt[queue] ?? 0) <= now:
                 nextAt[queue] = now + Self.trickleInterval
                 turns.append(queue)
-                if let waiter { barred[queue]?.waiters.remove(waiter) }
+                guard let waiter else { return true }
+                barred[queue]?.waiters.remove(waiter)
+                served[queue, default: [:]][waiter] = request.types
                 return true
             case .trickle, .none:
                 if let waiter { barred[queue, default: Line()].waiters.insert(waiter) }
@@ -67,9 +73,22 @@ package struct BreakerGate: Sendable {
         return next
     }
 
+    /// Call this before waking any worker for these jobs.
+    package mutating func noteReady(_ ready: [ReadyJobs]) {
+        for jobs in ready where !served.isEmpty {
+            let left = served[jobs.queue]?.filter { !$0.value.isEmpty && !$0.value.contains(jobs.type) }
+            served[jobs.queue] = left?.isEmpty == false ? left : nil
+        }
+    }
+
     /// Notes that a worker no longer waits for these queues.
-    package mutating func leave(_ waiter: UInt64, queues: [String]) {
-        for queue in queues where barred[queue]?.waiters.remove(waiter) != nil { barred[queue]?.hasLostWaiter = true }
+    package mutating func leave(_ waiter: UInt64, queues: @autoclosure () -> [String]) {
+        guard !barred.isEmpty || !served.isEmpty else { return }
+        for queue in queues() {
+            if barred[queue]?.waiters.remove(waiter) != nil { barred[queue]?.hasLostWaiter = true }
+            served[queue]?[waiter] = nil
+            if served[queue]?.isEmpty == true { served[queue] = nil }
+        }
     }
 
     /// The barred queues whose workers should all look again.

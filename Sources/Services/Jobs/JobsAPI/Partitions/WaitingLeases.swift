@@ -46,6 +46,7 @@ final class WaitingLeases {
     }
 
     func wake(_ ready: [ReadyJobs]) {
+        gate.noteReady(ready)
         for id in waiters.wake(ready) { look(id, in: 0) }
     }
 
@@ -107,7 +108,7 @@ extension WaitingLeases {
     private func remove(_ id: UInt64, with taken: [LeasedJob] = []) -> Wait? {
         guard let wait = waits.removeValue(forKey: id) else { return nil }
         ids[wait.asker] = nil
-        if gate.isBusy { gate.leave(id, queues: wait.call.parts.flatMap(\.request.queues)) }
+        gate.leave(id, queues: wait.call.parts.flatMap(\.request.queues))
         let woken = waiters.leave(id, with: taken)
         if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { look(other, in: 0) } } }
         return wait
