@@ -15,7 +15,7 @@ extension JobsCommand {
                   tribe jobs list --queue mail --state dead --limit 100
                   tribe jobs list --search user@example.com
                   tribe jobs list --state dead --limit 1000 --json | jq -r .id |
-                    xargs tribe jobs retry
+                    xargs tribe jobs retry --safe
                 """)
 
         @Option(help: ArgumentHelp("Only jobs of this queue.", valueName: "name"))

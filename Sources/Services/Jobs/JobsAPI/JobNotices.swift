@@ -20,7 +20,8 @@ enum JobNotices {
 
     static func rewound(by lead: UInt64) -> String {
         "a wrong clock had moved the time of job partitions \(DurationText.approximate(milliseconds: lead)) ahead, and "
-            + "it was set back. Jobs delayed meanwhile may start that much late: tribe jobs retry starts one now"
+            + "it was set back. Jobs delayed meanwhile may start that much late: "
+            + "tribe jobs retry --safe starts one now"
     }
 
     static func failingRings(_ count: Int, example: String) -> String {
