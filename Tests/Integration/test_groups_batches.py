@@ -77,6 +77,21 @@ def test_a_pipeline_shares_its_syncs(cluster, front, commands, appends_max):
     assert 1 <= min(counts) <= appends_max
 
 
+@pytest.mark.parametrize("front", ["resp", "rest"])
+def test_pairs_of_a_read_and_a_write_share_their_syncs_at_any_node(cluster, front):
+    owner = primary(cluster)
+    commands = [words for n in range(500) for words in (("TTL", f"session{n}"), ("EXPIRE", f"session{n}", 3_600))]
+    for node in cluster.nodes:
+        with group(node) as redis, Connection(node.port) as client:
+            redis.pipeline([("SET", f"session{n}", 1) for n in range(500)])
+            before = figure(owner, "tribe_group_appends_total")
+            if front == "resp":
+                replies = redis.pipeline(commands)
+            else:
+                replies = [reply.get("result") for reply in post(client, "/db/8/pipeline", commands).json()]
+        assert replies == [-1, 1] * 500 and figure(owner, "tribe_group_appends_total") - before < 20
+
+
 def test_a_batch_of_large_changes_is_logged_in_several_records(cluster, remote):
     ask(remote, ("SET", "original", "x" * 10**6))
     owner = primary(cluster)

@@ -1,5 +1,5 @@
-// Wrappers for the C that Swift cannot import: casts between libuv's handle types, socket options set before a bind, an
-// ioctl, prctl, and glibc's mallopt and adjtimex.
+// Wrappers for the C that Swift cannot import: casts between libuv's handle types, socket options set before a bind,
+// ioctls, prctl, and glibc's mallopt and adjtimex.
 #ifndef TRIBE_CLIBUV_SHIM_H
 #define TRIBE_CLIBUV_SHIM_H
 
@@ -71,6 +71,14 @@ static inline int tribe_has_peer_ended(const uv_tcp_t *tcp) {
     if (uv_fileno((const uv_handle_t *)tcp, &fd) != 0) return 1;
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &length) != 0) return 0;
     return info.tcpi_state == TCP_CLOSE_WAIT || info.tcpi_state == TCP_CLOSE;
+}
+
+// Bytes that have arrived at this socket and were not read yet; 0 if it cannot be told.
+static inline int tribe_unread(const uv_tcp_t *tcp) {
+    uv_os_fd_t fd;
+    int count = 0;
+    if (uv_fileno((const uv_handle_t *)tcp, &fd) != 0 || ioctl(fd, FIONREAD, &count) != 0) return 0;
+    return count;
 }
 
 // Bytes that were given to the kernel for this socket and that the peer has not acknowledged; 0 if it cannot be told.

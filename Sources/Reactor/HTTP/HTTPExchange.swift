@@ -61,13 +61,14 @@ package final class HTTPExchange: @unchecked Sendable {
     // Set on the home loop, read by the holder too.
     private let abandoned = Atomic<Bool>(false)
     private let leaving = Atomic<Bool>(false)
-    var startedAt: UInt64 = 0
+    /// When the request's head arrived, on the clock of `EventLoop.nanoseconds`.
+    package internal(set) var startedAt: UInt64 = 0
     /// The written bytes that wait for earlier answers, as counted by the connection.
     var heldBytes = 0
     /// Called once when the client half-closes or disconnects.
     private var onClientLeaving: (() -> Void)?
     /// Monotonic milliseconds after which a kept request is answered with `deadline`.
-    var deadline: UInt64 = .max
+    package internal(set) var deadline: UInt64 = .max
 
     init(loop: EventLoop, head: HTTPRequestHead, drainFlag: DrainFlag) {
         self.drainFlag = drainFlag

@@ -9,6 +9,9 @@ extension TCPConnection {
     /// Whether the peer has closed the connection. No event reports that while reading is paused.
     package var hasPeerEnded: Bool { unsafe tribe_has_peer_ended(handle) != 0 }
 
+    /// Whether the socket or the TLS layer holds bytes that the handler has not seen. It costs a system call.
+    package var hasUnreadInput: Bool { unsafe tribe_unread(handle) > 0 || layer?.engine.hasUnreadInput == true }
+
     /// The socket's file descriptor, or -1 if it has none.
     package var descriptor: Int32 {
         var number: Int32 = -1

@@ -142,6 +142,9 @@ extension TLSEngine {
         }
     }
 
+    /// Whether bytes from the peer have yet to be delivered.
+    var hasUnreadInput: Bool { unsafe !pipe.isDry || SSL_has_pending(ssl) == 1 }
+
     private func shakeHands() {
         ERR_clear_error()
         let status = unsafe SSL_do_handshake(ssl)

@@ -63,6 +63,9 @@ struct CommandSplitTests {
             #expect(try error(words, [unreached, unreached]) == .noPrimary)
             #expect(try error(words, [unreached, .error(.outcomeUnknown)]) == .outcomeUnknown)
         }
+        let open = [Reply.integer(1), unreached, .error(.notEnoughCopies)]
+        #expect(try error(["del", "a", "b", "c"], open) == .doneInPart(.notEnoughCopies))
+        #expect(try error(["del", "a", "b"], Array(open.dropFirst())) == .notEnoughCopies)
         #expect(try error(["mget", "a", "b"], [.array([.null]), unreached]) == .noPrimary)
         #expect(try error(["exists", "a", "b"], [.integer(1), unreached]) == .noPrimary)
     }

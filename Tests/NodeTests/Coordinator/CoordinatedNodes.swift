@@ -77,8 +77,8 @@ final class CoordinatedNodes: Sendable {
     }
 
     /// Runs `body` while nothing may be done with the partition of `key` at that node.
-    func holding(_ key: String, at node: Int, _ body: () throws -> Void) rethrows {
-        let (partition, cache) = (partition(of: key), nodes[node].context.cache)
+    func holding(_ key: String, in database: Int = 0, at node: Int, _ body: () throws -> Void) rethrows {
+        let (partition, cache) = (partition(of: key, in: database), nodes[node].context.cache)
         let loop = nodes[node].context.group.loops[cache.loopIndex(of: partition)]
         let ticket = Monitor<PartitionReservations.Ticket?>(nil)
         loop.wait {
@@ -94,8 +94,16 @@ final class CoordinatedNodes: Sendable {
         try body()
     }
 
-    func partition(of key: String) -> PartitionID {
-        PartitionID(of: Array(key.utf8).span, seed: nodes[0].context.cache.seed)
+    func partition(of name: String, in database: Int = 0) -> PartitionID {
+        let key = DatabaseID.all[database].key(for: Array(name.utf8).span)
+        return PartitionID(of: key.span, seed: nodes[0].context.cache.seed)
+    }
+
+    /// Whether a forwarder of that node has an unfinished request.
+    func hasRequests(at node: Int) -> Bool {
+        nodes[node].context.group.loops.contains { loop in
+            loop.wait { !LoopRedis.of(loop).executor.coordinator.forwarder.isEmpty }
+        }
     }
 
     func primary(of key: String) -> Int? { board.state.withLock { $0.primaries[Int(partition(of: key).rawValue)] } }
@@ -123,6 +131,11 @@ final class Board: Sendable {
         var isPartial = false
         /// These nodes have stood still.
         var stale: Set<Int> = []
+        /// Input that reached any node before this monotonic time is stale.
+        var stalledUntil: UInt64 = 0
+        var structureAccess = StructureAccess.open
+        /// The next write loses its reign and its receipt, and the next primary has no majority.
+        var losesNextWrite = false
         var outside: Set<Int> = []
 
         mutating func hasNoRoom(_ source: Int, _ target: Int) -> Bool {
@@ -180,6 +193,11 @@ final class BoardReplicas: ReplicaService {
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
         precondition(route(partition, isRead: false, hops: 0) == .execute, "a write where nobody serves")
         let end = board.state.withLock { state in
+            if state.losesNextWrite {
+                state.losesNextWrite = false
+                state.structureAccess = .noMajority
+                return WriteEnd.refused(.reignLost)
+            }
             state.outcomes[id] = state.outcomes[id] ?? outcome
             state.demands.append(demand)
             return state.ends.isEmpty ? WriteEnd.held(copies: copiesWanted) : state.ends.removeFirst()
@@ -188,13 +206,17 @@ final class BoardReplicas: ReplicaService {
         loop.execute { box.value.observer?.ended(token, end) }
     }
 
-    func structureAccess(of partition: PartitionID) -> StructureAccess { .open }
+    func structureAccess(of partition: PartitionID) -> StructureAccess { board.state.withLock { $0.structureAccess } }
     func certainty(of partition: PartitionID) -> ReignCertainty { .sure }
     func wantStructures(in partition: PartitionID) {}
     func commitDrops() {}
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }
+
+    func isStale(since arrival: UInt64) -> Bool {
+        board.state.withLock { $0.stale.contains(own) || arrival < $0.stalledUntil }
+    }
 
     var isOutside: Bool { board.state.withLock { $0.outside.contains(own) } }
 

@@ -75,6 +75,8 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         forwarder.connect(host: self, replicas: self)
     }
 
+    func isStale(since arrival: UInt64) -> Bool { isStale }
+
     func setRoute(_ route: ReplicaRoute, of partition: PartitionID = partition) { routes[partition] = (route, route) }
 
     // MARK: Inputs

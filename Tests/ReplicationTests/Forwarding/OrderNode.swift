@@ -17,9 +17,8 @@ final class OrderNode: ForwarderBench {
 
         var call: OrderRun.Call { node.world.calls[name] }
 
-        /// Reads have a key of their own, so that no change waits for them.
         var traits: WorkTraits {
-            WorkTraits(isChange: call.isChange, byteCount: 4, orderedKey: call.isChange ? 1 : 2, fitsLine: true)
+            WorkTraits(isChange: call.isChange, byteCount: 4, orderedKey: call.key, fitsLine: true)
         }
 
         func prepareToSend() -> ForwardedWork.Kind? { .commands }
@@ -34,6 +33,7 @@ final class OrderNode: ForwarderBench {
         }
 
         func finish(_ ending: Forwarder.Ending) {
+            if isOwn { node.inFlight.remove(name) }
             guard isOwn, case .answered(.done(let outcome)) = ending else { return }
             let bytes = outcome.bytes
             node.world.calls[name].seen = OrderNode.number(in: bytes.span)
@@ -51,6 +51,10 @@ final class OrderNode: ForwarderBench {
     private unowned let world: OrderRun
     private var uncommitted: Int?
     private var isWaking = false
+    /// The durable client of `submitThroughWindow`.
+    private var window = DurableWindow()
+    private var backlog: [(isChange: Bool, key: UInt64)] = []
+    private var inFlight: Set<Int> = []
 
     init(_ index: Int, in world: OrderRun) {
         self.index = index
@@ -63,9 +67,26 @@ final class OrderNode: ForwarderBench {
         return Int(try! reader.number(UInt32.self))
     }
 
-    func submit(to partition: PartitionID, isChange: Bool) {
-        world.calls.append(OrderRun.Call(node: index, partition: partition, isChange: isChange, sentAt: now))
+    /// By default reads have a key of their own, so that no change waits for them.
+    func submit(to partition: PartitionID, isChange: Bool, key: UInt64? = nil) {
+        let key = key ?? (isChange ? 1 : 2)
+        world.calls.append(OrderRun.Call(node: index, partition: partition, isChange: isChange, key: key, sentAt: now))
         forwarder.submit(partition, isRead: false, time: 5_000, CallWork(world.calls.count - 1, isOwn: true, on: self))
+    }
+
+    /// Queues a command for the durable partition, and submits as many as the window admits.
+    func submitThroughWindow(isChange: Bool, key: UInt64) {
+        backlog.append((isChange, key))
+        while let (isChange, key) = backlog.first {
+            let oldest = inFlight.min()
+            let isAdmitted = window.admits(isRead: !isChange, isMeasured: false, key: key, firstUnanswered: oldest)
+            guard isAdmitted || oldest == nil else { return }
+            backlog.removeFirst()
+            let name = world.calls.count
+            if !isChange { window.noteRead(name, key: key, firstUnanswered: oldest ?? name) }
+            inFlight.insert(name)
+            submit(to: OrderRun.partitions[1], isChange: isChange, key: key)
+        }
     }
 
     func learnPrimary(of partition: PartitionID) {

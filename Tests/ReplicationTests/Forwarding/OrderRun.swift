@@ -10,6 +10,7 @@ final class OrderRun {
         let node: Int
         let partition: PartitionID
         let isChange: Bool
+        let key: UInt64
         let sentAt: UInt64
         /// Once confirmed: the latest change of its node that had taken effect before it.
         var seen: Int?
@@ -117,6 +118,17 @@ final class OrderRun {
         nodes[store.primary].believed[partition] = nil
         store.primary = primary
         for node in nodes { node.news.append((now + draw(10...300), { $0.learnPrimary(of: partition) })) }
+    }
+
+    /// The confirmed reads that have seen a later confirmed write of their own key and client.
+    var readsOfTheFuture: [Int] {
+        calls.indices.filter { name in
+            let read = calls[name]
+            guard !read.isChange, let seen = read.seen, seen > name else { return false }
+            return calls[name...seen].contains {
+                $0.isChange && $0.seen != nil && ($0.node, $0.key) == (read.node, read.key)
+            }
+        }
     }
 
     /// The first broken promise, if any.

@@ -10,7 +10,7 @@ extension CacheNode {
         self.moment = moment
         let directives = core.look(at: moment)
         guard !directives.isEmpty, !mutation.forgetsStalls else { return }
-        staleWindow.stalled(for: watch.idle(at: moment), at: now, isAlone: isAlone, wasTrusted: isTrusted)
+        staleWindow.stalled(for: watch.idle(at: moment), at: now, isAlone: isAlone)
         perform(directives)
     }
 
@@ -89,6 +89,7 @@ extension CacheNode {
 
     func trust() {
         isTrusted = true
+        staleWindow.trusted(at: now)
         let moment = moment
         for place in replicas.indices { step(place) { $0.trusted(&$1, at: moment) } }
     }

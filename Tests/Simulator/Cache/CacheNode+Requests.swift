@@ -163,7 +163,9 @@ extension CacheNode: ReplicaService {
     func commitDrops() {}
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {}
 
-    var isStale: Bool { staleWindow.isOpen(at: now, isTrusted: isTrusted) }
+    var isStale: Bool { isStale(since: now) }
+
+    func isStale(since arrival: UInt64) -> Bool { staleWindow.isStale(since: arrival) }
     var isOutside: Bool { false }
     var isAlone: Bool { false }
     var isSolo: Bool { false }

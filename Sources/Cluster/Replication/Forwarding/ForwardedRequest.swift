@@ -102,6 +102,9 @@ package struct WorkOutcome: Hashable, Sendable {
     package var wanted: UInt8 = 1
     /// The reign is partial: a node that may hold newer data could not be asked (Cache rule 4).
     package var isPartial = false
+    /// An earlier try of this change may have taken effect, whatever `bytes` say. Only the client's node knows that, so
+    /// it is never encoded.
+    package var wasTriedBefore = false
 
     package init(bytes: [UInt8], holding: UInt8 = 1, wanted: UInt8 = 1, isPartial: Bool = false) {
         self.bytes = bytes

@@ -91,6 +91,8 @@ extension Forwarder {
 
         var isOwn: Bool { head.hops == 0 }
         var orderedKey: UInt64? { isOwn ? traits.orderedKey : nil }
+        /// Its key in `readsAway`.
+        var cacheKey: UInt64? { head.partition.isDurable ? nil : orderedKey }
         var isInLine: Bool { isOwn && traits.isInLine }
         /// It must not run before earlier changes of the line. A read with `isRead` follows no write of its client.
         var followsLine: Bool { traits.isChange ? isInLine : !head.isRead && orderedKey != nil }

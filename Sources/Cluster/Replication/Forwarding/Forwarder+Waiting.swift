@@ -30,7 +30,7 @@ extension Forwarder {
             }
             if parked[partition]?.requests.isEmpty == true { parked[partition] = nil }
         }
-        if !request.traits.isChange, let key = request.orderedKey {
+        if !request.traits.isChange, let key = request.cacheKey {
             let place = Int(partition.rawValue)
             if request.state.isAway, let index = readsAway[place].firstIndex(of: key) {
                 readsAway[place].swapAt(index, readsAway[place].count - 1)

@@ -12,7 +12,8 @@ import Reactor
 ///
 /// Requests for one partition start in order of arrival. While one is parked, later ones are parked behind it. A read
 /// is sent again when its partition moves, and must not then see a later change by the same client. So a pipelined
-/// change waits while reads of its key are at other nodes. `Forwarder+Order` keeps retried changes in order.
+/// change waits while reads of its key are at other nodes; for a durable database, in its client's `DurableWindow`.
+/// `Forwarder+Order` keeps retried changes in order.
 ///
 /// All decisions are made here, and clocks, shard and links are behind `ForwarderHost`, so the simulator runs this
 /// class unchanged. It calls its host directly, because lists of directives would cost more than the decisions.
@@ -29,8 +30,8 @@ package final class Forwarder: ReplicaObserver {
     @safe @exclusivity(unchecked) var parked: [PartitionID: Queue] = [:]
     /// No queue is due before this time: `nextRetryAt <= retryAt` for every queue in `parked`.
     var nextRetryAt = UInt64.max
-    /// For each partition, the key hashes of pipelined reads that may have to run again (`State.isAway`).
-    @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.durable.upperBound)
+    /// For each cache partition, the key hashes of pipelined reads that may have to run again (`State.isAway`).
+    @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
     @safe @exclusivity(unchecked) var line = WriteLine()
     /// Reads held back for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
@@ -321,7 +322,7 @@ extension Forwarder {
         // A loop that was late may come here before `tick`.
         guard now < request.deadline else { return finish(request, .unanswered(mayStand: request.mayStand)) }
         // Only a change that has not begun waits: once it has, any read that is away was submitted after it.
-        if request.traits.isChange, !request.hasBegun, let key = request.orderedKey,
+        if request.traits.isChange, !request.hasBegun, let key = request.cacheKey,
             readsAway[Int(request.head.partition.rawValue)].contains(key)
         {
             return parkAndRetry(request)
@@ -448,6 +449,9 @@ extension Forwarder {
         case .refused(.late) where request.isOwn, .refused(.full) where request.isOwn && request.wasTriedBefore:
             // This try did nothing, but earlier ones may have.
             finish(request, .unanswered(mayStand: request.wasTriedBefore && !request.head.isRead))
+        case .done(var outcome) where request.isOwn && request.traits.isChange && request.wasTriedBefore:
+            outcome.wasTriedBefore = true
+            finish(request, .answered(.done(outcome)))
         case .done, .reroute, .early, .refused: finish(request, .answered(result))
         }
     }

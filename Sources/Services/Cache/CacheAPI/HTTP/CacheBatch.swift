@@ -54,6 +54,7 @@ extension CacheBatch {
         let requestID = exchange.requestID.text
         let shard = LoopCache.of(service.loop).shard
         let bound = service.boundToken(of: exchange)
+        let time = service.requestTime(of: exchange.head) ?? service.node.live.requestTime
         var refused: [Rendered] = []
         var dealt: [PartitionID: [Numbered]] = [:]
         for (number, operation) in operations.enumerated() {
@@ -71,18 +72,17 @@ extension CacheBatch {
         }
         gathering.add(refused)
         for (partition, share) in dealt.sorted(by: { $0.key < $1.key }) {
-            submit(share, of: partition, requestID, service, allowance) { gathering.add($0) }
+            submit(share, of: partition, requestID, service, allowance, time: time) { gathering.add($0) }
         }
     }
 
     private static func submit(
         _ share: [Numbered], of partition: PartitionID, _ requestID: String, _ service: APIService,
-        _ allowance: BatchAllowance, completion: @escaping @Sendable ([Rendered]) -> Void
+        _ allowance: BatchAllowance, time: UInt64, completion: @escaping @Sendable ([Rendered]) -> Void
     ) {
         let node = service.node
         let home = service.loop
         let owner = node.group.loops[node.cache.loopIndex(of: partition)]
-        let time = node.live.requestTime
         owner.executeHereOrThere {
             let coordinator = LoopCache.of(owner).coordinator
             let work = BatchWork(share.map(\.operation), requestID: requestID)

@@ -268,7 +268,7 @@ extension ReplicaHost {
     private func mistrust(idle: UInt64) {
         // A lone node keeps serving: it has no peers to catch up with, and stopping would end its refresh leases.
         if isAlone, !isOutside { return }
-        staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone, wasTrusted: isTrusted)
+        staleWindow.stalled(for: idle, at: ranAt, isAlone: isAlone)
         stallCount += 1
         isTrusted = false
         for place in replicas.indices { step(place) { replica, _, moment in replica.stalled(at: moment) } }
@@ -278,6 +278,7 @@ extension ReplicaHost {
 
     private func trust() {
         isTrusted = true
+        staleWindow.trusted(at: ranAt)
         for place in replicas.indices { step(place) { $0.trusted(&$1, at: $2) } }
     }
 
@@ -285,7 +286,12 @@ extension ReplicaHost {
     /// client may have repeated them elsewhere.
     package var isStale: Bool {
         lookForStallAfterInput()
-        return staleWindow.isOpen(at: ranAt, isTrusted: isTrusted)
+        return staleWindow.isStale(since: ranAt)
+    }
+
+    package func isStale(since arrival: UInt64) -> Bool {
+        lookForStallAfterInput()
+        return staleWindow.isStale(since: arrival)
     }
 
     package var isSolo: Bool { isAlone && !isOutside && !isStale && soloCount == reviews.count }

@@ -11,6 +11,12 @@ enum Flush {
     /// - Parameter database: nil for all of them.
     static func run(_ database: DatabaseID?, _ context: CommandContext, _ list: ArgumentList) async throws -> Reply {
         try check(list.arguments)
+        // Whatever one partition says, others may already have been emptied.
+        guard (try? await remove(database, context)) != nil else { throw CommandError.outcomeUnknown }
+        return .ok
+    }
+
+    private static func remove(_ database: DatabaseID?, _ context: CommandContext) async throws(WalkFault) {
         let node = context.node
         let isAtOnce = context.coordinator.mayRunAtOnce(database ?? DatabaseID.zero)
         let isDone = isAtOnce || context.isInTransaction ? await removeAtOnce(database, context) : false
@@ -23,7 +29,6 @@ enum Flush {
             let partitions = DatabaseID.allDurable.compactMap(\.partition)
             _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
         }
-        return .ok
     }
 
     private static func check(_ arguments: Arguments) throws(CommandError) {

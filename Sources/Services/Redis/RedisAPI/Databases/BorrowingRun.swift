@@ -14,8 +14,8 @@ enum BorrowingRun {
     static let keysMax = 1_024
 
     /// Call this from a task of the executor's loop.
-    static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor) async throws(CommandError)
-        -> Reply
+    static func run(_ command: Command, _ list: ArgumentList, by executor: CommandExecutor, under mandate: Mandate)
+        async throws(CommandError) -> Reply
     {
         let keys = distinctKeys(of: command, list.arguments)
         guard keys.count - 1 <= keysMax else { throw .tooMuchToCopy }
@@ -23,7 +23,8 @@ enum BorrowingRun {
         var copies = [[UInt8]]()
         var bytesLeft = bytesMax
         for key in keys.dropFirst() {
-            if let entry = try await executor.reply(to: lend.call([key, Array(String(bytesLeft).utf8)])).bytesOrNil {
+            let read = lend.call([key, Array(String(bytesLeft).utf8)])
+            if let entry = try await executor.reply(to: read, under: mandate).bytesOrNil {
                 copies += [key, entry]
                 bytesLeft -= entry.count
             }
@@ -34,7 +35,7 @@ enum BorrowingRun {
         var words = carrier.call([keys[0], Array(String(copies.count).utf8)] + copies).list
         copies = []
         for index in 0..<list.count { words.append(word: index, of: list.arguments) }
-        return try await executor.reply(to: QueuedCommand(command: carrier, list: words))
+        return try await executor.reply(to: QueuedCommand(command: carrier, list: words), under: mandate)
     }
 
     private static func distinctKeys(of command: Command, _ arguments: Arguments) -> [[UInt8]] {

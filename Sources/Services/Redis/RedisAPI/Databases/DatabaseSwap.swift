@@ -26,9 +26,8 @@ struct DatabaseSwap {
             pending = pending.dropFirst(batch.count)
             let outcomes = await context.loop.gather(batch) { await swap($0) }
             swapped += zip(batch, outcomes).filter { $1 == nil }.map(\.0)
-            let faults = outcomes.compactMap(\.self)
-            guard let fault = faults.first else { continue }
-            guard !faults.contains(where: \.leavesOutcomeOpen) else { throw CommandError.doneInPart(fault) }
+            guard let fault = CommandError.ofAll(outcomes.compactMap(\.self)) else { continue }
+            guard !fault.leavesOutcomeOpen else { throw CommandError.doneInPart(fault) }
             // Undo one by one in reverse order, so that each name finds the room it had before.
             for name in swapped.reversed() {
                 if let fault = await swap(name) { throw CommandError.doneInPart(fault) }

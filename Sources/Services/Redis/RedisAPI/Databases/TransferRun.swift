@@ -107,11 +107,6 @@ extension Reply {
 }
 
 extension CommandError {
-    fileprivate static let transferHalfDone = CommandError(
+    static let transferHalfDone = CommandError(
         "ERR the key was written in its new place but could not be changed in the old one")
-
-    /// The command failed but may have changed something.
-    var leavesOutcomeOpen: Bool {
-        [.outcomeUnknown, .outcomeForgotten, .notEnoughCopies, .transferHalfDone].contains(self)
-    }
 }

@@ -29,6 +29,22 @@ extension CommandError {
     static func doneInPart(_ error: CommandError) -> CommandError {
         CommandError("ERR the command succeeded for only some keys. For the others: \(error.text)")
     }
+
+    /// Picks one error to represent several failed parts, preferring one whose part may have taken effect. Returns nil if
+    /// there are none.
+    static func ofAll(_ errors: [CommandError]) -> CommandError? {
+        errors.first(where: \.leavesOutcomeOpen) ?? errors.first
+    }
+
+    /// The command failed but may have changed something.
+    var leavesOutcomeOpen: Bool {
+        [.outcomeUnknown, .outcomeForgotten, .notEnoughCopies, .transferHalfDone].contains(self)
+    }
+
+    /// The cluster has failed the command, through no fault of its client.
+    var isClusterFault: Bool { kind == .unavailable || leavesOutcomeOpen }
+
+    fileprivate var saysNothingWasDone: Bool { text.hasSuffix("Nothing was done") }
 }
 
 extension Reply {
@@ -38,6 +54,9 @@ extension Reply {
         case .answered(.done(let outcome)):
             do throws(WireFault) { self = try ReplyCodec.decode(outcome.bytes, packsItems: packsItems) } catch {
                 self = .error(.peerUnreadable)
+            }
+            if outcome.wasTriedBefore, case .error(let error) = self, error.saysNothingWasDone {
+                self = .error(.outcomeUnknown)
             }
         case .answered(.refused(let refusal)): self = .error(CommandError(refusal))
         case .answered(.reroute), .answered(.early), .unanswered(mayStand: false): self = .error(.noPrimary)
@@ -63,9 +82,9 @@ extension CommandError {
 }
 
 extension CommandError {
+    /// For a walk that only reads.
     init(_ fault: WalkFault) {
         switch fault.ending {
-        // Do not say "Nothing was done": other partitions may already have been emptied.
         case .unanswered, .answered(.reroute), .answered(.early), .answered(.refused(.late)), .full, .stale:
             self.init("CLUSTERDOWN No node could answer for some of the keys in time")
         case .answered, .outside:

@@ -17,15 +17,18 @@ extension CommandExecutor {
 
     /// `isRead`: a copy may answer, under a read lease or while the primary is suspect.
     func runAtPrimaries(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+        _ command: Command, _ list: ArgumentList, isRead: Bool, under mandate: Mandate,
+        completion: @escaping @Sendable (Reply) -> Void
     ) {
         if let (place, partition) = pooled(command, list.arguments) {
-            return commandPool.submit(partition, isRead: isRead, place, list.arguments, completion: completion)
+            let time = mandate.timeLeft(at: self)
+            return commandPool.submit(
+                partition, isRead: isRead, time: time, place, list.arguments, completion: completion)
         }
         let partitions = command.partitions(of: list.arguments) { shard.partition(of: $0) }
         if partitions.count == 1, let partition = partitions.first {
             let work = CommandWork(command, list)
-            submit(partition, isRead: isRead, usesLease: isRead, work) { [self] ending in
+            submit(partition, isRead: isRead, usesLease: isRead, work, under: mandate) { [self] ending in
                 let reply = Reply(ending)
                 if case .error(.replyExceedsMessage) = reply, !work.isChange, !coordinator.needsForwarder(partition) {
                     // A single node sends no message, so the limit does not apply.
@@ -34,12 +37,12 @@ extension CommandExecutor {
                 guard case .error(.noScript) = reply, command.isScript else { return completion(reply) }
                 var withText = work
                 withText.sendsScriptText = true
-                submit(partition, isRead: isRead, withText) { completion(Reply($0)) }
+                submit(partition, isRead: isRead, withText, under: mandate) { completion(Reply($0)) }
             }
         } else if partitions.isEmpty || !hasOthers {
             runOverLoops(command, list, completion: completion)
         } else {
-            runSpread(command, list, isRead: isRead, completion: completion)
+            runSpread(command, list, isRead: isRead, under: mandate, completion: completion)
         }
     }
 
@@ -52,16 +55,21 @@ extension CommandExecutor {
         return cache.loopIndex(of: partition) == loop.index ? (place, partition) : nil
     }
 
-    /// Runs `work` at the primary of `partition`. Calls `completion` once, later, on this loop.
+    /// Runs `work` at the primary of `partition`. Calls `completion` once on this loop, possibly before returning.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     func submit(
         _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, _ work: any CoordinatedWork,
+        under mandate: Mandate,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
+        // The front has asked before the command began, but this may be its second request.
+        if let refusal = mandate.refusal(mayWrite: work.isChange, at: self) {
+            return completion(refusal == .stoodStill ? .stale : .unanswered(mayStand: false))
+        }
         let owner = node.group.loops[cache.loopIndex(of: partition)]
         let home = loop
-        let time = node.live.requestTime
+        let time = mandate.timeLeft(at: self)
         owner.executeHereOrThere {
             let coordinator = LoopRedis.of(owner).executor.coordinator
             coordinator.submit(partition, isRead: isRead, usesLease: usesLease, time: time, work) { ending in
@@ -158,7 +166,7 @@ extension CommandExecutor {
         }
         let partitions = Set((keys + (watched.map { [$0.key] } ?? [])).map { shard.partition(of: $0.span) })
         guard partitions.count == 1, let partition = partitions.first else { return completion(.failure(.crossSlot)) }
-        submit(partition, isRead: false, WatchWork(keys)) { ending in
+        submit(partition, isRead: false, WatchWork(keys), under: .unlimited) { ending in
             completion(Self.watched(keys, ending))
         }
     }

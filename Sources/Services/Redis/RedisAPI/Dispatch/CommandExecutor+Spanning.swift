@@ -11,13 +11,17 @@ extension CommandExecutor {
     /// Runs a command as its row's `spread` says, without blocking. Calls `completion` once on this loop, possibly
     /// before returning.
     func runSpread(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+        _ command: Command, _ list: ArgumentList, isRead: Bool, under mandate: Mandate,
+        completion: @escaping @Sendable (Reply) -> Void
     ) {
         do throws(CommandError) {
             switch command.spread {
             case .refuse: throw command.crossSlot
-            case .split: try runInParts(command, list, isRead: isRead, completion: completion)
-            case .borrow: loop.reply(to: completion) { [self] in try await BorrowingRun.run(command, list, by: self) }
+            case .split: try runInParts(command, list, isRead: isRead, under: mandate, completion: completion)
+            case .borrow:
+                loop.reply(to: completion) { [self] in
+                    try await BorrowingRun.run(command, list, by: self, under: mandate)
+                }
             case .transfer(let kind): loop.reply(to: completion) { [self] in try await transfer(kind, list) }
             case .survey:
                 guard let call = try BlockingCall(command.name, list.arguments) else { throw command.crossSlot }
@@ -30,7 +34,8 @@ extension CommandExecutor {
     }
 
     private func runInParts(
-        _ command: Command, _ list: ArgumentList, isRead: Bool, completion: @escaping @Sendable (Reply) -> Void
+        _ command: Command, _ list: ArgumentList, isRead: Bool, under mandate: Mandate,
+        completion: @escaping @Sendable (Reply) -> Void
     ) throws(CommandError) {
         guard let split = try CommandSplit(command, list, partitionOf: { shard.partition(of: $0) }) else {
             throw command.crossSlot
@@ -39,7 +44,8 @@ extension CommandExecutor {
             completion(split.join(replies.sorted { $0.0 < $1.0 }.map(\.1)))
         }
         for (index, share) in split.shares.enumerated() {
-            submit(share.partition, isRead: isRead, usesLease: isRead, CommandWork(command, share.words)) {
+            let work = CommandWork(command, share.words)
+            submit(share.partition, isRead: isRead, usesLease: isRead, work, under: mandate) {
                 replies.add([(index, Reply($0))])
             }
         }
@@ -50,7 +56,7 @@ extension CommandExecutor {
         let replaces = kind == .copy ? try KeyCommands.copyOptions(list.arguments).overwrites : false
         let transfer = Transfer(
             kind: replaces ? .copyOver : kind, source: list.arguments.bytes(1), target: list.arguments.bytes(2))
-        let context = context(Requester(caller: .anybody))
+        let context = context(Requester(.unlimited))
         let reply = try await TransferRun(transfer: transfer, context: context, needsSource: kind != .copy).run()
         return kind == .moveOver ? .ok : reply
     }

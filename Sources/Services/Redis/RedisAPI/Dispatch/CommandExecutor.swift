@@ -120,7 +120,7 @@ final class CommandExecutor: @unchecked Sendable {
         switch command.handler {
         case .keyed, .get, .set:
             let isWatching = requester.client?.watched.keys.isEmpty == false
-            runKeyed(command, list, mayReadCopy: !isWatching, completion: completion)
+            runKeyed(command, list, mayReadCopy: !isWatching, under: requester.mandate, completion: completion)
         case .local(let handler):
             completion(Self.reply { () throws(CommandError) in try handler(context(requester), list.arguments) })
         case .node(let handler):
@@ -147,25 +147,25 @@ final class CommandExecutor: @unchecked Sendable {
 
     /// Runs a command that is bound to its database already.
     func runKeyed(
-        _ command: Command, _ list: ArgumentList, mayReadCopy: Bool = false,
+        _ command: Command, _ list: ArgumentList, mayReadCopy: Bool = false, under mandate: Mandate = .unlimited,
         completion: @escaping @Sendable (Reply) -> Void
     ) {
         let isRead = mayReadCopy && command.flags.contains(.readonly)
         guard command.isScript || command.readsUnnamedKeys(list.arguments), !hasOthers else {
-            return runAtPrimaries(command, list, isRead: isRead, completion: completion)
+            return runAtPrimaries(command, list, isRead: isRead, under: mandate, completion: completion)
         }
         guard !command.isScript || !scripts.startsOnAllLoops(command, list.arguments) else {
             return runOverLoops(command, list, scriptsReachAll: true, completion: completion)
         }
-        runAtPrimaries(command, list, isRead: isRead) { [self] reply in
+        runAtPrimaries(command, list, isRead: isRead, under: mandate) { [self] reply in
             guard reply.needsAllLoops else { return completion(reply) }
             runOverLoops(command, list, scriptsReachAll: true, completion: completion)
         }
     }
 
     /// `runKeyed` for a task of this loop.
-    func reply(to bound: QueuedCommand) async throws(CommandError) -> Reply {
-        try await awaitCallback { runKeyed(bound.command, bound.list, completion: $0) }.checked
+    func reply(to bound: QueuedCommand, under mandate: Mandate = .unlimited) async throws(CommandError) -> Reply {
+        try await awaitCallback { runKeyed(bound.command, bound.list, under: mandate, completion: $0) }.checked
     }
 
     /// Runs a command on the loops of this node.
@@ -175,7 +175,7 @@ final class CommandExecutor: @unchecked Sendable {
     ) {
         loop.assertInLoop()
         let transaction = Transaction(
-            [QueuedCommand(command: command, list: list)], watched: [], Requester(caller: .anybody), executor: self,
+            [QueuedCommand(command: command, list: list)], watched: [], Requester(.unlimited), executor: self,
             scriptsReachAll: scriptsReachAll)
         transaction.run { outcome in
             switch outcome {
@@ -213,20 +213,22 @@ extension CommandExecutor {
 struct Requester: Sendable {
     /// Nil for a front that has no connections of its own.
     let client: ClientSession?
-    let caller: Caller
+    let mandate: Mandate
     let database: DatabaseID
     /// The most `Reply.weight` that the front can send for a transaction, if it has a limit of its own.
     var weightMax: Int?
 
+    var caller: Caller { mandate.caller }
+
     init(_ client: ClientSession) {
         self.client = client
-        caller = client.caller
+        mandate = client.mandate
         database = client.database
     }
 
-    init(caller: Caller, database: DatabaseID = .zero) {
+    init(_ mandate: Mandate, database: DatabaseID = .zero) {
         client = nil
-        self.caller = caller
+        self.mandate = mandate
         self.database = database
     }
 }

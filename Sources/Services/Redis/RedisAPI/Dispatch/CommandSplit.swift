@@ -60,9 +60,8 @@ struct CommandSplit {
     /// unchanged only if no other part succeeded.
     private func error(among replies: [Reply]) -> CommandError? {
         let errors = replies.compactMap { if case .error(let error) = $0 { error } else { nil } }
-        guard let first = errors.first, isChange else { return errors.first }
-        if errors.count < replies.count { return .doneInPart(first) }
-        return .ofAll(errors)
+        guard let error = CommandError.ofAll(errors), isChange else { return errors.first }
+        return errors.count < replies.count ? .doneInPart(error) : error
     }
 
     /// `replies` has one element per share.

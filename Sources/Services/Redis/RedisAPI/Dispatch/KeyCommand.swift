@@ -155,12 +155,12 @@ final class CommandPool: CommandDecoder {
     }
 
     func submit(
-        _ partition: PartitionID, isRead: Bool, _ place: Int, _ arguments: Arguments,
+        _ partition: PartitionID, isRead: Bool, time: UInt64, _ place: Int, _ arguments: Arguments,
         completion: @escaping (Reply) -> Void
     ) {
         let command = command(place, arguments, in: partition)
         command.completion = completion
-        forwarder.submit(partition, isRead: isRead, time: node.live.requestTime, command)
+        forwarder.submit(partition, isRead: isRead, time: time, command)
     }
 
     private func command(_ place: Int, _ arguments: Arguments, in partition: PartitionID) -> KeyCommand {

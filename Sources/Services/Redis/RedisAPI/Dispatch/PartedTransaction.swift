@@ -5,7 +5,8 @@ import RedisCommands
 
 /// Carries out a `TransactionPlan`, and joins the replies.
 ///
-/// If a part fails or `TransactionProgress` stops it, later rounds are not started. Used on its loop.
+/// If a part fails or `TransactionProgress` stops it, later rounds are not started. Only the first round is bound by the
+/// client's mandate: stopping later would leave the transaction half done. Used on its loop.
 final class PartedTransaction: @unchecked Sendable {
     // Used on the loop of its executor only; others at most carry the reference back to it.
 
@@ -66,7 +67,7 @@ final class PartedTransaction: @unchecked Sendable {
             }
             for index in parts {
                 let part = plan.parts[index]
-                run(part) { [self] reply in
+                run(part, under: number == 0 ? requester.mandate : .unlimited) { [self] reply in
                     received(reply, of: part)
                     countdown.arrive()
                 }
@@ -77,10 +78,12 @@ final class PartedTransaction: @unchecked Sendable {
     }
 
     /// Calls `completion` with an outcome of `CommandWork`.
-    private func run(_ part: TransactionPlan.Part, completion: @escaping @Sendable (Reply) -> Void) {
+    private func run(
+        _ part: TransactionPlan.Part, under mandate: Mandate, completion: @escaping @Sendable (Reply) -> Void
+    ) {
         guard plan.joinsCache, part.partition == TransactionPlan.wholeCache else {
             let work = CommandWork(transaction: part.commands, watched: watched)
-            return executor.submit(part.partition, isRead: false, work) { completion(Reply($0)) }
+            return executor.submit(part.partition, isRead: false, work, under: mandate) { completion(Reply($0)) }
         }
         // A second node may have joined during an earlier round.
         guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }
@@ -150,7 +153,7 @@ final class PartedTransaction: @unchecked Sendable {
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             noteRun(of: queued, reply)
             replies[number] = keep(reply)
-            if case .error(let error) = reply, error.kind == .unavailable { faults.append(error) }
+            if case .error(let error) = reply, error.isClusterFault { faults.append(error) }
             // Deferred, so that synchronous replies do not grow the stack.
             executor.loop.execute(next)
         }
@@ -206,11 +209,6 @@ extension PartedTransaction {
 
 extension CommandError {
     static let notBegun = CommandError("ERR skipped because an earlier command failed")
-
-    /// Picks one error to represent several failed parts, preferring an unknown outcome. Returns nil if there are none.
-    static func ofAll(_ errors: [CommandError]) -> CommandError? {
-        errors.first { $0 == .outcomeUnknown || $0 == .outcomeForgotten } ?? errors.first
-    }
 
     /// This error, reworded for a transaction in which other commands ran. Clients take some error codes to mean that
     /// they may resend the whole transaction.

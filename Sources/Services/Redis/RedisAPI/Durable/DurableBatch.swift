@@ -17,16 +17,27 @@ final class DurableBatch: @unchecked Sendable {
     /// Gets the replies of one part, and the place of its first command in the batch.
     typealias Completion = @Sendable (_ start: Int, [TimedReply]) -> Void
 
+    private struct Entry {
+        let sent: QueuedCommand
+        /// Bound to the database and to the mandate's caller.
+        var bound: QueuedCommand
+        /// The caller has lost the permission for it.
+        var refusal: CommandError?
+    }
+
     private let executor: CommandExecutor
     private let partition: PartitionID
     /// A primary of 0.5.0 cannot stop early, so beside one a batch takes only a few scripts.
     private let takesAllCommands: Bool
-    /// Bound to the database.
-    private var commands: [QueuedCommand] = []
+    /// That of the first command.
+    private var mandate: Mandate
+    private var commands: [Entry] = []
     private var byteCount = 0
     private var answeredCount = 0
     private var isInFlight = false
     private var plainInARow = 0
+    /// The hashes of the keys that its plain commands read.
+    private var keysRead: Set<UInt64> = []
     /// Bounds the commands that are sent in vain. It falls when the primary stops early.
     private var partLimit = partSizes.upperBound
 
@@ -35,19 +46,13 @@ final class DurableBatch: @unchecked Sendable {
     private static let partSizes = 16...1_024
     /// Plain commands share a sync by themselves. In a batch, each long GET between two writes would cost another.
     private static let plainInARowMax = 16
-    private static let measuredWritesMax = 4
-
-    /// Whether a measured command may follow commands in flight, instead of waiting for them and beginning a batch. A
-    /// few writes may, so that LPUSH and LTRIM share a sync. More could hold up the primary.
-    static func mayFollowUnbatched(_ plan: CommandPlan, after measuredWrites: Int) -> Bool {
-        plan.hasOneKey && !plan.has(.readonly) && measuredWrites < measuredWritesMax
-    }
 
     /// Nil unless the database is durable.
-    init?(in database: DatabaseID, executor: CommandExecutor) {
+    init?(in database: DatabaseID, executor: CommandExecutor, under mandate: Mandate) {
         guard database.isDurable, let partition = database.partition else { return nil }
         self.executor = executor
         self.partition = partition
+        self.mandate = mandate
         takesAllCommands = executor.coordinator.mayUseProtocolNine
     }
 
@@ -62,11 +67,22 @@ final class DurableBatch: @unchecked Sendable {
             && commands.count < (takesAllCommands ? executor.node.live.pipelineMax : Self.scriptsMaxForOlderPeers)
     }
 
-    func append(_ bound: QueuedCommand, isPlain: Bool) {
+    /// `sent` has the words as the client sent them, and has passed the access check.
+    func append(_ sent: QueuedCommand, isPlain: Bool) {
+        let bound = executor.bind(sent, mandate.caller)
         let list = bound.list
         byteCount += list.arguments.byteCount
+        commands.append(Entry(sent: sent, bound: bound))
         plainInARow = isPlain ? plainInARow + 1 : 0
-        commands.append(bound)
+        guard isPlain else { return }
+
+        let key = CommandWork.orderedKey(list.arguments)
+        if sent.command.flags.contains(.readonly) {
+            keysRead.insert(key)
+        } else if keysRead.contains(key) {
+            // Outside the batch, this write would wait for that read.
+            plainInARow = 0
+        }
     }
 
     /// Runs at least the next command. Calls `completion` once on this loop, possibly before returning.
@@ -83,17 +99,23 @@ final class DurableBatch: @unchecked Sendable {
     }
 
     private func submitPart(_ completion: @escaping Completion) {
+        if mandate.renew(at: executor) { checkAccessAgain() }
         let part = nextPart
-        guard let first = part.first else { return deliver([TimedReply(.error(.outOfMemory))], to: completion) }
+        if let refusal = mandate.refusal(mayWrite: part.contains(where: \.command.mayWrite), at: executor) {
+            return refuseRest(refusal, completion: completion)
+        }
+        guard let first = part.first else {
+            return deliver([TimedReply(.error(commands[answeredCount].refusal ?? .outOfMemory))], to: completion)
+        }
         if commands.count == 1, first.command.isScript {
             // A lone script is tried without its text first.
-            return executor.runKeyed(first.command, first.list, mayReadCopy: true) { [self] in
+            return executor.runKeyed(first.command, first.list, mayReadCopy: true, under: mandate) { [self] in
                 deliver([TimedReply($0)], to: completion)
             }
         }
 
         let work = takesAllCommands ? CommandWork(batch: part) : CommandWork(pipeline: part)
-        executor.submit(partition, isRead: !work.isChange, work) { [self] ending in
+        executor.submit(partition, isRead: !work.isChange, work, under: mandate) { [self] ending in
             let outcome = Reply(ending, packsItems: true)
             if case .error(let error) = outcome { return refuseRest(error, completion: completion) }
             guard let replies = BatchRun.replies(in: outcome, areTimed: takesAllCommands),
@@ -105,16 +127,26 @@ final class DurableBatch: @unchecked Sendable {
         }
     }
 
+    private func checkAccessAgain() {
+        for index in answeredCount..<commands.count {
+            let sent = commands[index].sent
+            let list = sent.list
+            commands[index].refusal = mandate.caller.refusal(of: sent.command, list.arguments, in: sent.database)
+            commands[index].bound = executor.bind(sent, mandate.caller)
+        }
+    }
+
     /// Leading reads travel apart, because their replies need no receipt. So do heavy commands, which are never tried
     /// at a second node. Empty if the next command is refused.
     private var nextPart: [QueuedCommand] {
-        let first = commands[answeredCount].command
+        let first = commands[answeredCount].bound.command
         let isReadOnly = first.flags.contains(.readonly)
-        let part = commands[answeredCount...].prefix(partLimit).prefix {
-            $0.command.isHeavy == first.isHeavy && (!isReadOnly || $0.command.flags.contains(.readonly))
-                && !executor.owesTooMuch(for: $0.command)
+        let part = commands[answeredCount...].prefix(partLimit).prefix { entry in
+            let command = entry.bound.command
+            return command.isHeavy == first.isHeavy && (!isReadOnly || command.flags.contains(.readonly))
+                && entry.refusal == nil && !executor.owesTooMuch(for: command)
         }
-        return Array(part)
+        return part.map(\.bound)
     }
 
     private func deliver(_ replies: [TimedReply], to completion: Completion) {

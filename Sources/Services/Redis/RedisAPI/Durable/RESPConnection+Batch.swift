@@ -2,6 +2,7 @@ import CacheAPI
 import Cluster
 import Reactor
 import RedisCommands
+import Replication
 
 // A connection's side of a `DurableBatch`.
 extension RESPConnection {
@@ -13,12 +14,14 @@ extension RESPConnection {
     }
 
     /// Whether a single-key command of a durable database may be submitted by itself, behind those in flight.
-    func admitsToPipeline(_ plan: CommandPlan) -> Bool {
-        guard durableBatch == nil else { return false }
-        guard plan.isMeasured, coordinator.mayUseProtocolNine else { return true }
-        guard hasOrder, DurableBatch.mayFollowUnbatched(plan, after: measuredWrites) else { return false }
-        measuredWrites += 1
-        return true
+    func admitsToPipeline(_ plan: CommandPlan, _ arguments: Arguments) -> Bool {
+        durableBatch == nil && durableWindow.admits(plan, arguments[1], firstUnanswered: hasOrder ? order.first : nil)
+    }
+
+    /// Notes a command that is submitted by itself. `bound` has its key in place of its name.
+    func noteInWindow(_ plan: CommandPlan, _ bound: Arguments, number: Int) {
+        let name = DatabaseID.name(of: bound[Int(plan.keyFirst)])
+        durableWindow.note(plan, name, number: number, firstUnanswered: order.first)
     }
 
     /// Adds the command to the open batch, or begins one. Returns false if it has to wait, or to run by itself.
@@ -26,11 +29,10 @@ extension RESPConnection {
         guard database.isDurable, isPlain, !server.isSpecial,
             durableBatch?.hasRoom(forBytes: arguments.byteCount, isPlain: isPlainCommand) ?? !hasOrder,
             executor.mayBatch(call.command, arguments),
-            let batch = durableBatch ?? DurableBatch(in: database, executor: executor)
+            let batch = durableBatch ?? DurableBatch(in: database, executor: executor, under: session.mandate)
         else { return false }
         let sent = ArgumentList(arguments)
-        let queued = QueuedCommand(command: call.command, list: sent, database: database)
-        batch.append(executor.bind(queued, session.caller), isPlain: isPlainCommand)
+        batch.append(QueuedCommand(command: call.command, list: sent, database: database), isPlain: isPlainCommand)
         batchedCalls.append(BatchedCall(call: call, sent: sent, number: order.appendWaiting()))
         durableBatch = batch
         hasOrder = true

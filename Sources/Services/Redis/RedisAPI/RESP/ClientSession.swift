@@ -20,6 +20,8 @@ final class ClientSession: @unchecked Sendable {
     var libraryVersion: [UInt8] = []
     /// When input last arrived, in the loop's monotonic milliseconds.
     var latestAt: UInt64
+    /// No unprocessed input arrived before this time, on the same clock. See `RESPConnection+Staleness`.
+    var arrivedAt: UInt64 = 0
     var isExemptFromEviction = false
     var leavesNoTrace = false
     /// Set by READONLY: any copy on this node may answer reads.
@@ -40,6 +42,8 @@ final class ClientSession: @unchecked Sendable {
     var shardChannelCount = 0
     /// It is shown every command (MONITOR).
     var isMonitor = false
+
+    var mandate: Mandate { Mandate(caller: caller, arrivedAt: arrivedAt) }
 
     /// The database of the next command, which differs from `database` after a queued SELECT.
     var nextDatabase: DatabaseID { transaction?.database ?? database }

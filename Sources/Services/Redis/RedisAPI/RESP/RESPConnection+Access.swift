@@ -19,6 +19,12 @@ extension RESPConnection {
             reject(refusal, row)
             return false
         }
+        // A transaction is refused as a whole, at EXEC.
+        if session.transaction == nil,
+            refusesForAge(mayWrite: (try? CommandTable.resolve(command, arguments))?.mayWrite == true, row: row)
+        {
+            return false
+        }
         guard !hasPaid, !command.roles.contains(.open) else { return true }
         // Refusing MULTI, EXEC, DISCARD or UNWATCH would leave the connection in a state that its client does not
         // expect.
@@ -62,6 +68,10 @@ extension RESPConnection {
     }
 
     func updateSufficientRoles() {
+        guard !staleness.isStale else {
+            sufficientRoles = []
+            return
+        }
         switch session.caller {
         case .anybody: sufficientRoles = .everything
         case .stranger: sufficientRoles = .open

@@ -4,6 +4,7 @@ import Cluster
 import Host
 import Reactor
 import RedisCommands
+import Replication
 import Web
 
 // Single-key commands that this loop cannot run at once go to the coordinator of the key's loop.
@@ -35,6 +36,7 @@ extension RESPConnection {
 
         let number = order.appendWaiting()
         hasOrder = true
+        if partition.isDurable { noteInWindow(plan, arguments, number: number) }
         let owner = executor.cache.loopIndex(of: partition)
         guard owner == executor.loop.index else {
             let batch = primaryBatches[owner] ?? beginBatch(for: owner)
@@ -73,7 +75,6 @@ extension RESPConnection {
         if !hasOrder {
             held = nil
             hasWritesUnderWay = false
-            measuredWrites = 0
             if isEnded { return connection.finish() }
         }
         connection.resumeAtEndOfTurn()

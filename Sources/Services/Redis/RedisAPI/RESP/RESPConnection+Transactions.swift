@@ -52,7 +52,7 @@ extension RESPConnection {
         do throws(CommandError) {
             switch control {
             case .multi: try begin()
-            case .exec: try execute(arguments)
+            case .exec: try execute(arguments, row: call.row)
             case .discard: try discard()
             case .watch: try watch(arguments)
             case .quit:
@@ -99,7 +99,7 @@ extension RESPConnection {
         replyInTurn { $0.ok() }
     }
 
-    private func execute(_ arguments: Arguments) throws(CommandError) {
+    private func execute(_ arguments: Arguments, row: Int) throws(CommandError) {
         guard let transaction = session.transaction else { throw CommandError("ERR EXEC without MULTI") }
         let watched = session.watched.keys
         let isBroken = transaction.isBroken || session.watched.isIncomplete
@@ -113,6 +113,9 @@ extension RESPConnection {
         guard !isBroken, !isForbidden else {
             showToMonitors([], exec: exec, isDone: false)
             throw .execAborted
+        }
+        guard !refusesForAge(mayWrite: transaction.commands.contains(where: \.command.mayWrite), row: row) else {
+            return showToMonitors([], exec: exec, isDone: false)
         }
 
         wait { connection in
@@ -147,15 +150,20 @@ extension RESPConnection {
                         try connection.session.watched.add(keys, budget: connection.server.budget)
                     }
                 }
-                if case .failure(let error) = outcome {
-                    connection.executor.noteRefusal(error, afterWatchIn: connection.session.database)
-                    connection.leaveIfOutage(error)
-                }
-                connection.answerAwaited { writer in
-                    if case .failure(let error) = outcome { writer.error(error.text) } else { writer.ok() }
-                }
+                guard case .failure(let error) = outcome else { return connection.answerAwaited { $0.ok() } }
+                // Deferred, because the input behind the command cannot be told while it is being decoded.
+                connection.connection.loop.execute { connection.refuseWatch(error) }
             }
         }
+    }
+
+    /// A transaction that was sent without awaiting this reply must not run unguarded. A client that reads the error and
+    /// repeats WATCH starts afresh.
+    private func refuseWatch(_ error: CommandError) {
+        if error.isClusterFault, hasInputWaiting { session.watched.isIncomplete = true }
+        executor.noteRefusal(error, afterWatchIn: session.database)
+        leaveIfOutage(error)
+        answerAwaited { $0.error(error.text) }
     }
 }
 

@@ -3,6 +3,7 @@ import CacheEngine
 import Cluster
 import Reactor
 import RedisCommands
+import Replication
 import Web
 
 /// The Redis protocol on one connection: decodes commands, runs them, and keeps the replies in order.
@@ -45,8 +46,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     @safe @exclusivity(unchecked) var primaryBatches: [PrimaryBatch?]
     @safe @exclusivity(unchecked) var durableBatch: DurableBatch?
     @safe @exclusivity(unchecked) var batchedCalls: [BatchedCall] = []
-    /// The measured writes that have followed other commands since nothing was last in flight.
-    var measuredWrites = 0
+    @safe @exclusivity(unchecked) var durableWindow = DurableWindow()
     /// A write may be among the commands that await their replies.
     var hasWritesUnderWay = false
     private(set) var isDecoding = false
@@ -74,6 +74,7 @@ final class RESPConnection: ConnectionHandler, @unchecked Sendable {
     var isHeld = false
     /// Detects commands that arrive too slowly.
     @safe @exclusivity(unchecked) var arrivalWindow = ArrivalWindow()
+    @safe @exclusivity(unchecked) var staleness = Staleness()
     /// The charge for unread replies.
     let replyCharge: ReplyCharge
     /// The output for pushes. Nil until the client subscribes or monitors.
@@ -107,6 +108,7 @@ extension RESPConnection {
         server.bytesReceived &+= UInt64(bytes.count)
         let now = connection.loop.monotonicNow
         session.latestAt = now
+        if !staleness.keepsArrival { session.arrivedAt = now }
         if !isArriving { arrivalWindow.begin(now: now) }
         arrivalWindow.bytes &+= bytes.count
         if input.isEmpty {
@@ -118,6 +120,7 @@ extension RESPConnection {
             if input.count <= Self.unchargedInputMax { input.append(span: bytes) } else { keep(bytes) }
             decodeKeptInput()
         }
+        if staleness.keepsArrival, needsBytes { staleness.keepsArrival = !renewArrival() }
         if connection.isStuck { leftUnread() }
     }
 
@@ -150,6 +153,7 @@ extension RESPConnection {
         needsBytes = false
         decodingCount = bytes.count
         mayRunCacheAtOnce = coordinator.mayRunCacheAtOnce
+        if !mayRunCacheAtOnce || staleness.isStale { judgeInput() }
         // A local decoder avoids several exclusivity checks per command.
         var decoder = RESPDecoder(limits: self.decoder.limits)
         swap(&decoder, &self.decoder)
@@ -180,7 +184,7 @@ extension RESPConnection {
         }
 
         if isEnded { return (bytes.count, 0) }
-        connection.stopReading()
+        stopReading()
         return (consumed, bytes.count - consumed)
     }
 
@@ -213,10 +217,16 @@ extension RESPConnection {
             receivedEnd()
         } else if mayGoOn, needsBytes || input.isEmpty {
             // Reading behind whole commands would let a long pipeline pile up here, and pass for one slow command.
+            if staleness.keepsArrival { staleness.keepsArrival = !renewArrival() }
             connection.startReading()
         } else {
-            connection.stopReading()
+            stopReading()
         }
+    }
+
+    private func stopReading() {
+        staleness.keepsArrival = true
+        connection.stopReading()
     }
 
     /// Replies with a protocol error and ends the connection.
@@ -324,7 +334,7 @@ extension RESPConnection {
             return true
         }
         latestRow = place
-        if !database.isDurable || admitsToPipeline(plan) {
+        if !database.isDurable || admitsToPipeline(plan, arguments) {
             guard runInPipeline(plan, place, arguments) else { return false }
         } else {
             let call = begin(command, place)
@@ -453,6 +463,9 @@ extension RESPConnection {
         if !session.isMuted { write(RESPWriter(connection.output, session.version)) }
         endSkipping()
         if isEnded { return connection.finish() }
-        if !isDecoding { connection.resumeAtEndOfTurn() }
+        guard !isDecoding else { return }
+        // Once the reply is sent, a quick client's next command would look as if it had been waiting.
+        if input.isEmpty { renewArrival() }
+        connection.resumeAtEndOfTurn()
     }
 }

@@ -11,7 +11,7 @@ struct ReplyOrder {
 
     private var slots = Deque<Slot>()
     /// The number of the first slot. Numbers keep rising for the life of the connection.
-    private var first = 0
+    private(set) var first = 0
     /// Bytes that were copied for replies which are ready, and wait for others.
     private(set) var heldBytes = 0
 

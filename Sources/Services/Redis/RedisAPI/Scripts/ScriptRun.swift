@@ -217,7 +217,7 @@ final class ScriptRun {
         }
     }
 
-    private var context: CommandContext { executor.context(Requester(caller: .anybody)) }
+    private var context: CommandContext { executor.context(Requester(.unlimited)) }
 
     private var declaresSeveralTags: Bool {
         let list = declared

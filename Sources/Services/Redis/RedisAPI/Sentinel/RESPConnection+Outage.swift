@@ -40,10 +40,11 @@ extension RESPConnection {
 
     /// If the error signals an outage, closes the connection instead of sending the reply, or just after it.
     func leaveIfOutage(_ error: CommandError) {
-        guard followsMaster, isOutage(error) else { return }
-        // Without a majority, this client connected after the others were closed, so it gets the error first.
-        if server.hasMajority { hangUp() } else { end() }
+        if hangsUp(after: error) { hangUp() } else if followsMaster, isOutage(error) { end() }
     }
+
+    /// Without a majority, this client connected after the others were closed, so it gets the error first.
+    func hangsUp(after error: CommandError) -> Bool { server.hasMajority && followsMaster && isOutage(error) }
 
     /// Whether the error says that this node is of no use, while another may be.
     private func isOutage(_ error: CommandError) -> Bool {

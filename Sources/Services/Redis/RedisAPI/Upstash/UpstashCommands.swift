@@ -17,15 +17,15 @@ extension UpstashFront {
 
     /// Runs a command if this loop can do so at once. `isBehindWrites` means that earlier writes of the same request
     /// are in flight, and may change its keys.
-    func step(_ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID, isBehindWrites: Bool = false)
+    func step(_ arguments: Arguments, _ exchange: HTTPExchange, _ requester: Requester, isBehindWrites: Bool = false)
         -> Step
     {
         do throws(CommandError) {
+            let database = requester.database
             let command = try resolve(arguments, in: database)
-            let caller = caller(of: exchange)
-            if let refusal = caller.refusal(of: command, arguments, in: database) { return .reply(.error(refusal)) }
+            if let refusal = requester.caller.refusal(of: command, arguments, in: database) { throw refusal }
+            if let refusal = requester.mandate.refusal(mayWrite: command.mayWrite, at: executor) { throw refusal }
             show(command, arguments, exchange, in: database)
-            let requester = Requester(caller: caller, database: database)
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)
             }

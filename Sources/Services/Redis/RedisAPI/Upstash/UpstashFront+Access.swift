@@ -10,6 +10,11 @@ extension UpstashFront {
     /// The caller of an admitted request.
     func caller(of exchange: HTTPExchange) -> Caller { access.caller(of: exchange) }
 
+    /// Call this once, before the request's first command.
+    func mandate(takingOver exchange: HTTPExchange) -> Mandate {
+        Mandate(caller: caller(of: exchange), takingOver: exchange)
+    }
+
     /// Checks the token in `Authorization` or `?_token=`, and charges its rate limit. Responds and returns false if
     /// either fails. A request that was already admitted by its head is not checked again.
     func isAuthorized(_ exchange: HTTPExchange) -> Bool {
@@ -55,9 +60,9 @@ extension UpstashFront {
     }
 
     /// Charges the token's rate limit for a command after a request's first. Returns an error if the limit is used up.
-    func charge(_ exchange: HTTPExchange) -> CommandError? {
+    func charge(_ caller: Caller) -> CommandError? {
         guard !access.isUnguarded else { return nil }
-        return caller(of: exchange).take(now: EventLoop.nanoseconds).map { .rateLimited($0) }
+        return caller.take(now: EventLoop.nanoseconds).map { .rateLimited($0) }
     }
 
     /// After the tokens have changed, ends the streams whose token is invalid or no longer permits them.

@@ -188,12 +188,14 @@ extension UpstashFront {
             return answerValue(of: arguments[1], exchange, format)
         }
 
-        switch step(arguments, exchange, in: database) {
+        let requester = Requester(mandate(takingOver: exchange), database: database)
+        switch step(arguments, exchange, requester) {
         case .reply(let reply, let mayWrite):
             answer(exchange, reply, format, mayWrite: mayWrite)
         case .later(let command):
-            executor.run(command, list, Requester(caller: caller(of: exchange), database: database)) { [self] reply in
+            executor.run(command, list, requester) { [self] reply in
                 noteDone(command, reply, in: database)
+                if case .error(let error) = reply { return answerError(exchange, error, under: requester.mandate) }
                 answer(exchange, reply, format, mayWrite: command.mayWrite)
             }
         }
@@ -203,7 +205,8 @@ extension UpstashFront {
     private func runTransaction(
         _ batch: ArgumentBatch, _ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID
     ) {
-        let caller = caller(of: exchange)
+        let mandate = mandate(takingOver: exchange)
+        let caller = mandate.caller
         var commands: [QueuedCommand] = []
         commands.reserveCapacity(batch.count)
         for index in 0..<batch.count {
@@ -211,7 +214,7 @@ extension UpstashFront {
                 let arguments = batch[index]
                 let command = try resolve(arguments, in: database)
                 if let refusal = caller.refusal(of: command, arguments, in: database) { throw refusal }
-                if index > 0, let refusal = charge(exchange) { throw refusal }
+                if index > 0, let refusal = charge(caller) { throw refusal }
                 _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
                 commands.append(QueuedCommand(command: command, list: ArgumentList(arguments), database: database))
             } catch {
@@ -221,7 +224,8 @@ extension UpstashFront {
 
         let queued = commands
         let mayWrite = queued.contains(where: \.command.mayWrite)
-        var requester = Requester(caller: caller, database: database)
+        if let refusal = mandate.refusal(mayWrite: mayWrite, at: executor) { return answerError(exchange, refusal) }
+        var requester = Requester(mandate, database: database)
         requester.weightMax = answerMax
         executor.transact(queued, [], requester) { [self] outcome, _ in
             switch outcome {
@@ -232,7 +236,7 @@ extension UpstashFront {
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
                 answer(exchange, list: replies, format == .resp2 ? .text : format, mayWrite: mayWrite)
-            case .refused(let error): answerError(exchange, error)
+            case .refused(let error): answerError(exchange, error, under: mandate)
             case .watchedKeyChanged: preconditionFailure("no key was watched")
             }
         }
@@ -246,10 +250,16 @@ extension UpstashFront {
         answerError(exchange, HTTPStatus(422), "ERR X-Request-Timeout must be a duration such as 2s or 500ms")
     }
 
-    func expire(_ exchange: HTTPExchange) {
-        answerError(
-            exchange, HTTPStatus(503), "ERR the request timed out, but may have taken effect"
-        ) { $0.headers("Retry-After: 1\r\n") }
+    func expire(_ exchange: HTTPExchange) { answerTimeout(exchange, .outcomeUnknown) }
+
+    /// A request that has run out of time gets 503, whether its command or its exchange notices first.
+    private func answerError(_ exchange: HTTPExchange, _ error: CommandError, under mandate: Mandate) {
+        guard error.isClusterFault, mandate.isExpired(at: executor) else { return answerError(exchange, error) }
+        answerTimeout(exchange, error)
+    }
+
+    private func answerTimeout(_ exchange: HTTPExchange, _ error: CommandError) {
+        answerError(exchange, HTTPStatus(503), error.upstashText) { $0.headers("Retry-After: 1\r\n") }
     }
 
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal) {

@@ -2,6 +2,7 @@ import CacheAPI
 import Cluster
 import Reactor
 import RedisCommands
+import Replication
 
 /// Runs the commands of one pipeline request.
 ///
@@ -10,7 +11,8 @@ import RedisCommands
 /// command that cannot be answered at once runs alone.
 ///
 /// A pipeline is not atomic: other clients run whenever a command needs another loop, and after every
-/// `commandsPerTurnMax` commands. It continues if its client leaves, as over the Redis protocol. Used on its loop.
+/// `commandsPerTurnMax` commands. It continues if its client leaves, as over the Redis protocol. At its deadline it
+/// begins no more commands, and reports the timeout once none is in flight. Used on its loop.
 final class UpstashPipeline: @unchecked Sendable {
     // Used on its loop only; other threads at most carry the reference back to it.
 
@@ -19,8 +21,13 @@ final class UpstashPipeline: @unchecked Sendable {
     private let format: UpstashFormat
     private let database: DatabaseID
     private let front: UpstashFront
+    private var mandate: Mandate
+    /// The deadline has kept a command from beginning.
+    private var isCutShort = false
     /// One element per started command, nil while the command is running.
     private var replies: [Reply?] = []
+    /// All replies before this one have come.
+    private var firstUnanswered = 0
     /// The total size of the replies.
     private var weight = 0
     private var underWay = 0
@@ -35,8 +42,7 @@ final class UpstashPipeline: @unchecked Sendable {
     /// Its commands count as in flight, and are sent once `goOn` has to wait.
     private var durableBatch: DurableBatch?
     private var batched: [(command: Command, number: Int)] = []
-    /// The measured single-key writes that have started since the pipeline was last idle.
-    private var measuredWrites = 0
+    private var durableWindow = DurableWindow()
     private var window = ScriptWindow()
     /// The next step is taken when a reply comes.
     private var isWaiting = false
@@ -50,6 +56,7 @@ final class UpstashPipeline: @unchecked Sendable {
         self.format = format
         self.database = database
         self.front = front
+        mandate = front.mandate(takingOver: exchange)
         replies.reserveCapacity(batch.count)
     }
 
@@ -60,9 +67,9 @@ final class UpstashPipeline: @unchecked Sendable {
         let end = EventLoop.nanoseconds + UpstashLimits.turnMax
         for _ in 0..<UpstashLimits.commandsPerTurnMax {
             guard EventLoop.nanoseconds < end else { break }
-            guard replies.count < batch.count else {
+            guard replies.count < batch.count, !isCutShort else {
                 isWaiting = underWay > 0
-                if !isWaiting { front.answer(exchange, list: replies.compactMap { $0 }, format, mayWrite: mayWrite) }
+                if !isWaiting { finish() }
                 return
             }
             let arguments = batch[replies.count]
@@ -76,9 +83,15 @@ final class UpstashPipeline: @unchecked Sendable {
         front.executor.loop.execute { [self] in goOn() }
     }
 
+    private func finish() {
+        guard !isCutShort else { return front.expire(exchange) }
+        front.answer(exchange, list: replies.compactMap { $0 }, format, mayWrite: mayWrite)
+    }
+
     /// Decides which other commands may be in flight together with a command.
     private enum Way {
-        case alone, oneKey
+        case alone
+        case oneKey(CommandPlan)
         case batch(bytes: Int, isPlain: Bool)
         /// It can only reach the keys of this hash tag.
         case script(tag: [UInt8])
@@ -90,13 +103,16 @@ final class UpstashPipeline: @unchecked Sendable {
         guard arguments.count > 1, CommandExecutor.isShort(arguments), let place = table.place(of: arguments[0])
         else { return .alone }
         if database.isDurable, case let plan = table.plans[place], plan.takes(arguments.count) {
-            let isPlain = plan.hasOneKey && !plan.isMeasured
-            let mayFollow = underWay > 0 && DurableBatch.mayFollowUnbatched(plan, after: measuredWrites)
-            if durableBatch != nil || !(isPlain || mayFollow), executor.mayBatch(table.commands[place], arguments) {
-                return .batch(bytes: arguments.byteCount, isPlain: isPlain)
+            let oldest = underWay > 0 ? firstUnanswered : nil
+            if durableBatch == nil, plan.hasOneKey, table.commands[place].isKeyed,
+                durableWindow.admits(plan, arguments[1], firstUnanswered: oldest)
+            {
+                return .oneKey(plan)
             }
+            guard executor.mayBatch(table.commands[place], arguments) else { return .alone }
+            return .batch(bytes: arguments.byteCount, isPlain: plan.hasOneKey && !plan.isMeasured)
         }
-        if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey }
+        if table.plans[place].hasOneKey, table.commands[place].isKeyed { return .oneKey(table.plans[place]) }
         guard table.commands[place].isScript, arguments.count > 2 else { return .alone }
         // On a single node and in a group a script can reach any key, and commands behind an EVAL may need its text.
         guard !executor.coordinator.reachesAllKeys(database), table.commands[place].name == "evalsha",
@@ -122,8 +138,10 @@ final class UpstashPipeline: @unchecked Sendable {
     private func begin(_ arguments: Arguments, _ way: Way) {
         // Run no more commands once the answer is too large.
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
-        if !replies.isEmpty, let refusal = front.charge(exchange) { return keep(.error(refusal)) }
-        switch front.step(arguments, exchange, in: database, isBehindWrites: hasWritesUnderWay) {
+        mandate.renew(at: front.executor)
+        if !replies.isEmpty, let refusal = front.charge(mandate.caller) { return keep(.error(refusal)) }
+        let requester = Requester(mandate, database: database)
+        switch front.step(arguments, exchange, requester, isBehindWrites: hasWritesUnderWay) {
         case .reply(let reply, let isWrite):
             mayWrite = mayWrite || isWrite
             keep(reply)
@@ -142,7 +160,6 @@ final class UpstashPipeline: @unchecked Sendable {
             received(reply, number)
         }
 
-        let requester = Requester(caller: front.caller(of: exchange), database: database)
         let queued = QueuedCommand(command: command, list: list, database: database)
         switch way {
         case .alone, .script:
@@ -151,21 +168,24 @@ final class UpstashPipeline: @unchecked Sendable {
                 scriptTags.insert(tag)
                 window.began(at: EventLoop.nanoseconds, weight: weight)
             }
-            front.executor.run(command, list, requester, completion: completion)
+            front.executor.run(command, list, Requester(mandate, database: database), completion: completion)
         case .batch(_, let isPlain):
             isBarred = true
             window.began(at: EventLoop.nanoseconds, weight: weight)
-            durableBatch = durableBatch ?? DurableBatch(in: database, executor: front.executor)
-            durableBatch?.append(front.executor.bind(queued, requester.caller), isPlain: isPlain)
+            durableBatch = durableBatch ?? DurableBatch(in: database, executor: front.executor, under: mandate)
+            durableBatch?.append(queued, isPlain: isPlain)
             batched.append((command, number))
-        case .oneKey:
+        case .oneKey(let plan):
             let isRead = command.flags.contains(.readonly)
             // A copy might show a key as it stood before a write that is under way.
             let mayAskCopy = isRead && !hasWritesUnderWay
             if !isRead { hasWritesUnderWay = true }
-            if !isRead, command.isMeasured { measuredWrites += 1 }
-            let bound = front.executor.bind(queued, requester.caller)
-            front.executor.runAtPrimaries(bound.command, bound.list, isRead: mayAskCopy, completion: completion)
+            if database.isDurable {
+                durableWindow.note(plan, list.arguments[1], number: number, firstUnanswered: firstUnanswered)
+            }
+            let bound = front.executor.bind(queued, mandate.caller)
+            front.executor.runAtPrimaries(
+                bound.command, bound.list, isRead: mayAskCopy, under: mandate, completion: completion)
         }
     }
 
@@ -192,12 +212,11 @@ final class UpstashPipeline: @unchecked Sendable {
     private func received(_ reply: Reply, _ number: Int) {
         exchange.loop.assertInLoop()
         replies[number] = reply
-        weight += reply.weight
+        note(reply)
         underWay -= 1
         if underWay == 0 {
             hasWritesUnderWay = false
             isBarred = false
-            measuredWrites = 0
             scriptTags = []
             window.ended(at: EventLoop.nanoseconds, weight: weight)
         }
@@ -209,6 +228,12 @@ final class UpstashPipeline: @unchecked Sendable {
 
     private func keep(_ reply: Reply) {
         replies.append(reply)
+        note(reply)
+    }
+
+    private func note(_ reply: Reply) {
         weight += reply.weight
+        if case .error(.expired) = reply { isCutShort = true }
+        while firstUnanswered < replies.count, case .some = replies[firstUnanswered] { firstUnanswered += 1 }
     }
 }

@@ -1,0 +1,58 @@
+import CacheAPI
+import Reactor
+import RedisCommands
+import Replication
+
+// Input that has waited through a long stall must not write (Cache rule 11). It may wait in the connection's buffer, or
+// in a socket that is not being read, for long after the node has recovered. So a connection keeps the arrival time of
+// its input until it reads again, and keeps a stale one until it has run dry.
+extension RESPConnection {
+    struct Staleness {
+        /// The next read may bring bytes as old as `session.arrivedAt`.
+        var keepsArrival = false
+        /// The input that is being decoded is stale, so every command takes the path through `admits`.
+        var isStale = false
+        /// When the first write was refused since the connection last ran dry, in monotonic milliseconds.
+        var refusingSince: UInt64?
+    }
+
+    /// A busy client may never run dry. After this many milliseconds of refusals it has to connect again.
+    private static let refusalTimeMax: UInt64 = 5_000
+
+    /// Whether the client has sent anything that has not run yet. Do not ask while decoding.
+    var hasInputWaiting: Bool { inputCount > 0 || decoder.hasBlobs || connection.hasUnreadInput }
+
+    /// Called once for each run of input.
+    func judgeInput() {
+        let isStale = coordinator.replicas.isStale(since: session.arrivedAt)
+        if isStale { staleness.keepsArrival = true }
+        guard isStale != staleness.isStale else { return }
+        staleness.isStale = isStale
+        updateSufficientRoles()
+    }
+
+    /// Call this when no whole command is left. Returns whether later bytes may count from their own arrival.
+    @discardableResult
+    func renewArrival() -> Bool {
+        guard coordinator.replicas.isStale(since: session.arrivedAt) else { return true }
+        guard !hasInputWaiting else { return false }
+        session.arrivedAt = connection.loop.monotonicNow
+        staleness.refusingSince = nil
+        return true
+    }
+
+    /// Replies with an error, or hangs up, and returns true if the input's mandate no longer covers these commands.
+    func refusesForAge(mayWrite: @autoclosure () -> Bool, row: Int) -> Bool {
+        guard staleness.isStale, let refusal = session.mandate.refusal(mayWrite: mayWrite(), at: executor) else {
+            return false
+        }
+        if !hangsUp(after: refusal) { reject(refusal, row) }
+        leaveIfOutage(refusal)
+
+        let now = connection.loop.monotonicNow
+        let since = staleness.refusingSince ?? now
+        staleness.refusingSince = since
+        if now >= since + Self.refusalTimeMax { end() }
+        return true
+    }
+}

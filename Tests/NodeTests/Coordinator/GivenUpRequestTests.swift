@@ -1,0 +1,185 @@
+import Foundation
+import Host
+import Reactor
+import Replication
+import TestSupport
+import Testing
+import Web
+
+@testable import Node
+
+/// An error tells the truth, and a request that was given up starts no more writes. Node 0 has the clients and node 1 the
+/// keys. Database 8 is not durable here; test_groups_given_up.py has its batches.
+@Suite(.serialized, .optimisedOnly) struct GivenUpRequestTests {
+    enum Front: CaseIterable {
+        case resp, rest
+    }
+
+    enum Event: CaseIterable {
+        case deadline, stall, revocation, changedToken
+    }
+
+    private static let roles: [RoleName] = [.read, .write, .admin, .scripts]
+    private static let tokens = [TestTokens.entry("owner", roles), TestTokens.entry("client", roles)]
+    private static let cluster = CoordinatedNodes(count: 2, loops: 2, tokens: tokens)
+    private var cluster: CoordinatedNodes { Self.cluster }
+
+    private static let key = cluster.key(of: 1, "written")
+    private static let heldKey = cluster.key(of: 1, "held")
+    /// Each waits for `heldKey`, and holds up the rest of its pipeline.
+    private static let leaders = [
+        [["MGET", heldKey]], [["EVAL_RO", "return 1", "1", heldKey]], [["MGET", heldKey], ["PUBLISH", "news", "1"]],
+    ]
+    /// Each changes whether `key` exists.
+    private static let writes = [
+        [["SET", key, "1"]], [["RPUSH", key, "1"]], [["MSET", key, "1", cluster.key(of: 0), "1"]],
+        [["EVAL", "return redis.call('SET', KEYS[1], 1)", "1", key]], [["MULTI"], ["SET", key, "1"], ["EXEC"]],
+        [["FLUSHDB"]],
+    ]
+
+    private func client(_ token: String, in database: Int = 0) throws -> RESPLineClient {
+        let client = try RESPLineClient(cluster.nodes[0], token: token)
+        try #require(try client.ask("SELECT", "\(database)") == "+OK")
+        return client
+    }
+
+    private func publish(_ entries: [TokenEntry]) {
+        let isDone = Monitor(false)
+        cluster.nodes[0].context.publish(entries) { _ in isDone.withLock { $0 = true } }
+        _ = isDone.wait { $0 }
+    }
+
+    private func cause(_ event: Event) {
+        switch event {
+        case .deadline: Thread.sleep(forTimeInterval: 0.12)
+        case .stall:
+            cluster.board.state.withLock { $0.stalledUntil = EventLoop.nanoseconds / 1_000_000 + 1 }
+            Thread.sleep(forTimeInterval: 0.01)
+        case .revocation: publish([Self.tokens[0]])
+        case .changedToken: publish([Self.tokens[0], TestTokens.entry("client", Self.roles + [.jobs])])
+        }
+    }
+
+    /// Runs `event` while the first command waits at its primary. Returns the answer as text.
+    private func run(_ commands: [[String]], over front: Front, in database: Int, during event: Event) throws -> String
+    {
+        let redis = try client("client", in: database)
+        let http = try cluster.nodes[0].client()
+        let body = String(decoding: try JSONEncoder().encode(commands), as: UTF8.self)
+        let fields = TestTokens.field("client") + (event == .deadline ? "X-Request-Timeout: 100ms\r\n" : "")
+        try cluster.holding(Self.heldKey, in: database, at: 1) {
+            switch front {
+            case .resp:
+                try redis.socket.send(
+                    (commands + [["QUIT"]]).map { "\"\($0.joined(separator: "\" \""))\"\r\n" }.joined())
+            case .rest: try http.send(request("POST", "/db/\(database)/pipeline", fields, body: body))
+            }
+            while !cluster.hasRequests(at: 0) { Thread.sleep(forTimeInterval: 0.001) }
+            cause(event)
+        }
+        guard front == .rest else { return sequence(state: 0) { _ in try? redis.line() }.joined(separator: "\n") }
+        if let answer = try? http.answer() { return "\(answer.status) \(answer.text)" }
+        // The pipeline goes on without its connection.
+        repeat { Thread.sleep(forTimeInterval: 0.05) } while cluster.hasRequests(at: 0)
+        return "closed"
+    }
+
+    @Test(arguments: Front.allCases, Event.allCases)
+    func noWriteBeginsOnceItsMandateHasEnded(front: Front, event: Event) throws {
+        guard front == .rest || event != .deadline else { return }
+        cluster.setPrimary(1, of: cluster.partition(of: "", in: 8))
+        for database in [0, 8] {
+            let owner = try client("owner", in: database)
+            for leader in Self.leaders {
+                for write in Self.writes where front == .resp || write.count == 1 {
+                    let existed = write == [["FLUSHDB"]]
+                    _ = try owner.ask(existed ? ["SET", Self.key, "1"] : ["DEL", Self.key])
+                    let answer = try run(leader + write, over: front, in: database, during: event)
+                    publish(Self.tokens)
+
+                    let place: Comment = "\(leader + write) in \(database): \(answer)"
+                    let exists = try owner.ask("EXISTS", Self.key) == ":1"
+                    #expect((exists != existed) == (event == .changedToken), place)
+                    #expect(try owner.ask("SET", Self.key, "fresh") == "+OK", place)
+                    switch event {
+                    case .deadline: #expect(answer.hasPrefix("503 "), place)
+                    // A client of database 8 is sent to the Sentinels by a closed connection.
+                    case .stall: #expect(answer.contains("stalled") == (front == .rest || database == 0), place)
+                    case .revocation: #expect(answer.contains(front == .rest ? "closed" : "NOAUTH"), place)
+                    case .changedToken: #expect(!answer.contains("NOAUTH"), place)
+                    }
+                }
+            }
+        }
+    }
+
+    @Test func aWriteBehindABlockedCommandIsStaleThoughItsSocketWasNotRead() throws {
+        let redis = try client("owner")
+        try redis.socket.send("PING\r\nBLPOP list 0\r\n")
+        #expect(try redis.line() == "+PONG")
+        try redis.send(["SET", "behind", "1"])
+        cause(.stall)
+        #expect(try client("owner").ask("RPUSH", "list", "item") == ":1")
+        #expect(try redis.lines(6).last == "-CLUSTERDOWN This node was stalled. Nothing was done")
+        #expect(try redis.ask("SET", "behind", "2") == "+OK")
+
+        try redis.socket.send("PING\r\nBLPOP empty 0.1\r\n")
+        #expect(try redis.line() == "+PONG")
+        cause(.stall)
+        #expect(try redis.line() == "*-1")
+        #expect(try redis.ask("SET", "behind", "3") == "+OK")
+    }
+
+    @Test func aStaleConnectionThatNeverRunsDryIsEnded() throws {
+        let redis = try client("owner")
+        try redis.socket.send("PING\r\nBLPOP empty 0.1\r\nSET")
+        #expect(try redis.line() == "+PONG")
+        cause(.stall)
+        #expect(try redis.line() == "*-1")
+        let start = ContinuousClock.now
+        // Every read ends within a command.
+        while (try? redis.socket.send(" streamed 1\r\nSET")) != nil, let reply = try? redis.line() {
+            try #require(reply.hasPrefix("-CLUSTERDOWN") && start.duration(to: .now) < .seconds(60))
+            Thread.sleep(forTimeInterval: 0.05)
+        }
+        #expect(start.duration(to: .now) >= .seconds(4.9))
+        #expect(try client("owner").ask("EXISTS", "streamed") == ":0")
+    }
+
+    @Test(arguments: [0, 1]) func aRefusedRetryDoesNotSpeakForTheFirstTry(primary: Int) throws {
+        let redis = try client("owner")
+        let key = cluster.key(of: primary, "pushed")
+        defer { cluster.board.state.withLock { $0.structureAccess = .open } }
+        cluster.board.state.withLock { $0.losesNextWrite = true }
+        #expect(try redis.ask("RPUSH", key, "1") == "-ERR the request timed out, but may have taken effect")
+        #expect(try redis.ask("RPUSH", key, "2").hasSuffix("Nothing was done"))
+        #expect(try redis.ask("LLEN", key) == ":1")
+    }
+
+    @Test func aRefusedWatchAbortsOnlyATransactionThatWasSentBehindIt() throws {
+        let redis = try client("owner")
+        func refuseWatch(before rest: String) throws {
+            cluster.board.state.withLock { $0.outside = [0] }
+            defer { cluster.board.state.withLock { $0.outside = [] } }
+            try redis.socket.send("WATCH watched\r\n" + rest)
+            #expect(try redis.line().hasPrefix("-CLUSTERDOWN"))
+        }
+
+        try refuseWatch(before: "MULTI\r\nSET watched 1\r\n")
+        try redis.send(["EXEC"])
+        #expect(try redis.lines(3).last?.hasPrefix("-EXECABORT") == true)
+        try refuseWatch(before: "")
+        try redis.socket.send("WATCH watched\r\nMULTI\r\nSET watched 2\r\nEXEC\r\n")
+        #expect(try redis.lines(5).suffix(2) == ["*1", "+OK"])
+    }
+
+    @Test func aFlushThatFailsMayHaveTakenEffectAndEndsItsTransaction() throws {
+        let redis = try client("owner")
+        defer { cluster.board.state.withLock { $0.outside = [] } }
+        cluster.board.state.withLock { $0.outside = [0] }
+        #expect(try redis.ask("FLUSHDB").hasSuffix("may have taken effect"))
+        #expect(try redis.ask("KEYS", "*").hasPrefix("-CLUSTERDOWN"))
+        try redis.socket.send("MULTI\r\nFLUSHDB\r\nPUBLISH news 1\r\nEXEC\r\n")
+        #expect(try redis.lines(6).last == "-ERR skipped because an earlier command failed")
+    }
+}
