@@ -113,6 +113,29 @@ import Web
         }
     }
 
+    /// The held key's primary is silent for longer than the request waits.
+    @Test(arguments: [
+        ("/pipeline", #"[["INCR","HELD"],["INCR","HELD"]]"#), ("/", #"["MSET","HELD","1","OWN","1"]"#),
+        ("/multi-exec", #"[["INCR","HELD"],["INCR","OWN"]]"#), ("/", #"["LMPOP","2","HELD","QUEUE","LEFT"]"#),
+    ])
+    func aRESTRequestThatFailsLateGets503AndPopsNothing(path: String, body: String) throws {
+        let redis = try client("owner")
+        let queue = cluster.key(of: 0, "queue")
+        _ = try redis.ask("DEL", Self.heldKey, queue)
+        _ = try redis.ask("RPUSH", queue, "job")
+        let body = body.replacing("HELD", with: Self.heldKey).replacing("OWN", with: cluster.key(of: 0))
+            .replacing("QUEUE", with: queue)
+        let http = try cluster.nodes[0].client()
+        let fields = TestTokens.field("client") + "X-Request-Timeout: 100ms\r\n"
+        try cluster.holding(Self.heldKey, in: 0, at: 1) {
+            try http.send(request("POST", "/db/0" + path, fields, body: body))
+            Thread.sleep(forTimeInterval: 1.3)
+        }
+        #expect(try http.answer().status == 503)
+        repeat { Thread.sleep(forTimeInterval: 0.05) } while cluster.hasRequests(at: 0)
+        #expect(try redis.ask("LLEN", queue) == ":1")
+    }
+
     @Test func aWriteBehindABlockedCommandIsStaleThoughItsSocketWasNotRead() throws {
         let redis = try client("owner")
         try redis.socket.send("PING\r\nBLPOP list 0\r\n")

@@ -46,6 +46,7 @@ final class BlockedCommand: @unchecked Sendable {
     private let waits: LoopWaits
     /// Nil if the command does not block.
     private var client: RESPConnection?
+    private let mandate: Mandate
     private let completion: @Sendable (Reply) -> Void
     private var state = State.trying
     private var shares: [Share] = []
@@ -72,13 +73,14 @@ final class BlockedCommand: @unchecked Sendable {
 
     init(
         _ bound: QueuedCommand, _ call: BlockingCall, client: RESPConnection?, executor: CommandExecutor,
-        completion: @escaping @Sendable (Reply) -> Void
+        under mandate: Mandate = .unlimited, completion: @escaping @Sendable (Reply) -> Void
     ) {
         command = bound.command
         list = bound.list
         self.call = call
         self.client = client
         self.executor = executor
+        self.mandate = mandate
         self.completion = completion
         since = executor.loop.now
         // The loop's clock is rounded down, and a timeout must not end early.
@@ -142,13 +144,14 @@ final class BlockedCommand: @unchecked Sendable {
 extension BlockedCommand {
     private func attempt(_ words: ArgumentList) {
         state = .trying
-        executor.runKeyed(command, words) { [self] in tried($0) }
+        executor.runKeyed(command, words, under: mandate) { [self] in tried($0) }
     }
 
     private func attemptEachKey() {
         let list = list
         let parts = (0..<call.places.count).map { call.words(forKey: $0, of: list.arguments) }
-        executor.runEach(command, parts) { [self] in tried(BlockingCall.join($0, keepsResults: !isRead)) }
+        executor.runEach(command, parts, under: mandate) { [self] in tried(BlockingCall.join($0, keepsResults: !isRead))
+        }
     }
 
     private var isRead: Bool { command.flags.contains(.readonly) }
@@ -317,10 +320,15 @@ extension CommandError {
 extension CommandExecutor {
     /// Runs several calls of a command concurrently. `completion` gets their replies in order, on this loop, possibly
     /// before this returns.
-    func runEach(_ command: Command, _ calls: [ArgumentList], completion: @escaping @Sendable ([Reply]) -> Void) {
+    func runEach(
+        _ command: Command, _ calls: [ArgumentList], under mandate: Mandate = .unlimited,
+        completion: @escaping @Sendable ([Reply]) -> Void
+    ) {
         let replies = Collected<(index: Int, reply: Reply)>(from: calls.count) { found in
             completion(found.sorted { $0.index < $1.index }.map(\.reply))
         }
-        for (index, list) in calls.enumerated() { runKeyed(command, list) { replies.add([(index, $0)]) } }
+        for (index, list) in calls.enumerated() {
+            runKeyed(command, list, under: mandate) { replies.add([(index, $0)]) }
+        }
     }
 }

@@ -21,6 +21,9 @@ extension CommandExecutor {
         completion: @escaping @Sendable (Reply) -> Void
     ) {
         if let (place, partition) = pooled(command, list.arguments) {
+            if let refusal = mandate.refusal(mayWrite: command.mayWrite, at: self) {
+                return completion(.error(refusal))
+            }
             let time = mandate.timeLeft(at: self)
             return commandPool.submit(
                 partition, isRead: isRead, time: time, place, list.arguments, completion: completion)

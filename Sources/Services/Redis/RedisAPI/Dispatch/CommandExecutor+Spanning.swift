@@ -26,7 +26,7 @@ extension CommandExecutor {
             case .survey:
                 guard let call = try BlockingCall(command.name, list.arguments) else { throw command.crossSlot }
                 let bound = QueuedCommand(command: command, list: list)
-                BlockedCommand(bound, call, client: nil, executor: self, completion: completion).start()
+                BlockedCommand(bound, call, client: nil, executor: self, under: mandate, completion: completion).start()
             }
         } catch {
             completion(.error(error))

@@ -234,6 +234,7 @@ extension UpstashFront {
                 charge.lower(to: 0)
                 for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
+                for case .error in replies where mandate.isExpired(at: executor) { return expire(exchange) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
                 answer(exchange, list: replies, format == .resp2 ? .text : format, mayWrite: mayWrite)
             case .refused(let error): answerError(exchange, error, under: mandate)
@@ -252,9 +253,9 @@ extension UpstashFront {
 
     func expire(_ exchange: HTTPExchange) { answerTimeout(exchange, .outcomeUnknown) }
 
-    /// A request that has run out of time gets 503, whether its command or its exchange notices first.
+    /// A request that fails after its deadline gets 503, whether its command or its exchange notices first.
     private func answerError(_ exchange: HTTPExchange, _ error: CommandError, under mandate: Mandate) {
-        guard error.isClusterFault, mandate.isExpired(at: executor) else { return answerError(exchange, error) }
+        guard mandate.isExpired(at: executor) else { return answerError(exchange, error) }
         answerTimeout(exchange, error)
     }
 

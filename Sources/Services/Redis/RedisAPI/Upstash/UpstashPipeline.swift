@@ -233,7 +233,7 @@ final class UpstashPipeline: @unchecked Sendable {
 
     private func note(_ reply: Reply) {
         weight += reply.weight
-        if case .error(.expired) = reply { isCutShort = true }
+        if case .error = reply, mandate.isExpired(at: front.executor) { isCutShort = true }
         while firstUnanswered < replies.count, case .some = replies[firstUnanswered] { firstUnanswered += 1 }
     }
 }
