@@ -75,7 +75,7 @@ def run_somehow(generator, front, commands):
 
 
 def fill_to_the_budget(cluster, eviction):
-    """Other primaries can fill a node's copies past the ceiling, where work is cut short. This stays below it."""
+    """Other primaries can fill a node past the ceiling, where it gives up its copies. This stays below it."""
     def fullest():
         return max(Front(node).figure("used_memory") for node in cluster.nodes) / MEMORY
 

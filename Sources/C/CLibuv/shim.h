@@ -28,8 +28,11 @@ static inline uv_handle_t *tribe_handle_of_prepare(uv_prepare_t *prepare) { retu
 static inline uv_handle_t *tribe_handle_of_check(uv_check_t *check) { return (uv_handle_t *)check; }
 static inline uv_handle_t *tribe_handle_of_idle(uv_idle_t *idle) { return (uv_handle_t *)idle; }
 
-// The allocator gives blocks of this size and more back to the system when they are freed.
-static inline void tribe_return_blocks_from(int bytes) { mallopt(M_MMAP_THRESHOLD, bytes); }
+// The allocator gives freed blocks of `bytes` and more back to the system, and a heap's free top from `top` bytes on.
+static inline void tribe_return_blocks_from(int bytes, int top) {
+    mallopt(M_MMAP_THRESHOLD, bytes);
+    mallopt(M_TRIM_THRESHOLD, top);
+}
 
 // Whether something keeps the clock right: 1 yes, 0 no, below zero: the kernel does not say.
 static inline int tribe_clock_state(void) {

@@ -267,6 +267,16 @@ package struct PartitionReplica: Sendable {
         return finish(&store)
     }
 
+    /// Tells the primary this node's memory use while there are no writes to acknowledge (Cache rule 22). Stream 0
+    /// matches no follower, so the primary does not take the message as progress.
+    package mutating func reportPressure(_ store: inout some ReplicaStore & ~Copyable, at moment: Moment)
+        -> [ReplicaDirective]
+    {
+        advance(to: moment)
+        if let source { send(.acknowledge(stream: 0, sequence: 0, pressure: store.pressure), to: source.primary.node) }
+        return finish(&store)
+    }
+
     /// When to call `tick` if no other input arrives first, in monotonic milliseconds.
     package var nextDeadline: UInt64 {
         if isMistrusted { return now + settings.compareInterval }

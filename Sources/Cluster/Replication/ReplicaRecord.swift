@@ -106,7 +106,7 @@ package struct ReplicaEntry: Hashable, Sendable {
     }
 
     /// The encoded size.
-    var byteCount: Int {
+    package var byteCount: Int {
         switch content {
         case .put(let bytes): 23 + bytes.count
         case .drop: 21

@@ -22,10 +22,11 @@ package enum HostProcess {
         _ = signal(SIGHUP, SIG_IGN)
     }
 
-    /// Makes the allocator return freed blocks of 128 KiB or more to the system. By default it raises that threshold as
-    /// blocks are freed, up to 32 MiB, and keeps the memory for reuse.
+    /// Makes the allocator return freed blocks of 4 MiB or more to the system, and the top of a heap once 16 MiB of it
+    /// are free. By default it raises these thresholds as blocks are freed, up to 32 and 64 MiB. Much lower ones would
+    /// cost a page fault for every 4 KiB of each large value.
     package static func returnLargeBlocks() {
-        tribe_return_blocks_from(128 << 10)
+        tribe_return_blocks_from(4 << 20, 16 << 20)
     }
 
     /// Raises the soft limit of open files to the hard one, and returns the resulting limit.

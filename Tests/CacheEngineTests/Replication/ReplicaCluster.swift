@@ -290,6 +290,6 @@ extension ReplicaHost {
         watcher.lastToken += 1
         let token = WriteToken(rawValue: watcher.lastToken)
         watcher.completions[token] = completion
-        commit(partition, id: id, outcome: outcome, demand: demand, token: token)
+        _ = commit(partition, id: id, outcome: outcome, demand: demand, token: token)
     }
 }

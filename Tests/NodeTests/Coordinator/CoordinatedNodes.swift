@@ -190,7 +190,7 @@ final class BoardReplicas: ReplicaService {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
-    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {
         precondition(route(partition, isRead: false, hops: 0) == .execute, "a write where nobody serves")
         let end = board.state.withLock { state in
             if state.losesNextWrite {
@@ -204,6 +204,7 @@ final class BoardReplicas: ReplicaService {
         }
         let box = LoopBound(self, on: loop)
         loop.execute { box.value.observer?.ended(token, end) }
+        return 0
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess { board.state.withLock { $0.structureAccess } }

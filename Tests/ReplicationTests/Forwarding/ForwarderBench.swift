@@ -35,6 +35,9 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         func run(as number: ForwardNumber) {
             bench.numbers[name] = number
             bench.runs.append(.execute(name))
+            guard let runsAtOnce = bench.runsAtOnce else { return }
+            bench.recordBytes = runsAtOnce(name)
+            bench.forwarder.ran(number, [1])
         }
 
         func finish(_ ending: Forwarder.Ending) {
@@ -56,6 +59,10 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var (needsContents, isLeaseWanted) = (false, false)
     var arePlainReads = false
     var remembered = RecentWrites.Answer.unknown
+    /// The size of the next write's record.
+    private var recordBytes = 0
+    /// If set, work is done as soon as it runs, and its record has as many bytes as this returns for its name.
+    var runsAtOnce: ((Int) -> Int)?
     var whenFinished: (() -> Void)?
     weak var observer: (any ReplicaObserver)?
     let copiesWanted = 1
@@ -71,7 +78,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     private var count = 0
 
     init(idHigh: UInt64 = 1) {
-        forwarder = Forwarder(loop: 0, firstID: WriteID(high: idHigh, low: 0))
+        forwarder = Forwarder(loop: 0, of: 1, firstID: WriteID(high: idHigh, low: 0))
         forwarder.connect(host: self, replicas: self)
     }
 
@@ -195,9 +202,10 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
-    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {
         numbers[count] = numbers[count] ?? ForwardNumber(rawValue: token.rawValue)
         commits.append((outcome, demand))
+        return recordBytes
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess { access }

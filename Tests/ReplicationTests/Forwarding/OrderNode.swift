@@ -139,6 +139,7 @@ final class OrderNode: ForwarderBench {
     }
 
     override func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
+        -> Int
     {
         let store = world.stores[partition]!
         if let name = uncommitted.take() {
@@ -148,6 +149,7 @@ final class OrderNode: ForwarderBench {
             store.latest[sender] = max(store.latest[sender], name)
         }
         confirm(partition, bytes: 0, token: token)
+        return 0
     }
 
     override func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {

@@ -141,7 +141,7 @@ extension CacheNode: ReplicaService {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
-    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {
         guard let place = place(of: partition) else { preconditionFailure("a write to no replica") }
         let entries = changes
         changes = []
@@ -158,6 +158,7 @@ extension CacheNode: ReplicaService {
             note(dirty: place)
         }
         if mutation.answersAtOnce { ended.append((token, .held(copies: 2))) }
+        return entries.reduce(0) { $0 + $1.byteCount }
     }
 
     func commitDrops() {}

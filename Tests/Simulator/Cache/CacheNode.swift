@@ -88,7 +88,7 @@ final class CacheNode {
         deadlines = partitions.map { _ in .max }
         isDirty = partitions.map { _ in false }
         serving = partitions.map { _ in .no }
-        forwarder = Forwarder(loop: 0, firstID: WriteID(high: own.boot.rawValue, low: 0))
+        forwarder = Forwarder(loop: 0, of: 1, firstID: WriteID(high: own.boot.rawValue, low: 0))
         forwarder.connect(host: self, replicas: self)
     }
 

@@ -56,12 +56,15 @@ extension Forwarder {
         let traits: WorkTraits
         /// The peer that sent it, and its number there. Nil for a client of this node.
         let origin: (peer: NodeID, number: ForwardNumber)?
-        /// Monotonic milliseconds, as are `parkedAt`, `sentAt` and `cut`.
+        /// Monotonic milliseconds, as are `parkedAt`, `sentAt`, `committedAt` and `cut`.
         var deadline: UInt64
         /// How much the deadline of a change was shortened at its first try, to fit `ForwardDeadline.changeTimeMax`.
         var cut: UInt64 = 0
         var parkedAt: UInt64 = 0
         var sentAt: UInt64 = 0
+        var committedAt: UInt64 = 0
+        /// Its share of `RecordBudget.bytes`. Zero unless it is executing.
+        var recordBytes = 0
         var state = State.new
         /// The request has been in a state other than `new` and `parked`.
         var hasBegun = false

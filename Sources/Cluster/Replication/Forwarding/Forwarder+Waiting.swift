@@ -1,7 +1,7 @@
 import Cluster
 import DequeModule
 
-// Requests that wait: parked behind their partition, or held back for a congested peer.
+// Requests that wait: parked behind their partition or the `RecordBudget`, or held back for a congested peer.
 extension Forwarder {
     struct Queue {
         /// Sorted by request number.
@@ -21,7 +21,7 @@ extension Forwarder {
         }
     }
 
-    /// Changes a request's state, and keeps `parked`, `readsAway`, `line` and its deadline in step with it.
+    /// Changes a request's state, and keeps `parked`, `readsAway`, `line`, `records` and its deadline in step with it.
     func move(_ request: Request, to state: State) {
         let partition = request.head.partition
         if case .parked = request.state {
@@ -43,6 +43,7 @@ extension Forwarder {
             if request.state.isAway { line.noteBack(request) }
             if state.isAway { line.noteSent(request) }
         }
+        if request.recordBytes > 0 { releaseRecord(of: request) }
         request.state = state
         guard !request.hasBegun, state != .parked else { return }
         request.hasBegun = true
@@ -73,12 +74,38 @@ extension Forwarder {
     func resumeParked() {
         for partition in parked.compactMap({ $0.value.retryAt <= now ? $0.key : nil }).sorted() {
             parked[partition]?.retryAt = .max
-            while let request = parked[partition]?.requests.first {
-                dispatch(request)
-                if request.state == .parked { break }
-            }
+            resume(partition)
         }
         nextRetryAt = parked.values.reduce(.max) { min($0, $1.retryAt) }
+    }
+
+    func resume(_ partition: PartitionID) {
+        while let request = parked[partition]?.requests.first {
+            if wasGivenUp(request) { finish(request, .stale) } else { dispatch(request) }
+            if request.state == .parked { break }
+        }
+    }
+
+    /// Whether a client's change has been parked through a long stall, and has never been tried (Cache rule 11).
+    private func wasGivenUp(_ request: Request) -> Bool {
+        request.isOwn && request.traits.isChange && !request.hasBegun && replicas.isStale(since: request.parkedAt)
+    }
+
+    /// Counts the record of a change, unless its write has already ended.
+    func chargeRecord(of request: Request, bytes: Int) {
+        guard request.state == .executing else { return }
+        request.recordBytes += bytes
+        request.committedAt = now
+        records.charge(bytes)
+    }
+
+    func releaseRecord(of request: Request) {
+        records.release(request.recordBytes)
+        request.recordBytes = 0
+    }
+
+    func hasOldRecord(_ request: Request) -> Bool {
+        request.recordBytes > 0 && now >= request.committedAt + RecordBudget.timeMax
     }
 
     func resumeHeldReads() {
@@ -93,12 +120,13 @@ extension Forwarder {
     }
 
     /// Whether a request has passed its deadline, or is a peer's and has been parked too long. A primary keeps requests
-    /// that wait for its lease or for a load, because later ones would overtake any that it handed back.
+    /// that wait for its lease, a load or `records`, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
         guard now < request.deadline else { return true }
         guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
         let partition = request.head.partition
         guard !partition.isDurable else { return replicas.route(partition.home, isRead: false, hops: 0) != .execute }
-        return route(request) != .execute || replicas.structureAccess(of: partition) != .soon
+        guard route(request) == .execute else { return true }
+        return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
     }
 }

@@ -33,6 +33,7 @@ package final class Forwarder: ReplicaObserver {
     /// For each cache partition, the key hashes of pipelined reads that may have to run again (`State.isAway`).
     @safe @exclusivity(unchecked) var readsAway = [[UInt64]](repeating: [], count: PartitionID.count)
     @safe @exclusivity(unchecked) var line = WriteLine()
+    @safe @exclusivity(unchecked) var records: RecordBudget
     /// Reads held back for congested peers. They count as executing, so nothing is parked behind them.
     var heldReads: [Request] = []
     /// Bytes that peers' reads have returned in this turn. See `Limits.bytesReadMax`.
@@ -51,7 +52,8 @@ package final class Forwarder: ReplicaObserver {
     @safe @exclusivity(unchecked) package private(set) var lastUnconfirmedAt: UInt64 = 0
 
     /// - Parameter firstID: random, below 2^47 in its low half, so that no answer to an earlier process matches.
-    package init(loop: Int, firstID: WriteID) {
+    package init(loop: Int, of loopCount: Int, firstID: WriteID) {
+        records = RecordBudget(loopCount: loopCount)
         idHigh = firstID.high
         slots = RequestSlots(loop: loop, after: firstID.low)
     }
@@ -63,7 +65,7 @@ package final class Forwarder: ReplicaObserver {
         replicas.observer = self
     }
 
-    package var isEmpty: Bool { slots.count == 0 && bytes == 0 }
+    package var isEmpty: Bool { slots.count == 0 && bytes == 0 && records.bytes == 0 }
     /// Whether any request is parked, not counting those for durable groups, which nothing can overtake.
     package var hasParked: Bool { !parked.isEmpty && parked.keys.contains { !$0.isDurable } }
 
@@ -222,6 +224,7 @@ extension Forwarder {
                 let mayStand = request.mayStand || (request.state == .executing && !request.head.isRead)
                 finish(request, now >= request.deadline ? .unanswered(mayStand: mayStand) : .answered(.reroute))
             }
+            if records.bytes > 0 { slots.all(where: hasOldRecord).forEach(releaseRecord) }
             resumeHeldReads()
         }
         slots.shrinkIfEmpty()
@@ -246,15 +249,16 @@ extension Forwarder {
         now = max(now, moment.monotonic)
         wall = moment.wall
         body()
-        if nextRetryAt <= now || !endings.isEmpty { drain() }
+        if nextRetryAt <= now || !endings.isEmpty || records.hasTurnDue { drain() }
         isInCall = false
     }
 
     private func drain() {
         repeat {
             while nextRetryAt <= now { resumeParked() }
+            while let partition = records.nextTurn() { resume(partition) }
             while let (work, ending) = endings.popFirst() { work.finish(ending) }
-        } while nextRetryAt <= now
+        } while nextRetryAt <= now || records.hasTurnDue
     }
 }
 
@@ -355,6 +359,7 @@ extension Forwarder {
     func execute(_ request: Request) {
         let head = request.head
         guard !host.awaitsReservation(of: head.partition) else { return park(request) }
+        if request.traits.isChange, !head.partition.isDurable, !records.admits(head.partition) { return park(request) }
         move(request, to: .executing)
         guard ForwardDeadline.allows(head.deadline, now: wall, hops: head.hops) else {
             return settle(request, .refused(.late))
@@ -416,9 +421,10 @@ extension Forwarder {
                 isStructure ? .second(deadline: deadline) : .copies(Int(request.head.acks ?? 0), deadline: deadline)
         }
         request.outcome = outcome
-        replicas.commit(
+        let recordBytes = replicas.commit(
             request.head.partition, id: request.head.id, outcome: remembered, demand: demand,
             token: WriteToken(rawValue: request.number.rawValue))
+        chargeRecord(of: request, bytes: recordBytes)
     }
 
     private func done(_ request: Request, _ outcome: [UInt8], copies: Int) -> ForwardResult {

@@ -108,8 +108,9 @@ package protocol ReplicaService: AnyObject {
     func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool
 
     /// Replicates the changes that a request has just made to the shard, and later reports `token` to the observer.
-    /// Call this only while `route` says `execute`. `outcome` is remembered for retries.
-    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
+    /// Call this only while `route` says `execute`. `outcome` is remembered for retries. Returns the bytes of the
+    /// entries that each follower of a cache partition gets, and zero for a durable one.
+    func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int
 
     /// Confirms a read of a durable group, whose reply holds `bytes` bytes. Reports `token` once everything that the
     /// read saw is stored, and no other node has taken over.

@@ -8,6 +8,8 @@ import Web
 extension CacheService {
     /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
     private static let lossNoticeTime = 3_600
+    /// Versions that are this many milliseconds ahead of the wall clock cause a warning.
+    private static let versionLeadMax: UInt64 = 60_000
 
     package var warnings: [String] {
         var warnings: [String] = []
@@ -28,6 +30,11 @@ extension CacheService {
                 "has used over \(MemoryLimits.keptWarningPercent)% of its memory for never-evicted entries, and "
                     + "refuses additions with OOM when that is full: remove keys, or raise cache.memory")
         }
+        if let versionsAheadUntil {
+            warnings.append(
+                "has cache versions from a clock that was ahead: restart no node before \(versionsAheadUntil.rfc3339.text), "
+                    + "or old values can come back")
+        }
         return warnings + groupWarnings
     }
 
@@ -38,6 +45,7 @@ extension CacheService {
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))
         family.add(isKeptNearlyFull ? 1 : 0, ("name", "kept_memory_full"))
         family.add(hasGroupTrouble ? 1 : 0, ("name", "group_refuses"))
+        family.add(versionsAheadUntil == nil ? 0 : 1, ("name", "versions_ahead"))
         guard let snapshotStatistics else { return family }
         family.add(snapshotStatistics.isFailing ? 1 : 0, ("name", "snapshot_failed"))
         family.add(recentLoss == nil ? 0 : 1, ("name", "snapshot_incomplete"))
@@ -46,6 +54,14 @@ extension CacheService {
 
     private var isKeptNearlyFull: Bool {
         directory.account.kept > directory.account.limits.keptWarning
+    }
+
+    /// The time of the newest version, if it is far ahead. A restarted node's writes would lose against such versions.
+    /// A node without peers compares no versions with others.
+    private var versionsAheadUntil: Timestamp? {
+        let newest = directory.shards.map(\.newestVersionTime).max() ?? 0
+        guard newest > loop.now + Self.versionLeadMax, !LoopCache.of(loop).replicas.isAlone else { return nil }
+        return Timestamp(milliseconds: min(Int64(newest), Timestamp.range.upperBound))
     }
 
     private var orphanCount: Int { replication.orphanCount }

@@ -14,6 +14,7 @@ package actor CacheService: NodeService {
     let begin: ServiceStart
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
+    private var trimmer: MemoryTrimmer?
     /// Runs the cluster's switch to durable databases (`groups.durable`). Nil if the node has no peer port.
     private(set) var groupSwitch: DurableSwitchKeeper?
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
@@ -56,6 +57,7 @@ package actor CacheService: NodeService {
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {
         replication.start()
         cluster.watch(replication)
+        trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         if begin.settings.ownNode != nil {
             groupSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
         }
@@ -139,6 +141,7 @@ package actor CacheService: NodeService {
     }
 
     package func stop() async {
+        trimmer?.close()
         guard let snapshots else { return }
         await withCheckedContinuation { waiter in snapshots.finish { waiter.resume() } }
     }

@@ -39,6 +39,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
             loop: loop, loopCount: node.group.loops.count, shard: shard, own: own, transport: hub,
             settings: settings, savedStates: kept.savedStates)
         hosts.append(host)
+        shard.guardClock { [unowned host] in host.trustsClock }
         return (host, Coordinator(loop: loop, node: node, replicas: host, port: port))
     }
 

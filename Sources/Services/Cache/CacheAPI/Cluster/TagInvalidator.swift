@@ -12,15 +12,32 @@ final class TagInvalidator: @unchecked Sendable {
     typealias Asker = (_ id: NodeID, _ payload: [UInt8], _ time: UInt64, _ completion: @escaping ([UInt8]?) -> Void) ->
         Void
 
+    enum Outcome {
+        /// The `pending` members could not be told.
+        case done(pending: [NodeID])
+        /// The node did not trust its clock in time. The invalidation may still take effect.
+        case untrusted
+        /// The other nodes exclude this one. The invalidation may have taken effect on some nodes.
+        case outside
+    }
+
+    private struct Caller {
+        /// In monotonic milliseconds.
+        let deadline: UInt64
+        let completion: @Sendable (Outcome) -> Void
+    }
+
     private let node: NodeContext
     private let others: () -> [NodeID]
     private let ask: Asker
     private var core = TagInvalidations()
-    private var completions: [UInt64: @Sendable ([NodeID]) -> Void] = [:]
+    private var callers: [UInt64: Caller] = [:]
     private var latest: UInt64 = 0
 
     /// How long to wait for a member's answer in each round, in milliseconds.
     private static let answerTime: UInt64 = 1_000
+    /// How often a waiting round checks whether the node trusts its clock again, in milliseconds.
+    private static let trustInterval: UInt64 = 20
 
     private var loop: EventLoop { node.group.loops[0] }
 
@@ -31,13 +48,15 @@ final class TagInvalidator: @unchecked Sendable {
         self.ask = ask
     }
 
-    /// Voids all entries with this tag that were written before this call, and calls `completion` with the members that
-    /// could not be told. Returns false if too many invalidations are already waiting.
-    func invalidate(_ tag: UInt64, completion: @escaping @Sendable (_ pending: [NodeID]) -> Void) -> Bool {
+    /// Voids all entries with this tag that were written before this call. Returns false if too many invalidations are
+    /// already waiting.
+    ///
+    /// - Parameter time: how long to wait for the node to trust its clock, in milliseconds.
+    func invalidate(_ tag: UInt64, time: UInt64, completion: @escaping @Sendable (Outcome) -> Void) -> Bool {
         loop.assertInLoop()
         latest += 1
         guard let directives = core.begin(latest, tag: tag) else { return false }
-        completions[latest] = completion
+        callers[latest] = Caller(deadline: loop.monotonicNow + time, completion: completion)
         perform(directives)
         return true
     }
@@ -46,18 +65,39 @@ final class TagInvalidator: @unchecked Sendable {
         loop.assertInLoop()
         for directive in directives {
             switch directive {
-            case .readClocks(let tags): readClocks(voiding: tags)
-            case .tell(let tags, let time, let silent): tell(TagQuestion(time: time, tags: tags), silent)
+            case .readClocks(let tags): whenTrusted { [self] in readClocks(voiding: tags) }
+            case .tell(let tags, let time, let silent):
+                whenTrusted { [self] in await tell(TagQuestion(time: time, tags: tags), silent) }
             case .finish(let numbers, let pending):
-                for number in numbers { completions.removeValue(forKey: number)?(pending) }
+                for number in numbers { callers.removeValue(forKey: number)?.completion(.done(pending: pending)) }
             }
+        }
+    }
+
+    /// Runs the next step of a round once the node trusts its clock. A stamp from a wrong clock would stay in the future
+    /// after the clock is corrected. The round is abandoned if all callers give up meanwhile.
+    private func whenTrusted(_ step: @escaping @Sendable () async -> Void) {
+        loop.run { [self] in
+            while !LoopCache.of(loop).replicas.trustsClock {
+                let isOutside = LoopCache.of(loop).replicas.isOutside
+                for (number, caller) in callers where isOutside || loop.monotonicNow >= caller.deadline {
+                    callers[number] = nil
+                    caller.completion(isOutside ? .outside : .untrusted)
+                }
+                guard !callers.isEmpty else {
+                    core = TagInvalidations()
+                    return
+                }
+                await loop.sleep(milliseconds: Self.trustInterval)
+            }
+            await step()
         }
     }
 
     private func readClocks(voiding tags: [UInt64]) {
         let question = TagQuestion(time: loop.now + Self.answerTime, tags: tags)
         ask(others(), question.payload(as: .clock), read: ClockAnswer.decode) { [self] clocks in
-            loop.run { [self] in
+            whenTrusted { [self] in
                 let own = await node.readClocks(voiding: tags, until: .max)
                 perform(core.clocksRead(own: own, members: clocks, now: loop.now))
             }
@@ -66,15 +106,12 @@ final class TagInvalidator: @unchecked Sendable {
 
     /// Runs the second round. This node applies the invalidation before it tells the others, so that a peer that
     /// connects meanwhile can read the new tag stamps from this node.
-    private func tell(_ question: TagQuestion, _ silent: [NodeID]) {
-        loop.run { [self] in
-            await node.invalidate(question)
-            let payload = question.payload(as: .invalidate)
-            for id in silent { ask(id, payload, Self.answerTime) { _ in } }
-            ask(others().filter { !silent.contains($0) }, payload, read: TagQuestion.isDone) {
-                [self] answers in
-                perform(core.told(missed: answers.filter { $0.value == nil }.map(\.key)))
-            }
+    private func tell(_ question: TagQuestion, _ silent: [NodeID]) async {
+        await node.invalidate(question)
+        let payload = question.payload(as: .invalidate)
+        for id in silent { ask(id, payload, Self.answerTime) { _ in } }
+        ask(others().filter { !silent.contains($0) }, payload, read: TagQuestion.isDone) { [self] answers in
+            perform(core.told(missed: answers.filter { $0.value == nil }.map(\.key)))
         }
     }
 

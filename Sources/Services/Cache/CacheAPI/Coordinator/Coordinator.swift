@@ -35,7 +35,9 @@ package final class Coordinator: @unchecked Sendable {
         shard = node.cache.shards[loop.index]
         keyspace = shard.lendKeyspace()
         var random = SystemRandom()
-        forwarder = Forwarder(loop: loop.index, firstID: WriteID(high: random.next(), low: random.next() >> 17))
+        forwarder = Forwarder(
+            loop: loop.index, of: node.group.loops.count,
+            firstID: WriteID(high: random.next(), low: random.next() >> 17))
         forwarder.connect(host: self, replicas: replicas)
     }
 

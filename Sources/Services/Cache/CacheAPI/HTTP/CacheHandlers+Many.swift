@@ -2,6 +2,7 @@ import CacheEngine
 import Cluster
 import Host
 import Reactor
+import Replication
 import Web
 
 extension CacheHandlers {
@@ -45,9 +46,10 @@ extension APIService {
     fileprivate func invalidate(_ tag: [UInt8], _ exchange: HTTPExchange) {
         let home = loop
         let id = TagStamps.id(of: tag.span, seed: node.cache.seed)
+        let time = max(requestTime(of: exchange.head) ?? node.live.requestTime, Forwarder.Limits.timeMin)
         CacheService.of(node).tell { service in
-            let isTaken = service.tags.invalidate(id) { pending in
-                home.executeHereOrThere { exchange.respond(pending: pending) }
+            let isTaken = service.tags.invalidate(id, time: time) { outcome in
+                home.executeHereOrThere { exchange.respond(outcome) }
             }
             guard !isTaken else { return }
             home.executeHereOrThere {
@@ -59,6 +61,16 @@ extension APIService {
 }
 
 extension HTTPExchange {
+    fileprivate func respond(_ outcome: TagInvalidator.Outcome) {
+        guard isAnswerable else { return }
+        let doubt = "The deletion may have taken effect."
+        switch outcome {
+        case .done(let pending): respond(pending: pending)
+        case .untrusted: respond(.deadline, "This node was paused, or its clock has jumped. \(doubt)")
+        case .outside: respond(.draining, "The other nodes have excluded this one; /readyz?verbose says why. \(doubt)")
+        }
+    }
+
     /// Reports success. The `pending` members will apply the deletion once they are reachable again.
     fileprivate func respond(pending: [NodeID]) {
         answer { $0.member("pending", texts: pending.map(\.text)) }

@@ -262,7 +262,9 @@ extension CacheShard {
     }
 
     private func tickLeases() {
-        let moment = moment()
+        // A stamp from a wrong clock would stay in the future. With an old one, a lease is at worst void too soon.
+        let stamp = box.trustsClock() ? stamp() : box.contents.latestVersion
+        let moment = RefreshLeases.Moment(now: loop.monotonicNow, stamp: stamp)
         var random = SystemRandom()
         perform(leases.tick(at: moment, using: &random))
     }

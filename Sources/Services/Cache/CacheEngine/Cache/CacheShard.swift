@@ -1,6 +1,7 @@
 package import Cluster
 package import Reactor
 package import Replication
+import Synchronization
 
 /// The cache of one event loop: the shell around its table, its clock, its tag stamps and its refresh leases.
 ///
@@ -19,6 +20,10 @@ package actor CacheShard: LoopActor {
     nonisolated package var valueMax: Int { account.valueMax }
     /// The bytes currently charged for tag stamps and leases.
     private var bytesCharged = 0
+    private let newestTime = Atomic<UInt64>(0)
+    /// The time of the highest version that this shard has issued or been sent, in milliseconds since 1970. It is
+    /// updated with each step of upkeep.
+    package nonisolated var newestVersionTime: UInt64 { newestTime.load(ordering: .relaxed) }
 
     private var upkeepTimer: LoopTimer?
     var leaseTimer: LoopTimer?
@@ -233,6 +238,7 @@ extension CacheShard {
         let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: loop.now)
         settleUpkeep()
+        newestTime.store(max(box.contents.clock.latest, box.newestApplied) >> 16, ordering: .relaxed)
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)

@@ -39,20 +39,16 @@ extension CacheTable {
             units -= spent
         }
         let extra = blobBytes + pageCost(for: sizeClass)
-        guard account.used + extra <= usedMax else {
+        guard account.used + extra <= usedMax(taking: extra) else {
             account.want(extra)
             counts.refused += 1
             throw .full
         }
+        batch.noteTaken(extra)
         return true
     }
 
-    /// The most bytes that the node may be using after the next write.
-    var usedMax: Int {
-        let limits = account.limits
-        guard batch.enforces(.budget) else { return limits.ceiling }
-        return policy == .evict ? limits.limit : limits.budget
-    }
+    func usedMax(taking bytes: Int) -> Int { batch.usedMax(taking: bytes, account.limits, evicts: policy == .evict) }
 
     private func pageCost(for sizeClass: Int?) -> Int {
         guard let sizeClass, arena.needsPage(sizeClass) else { return 0 }

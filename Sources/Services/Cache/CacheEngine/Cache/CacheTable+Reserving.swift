@@ -97,11 +97,12 @@ extension CacheTable {
         }
         // Compute the need again, because making room may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
-        guard need == 0 || account.reserveRoom(need, most: usedMax) else {
+        guard need == 0 || account.reserveRoom(need, most: usedMax(taking: need)) else {
             account.want(need)
             counts.refused += 1
             throw .full
         }
+        batch.noteTaken(need)
         return need
     }
 }

@@ -18,9 +18,6 @@ package final class StoredTree {
 
 /// Hashes, lists, sets, sorted sets and streams in the table.
 extension CacheTable {
-    /// Memory is returned to the kernel once this many bytes of trees have been freed.
-    private static let trimBytes = 32 << 20
-
     /// Lets `body` change the structure under `key`, as `Keyspace.edit` describes. Returns whether anything changed.
     package mutating func edit<Tags: TagLookup & ~Copyable>(
         _ key: borrowing CacheKey, _ kind: ValueKind, growth: Int, now: UInt64, version: Version,
@@ -119,15 +116,6 @@ extension CacheTable {
     mutating func holdTrees(_ bytes: Int) {
         use.trees += bytes
         account.charge(bytes)
-        treeBytesPeak = max(treeBytesPeak, use.trees)
-    }
-
-    /// Returns freed memory to the kernel. Otherwise the allocator would hold on to it after a long list has been
-    /// emptied.
-    mutating func trimIfFreed() {
-        guard treeBytesPeak - use.trees >= Self.trimBytes else { return }
-        treeBytesPeak = use.trees
-        Allocator.trim()
     }
 
     // MARK: Never-evicted entries

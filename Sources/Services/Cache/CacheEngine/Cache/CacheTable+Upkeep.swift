@@ -34,8 +34,13 @@ extension CacheTable {
     }
 
     /// Like `expireSome`, but removes entries with an invalidated tag. This sweep has its own cursor, because it has to
-    /// visit every partition, which would delay expiry.
+    /// visit every partition, which would delay expiry. A pass always runs to its end, and the next one begins only if
+    /// `needsInvalidSweep` is set.
     mutating func dropSomeInvalid<Tags: TagLookup & ~Copyable>(tags: borrowing Tags, visits: Int) -> Int {
+        if invalidCursor == .start {
+            guard needsInvalidSweep else { return 0 }
+            needsInvalidSweep = false
+        }
         var left = visits
         var removed = 0
         repeat {
@@ -104,8 +109,7 @@ extension CacheTable {
     }
 
     /// Does the background work that no request triggers: continues resizing indexes, evicts while memory is over the
-    /// budget, compacts pages, and returns memory to the kernel. Call it every few milliseconds when there is time.
-    /// Returns true if work remains.
+    /// budget, and compacts pages. Call it every few milliseconds when there is time. Returns true if work remains.
     package mutating func maintain(now: UInt64) -> Bool {
         for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
             if partitions[upkeepPlace].index.isMoving {
@@ -115,7 +119,6 @@ extension CacheTable {
             upkeepPlace = upkeepPlace + 1 == partitions.count ? 0 : upkeepPlace + 1
         }
         ghosts.release()
-        trimIfFreed()
         settleGhosts()
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits

@@ -88,8 +88,6 @@ package struct CacheTable: ~Copyable {
     var hasTouchedStructure = false
     /// Whether long structures (trees) record their edits in a journal, so that replication can send only the edits.
     var keepsJournals = true
-    /// The peak of `use.trees` since `trimIfFreed` last returned memory to the kernel.
-    var treeBytesPeak = 0
     package internal(set) var changes = ChangeLog()
     /// The keys that expired or were evicted, for keyspace events. Nil while there is no listener.
     var departures: Departures?
@@ -115,6 +113,8 @@ package struct CacheTable: ~Copyable {
     var expiryCursor = ScanCursor.start
     /// Where `dropSomeInvalid` resumes.
     var invalidCursor = ScanCursor.start
+    /// Whether an own partition may have got invalid entries since the last pass of `dropSomeInvalid` began.
+    var needsInvalidSweep = false
     /// The index of the partition that `maintain` looks at next.
     var upkeepPlace = 0
 

@@ -87,7 +87,7 @@ package final class MemoryAccount: MemoryBudget {
         used + extra + wantedBytes.load(ordering: .relaxed) <= limits.deferralMax && canEvictionHelp
     }
 
-    private var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
+    var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
 
     private var bodies: Int { used - heldBytes.load(ordering: .relaxed) }
 

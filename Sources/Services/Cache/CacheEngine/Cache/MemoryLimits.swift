@@ -7,7 +7,7 @@
 ///     100 %           entries are evicted, or writes refused                   `budget`
 ///     103 %           a node evicts without waiting for other primaries        `deferralMax`
 ///     105 %           new work is refused                                      `limit`
-///     110 %           work that has begun is refused, and copies are given up  `ceiling`, `pressureMax`
+///     110 %           large work is stopped halfway, and copies are given up   `ceiling`, `pressureMax`
 ///     125 %           a snapshot's never-evicted entries are skipped           `loadingMax`
 package struct MemoryLimits: Sendable {
     package let budget: Int
@@ -53,8 +53,8 @@ package struct MemoryLimits: Sendable {
 
     package var limit: Int { budget + overdraft }
 
-    /// The memory limit for a script or transaction that has already begun to write. Above it, the node would start
-    /// giving up its copies of partitions.
+    /// The last memory limit for a script or transaction; see `WriteBatch`. Above it, the node starts giving up its
+    /// copies of partitions.
     package var ceiling: Int { budget + 2 * overdraft }
 
     var loadingMax: Int { percent(125) }
@@ -62,7 +62,8 @@ package struct MemoryLimits: Sendable {
     /// `used` as a percentage of the budget, capped at 255.
     func pressure(of used: Int) -> UInt8 { UInt8(clamping: used / max(percent(1), 1)) }
 
-    private var overdraft: Int { max(budget / Self.overdraftFraction, Self.overdraftMin) }
+    /// The distance between `budget`, `limit` and `ceiling`.
+    var overdraft: Int { max(budget / Self.overdraftFraction, Self.overdraftMin) }
 
     private func percent(_ count: Int) -> Int { budget / 100 * count }
 }

@@ -13,6 +13,8 @@ struct PartitionIndex: ~Copyable {
     /// An index with at most this many entries can always shrink safely. Even if they all end up in adjacent slots,
     /// shifting them takes only about a microsecond.
     private static let harmlessRun = 1_024
+    /// The most slots per entry that `rebuild` spends on hashes that crowd one region.
+    private static let sparsenessMax = 64
 
     private(set) var count = 0
     private(set) var table = SlotTable(capacity: 0)
@@ -150,8 +152,8 @@ struct PartitionIndex: ~Copyable {
         oldStart = 0
     }
 
-    /// Moves everything at once to a table with a longer *tail* (the overflow slots at its end), after the tail has
-    /// filled up. With random hashes this happens only to small tables.
+    /// Moves everything at once to a new table, after the *tail* (the overflow slots at its end) has filled up. That
+    /// happens to small tables by chance, and to large ones whose hashes crowd the upper end.
     private mutating func rebuild(adding extra: UInt64?) {
         var slots = extra.map { [$0] } ?? []
         slots.reserveCapacity(count)
@@ -162,17 +164,21 @@ struct PartitionIndex: ~Copyable {
             slots.append(old.words[index])
         }
         slots.sort()
-        var tail = max(table.tail, old.tail)
-        while true {
-            tail *= 2
-            var whole = SlotTable(capacity: max(Self.capacityMin, count * 10 / 7), tail: tail)
-            if whole.fill(slots) {
-                table = whole
-                break
-            }
-        }
+        // Start with the usual tail, since a long one would hide the next overflow while its run grows.
+        var whole = SlotTable(capacity: Self.capacity(for: slots))
+        while !whole.fill(slots) { whole = SlotTable(capacity: whole.capacity, tail: whole.tail * 2) }
+        table = whole
         moved += UInt64(count)
         finishMove()
+    }
+
+    /// The capacity at which even the most crowded `SlotTable.window` of these sorted slots has a load of 7/8.
+    private static func capacity(for slots: [UInt64]) -> Int {
+        let usual = max(capacityMin, slots.count * 10 / 7)
+        guard slots.count > harmlessRun else { return usual }
+        let spans = zip(slots, slots.dropFirst(SlotTable.window - 1)).lazy.map { Int($1.slotHash - $0.slotHash) + 1 }
+        let crowded = SlotTable.window * Int(hashEnd) * 8 / 7 / (spans.min() ?? Int(hashEnd))
+        return max(usual, min(crowded, slots.count * sparsenessMax, Int(hashEnd)))
     }
 
     /// Appends the refs of hashes from `start` on to `refs`, in hash order. Stops at `entriesMax` refs or after

@@ -15,6 +15,10 @@ final class ShardBox {
     var reignsLost: Set<PartitionID> = []
     /// Called when background work, such as expiry or eviction, has changed entries of a replicated shard.
     var upkeepWatcher: (() -> Void)?
+    /// Whether background work may take a stamp from the wall clock.
+    var trustsClock: () -> Bool = { true }
+    /// The hybrid time of the highest version that another node has stored in this shard.
+    var newestApplied: UInt64 = 0
 
     init(_ contents: consuming ShardContents) {
         self.contents = contents
@@ -73,10 +77,10 @@ struct ShardContents: ~Copyable {
         body(entry.value)
     }
 
-    /// Removes some entries whose tags were invalidated. The sweep never ends once a tag has been invalidated, because
-    /// a failover or a snapshot can bring in more such entries.
+    /// Removes some entries whose tags were invalidated.
     mutating func dropSomeInvalid(visits: Int) -> Int {
-        tags.hasInvalidated ? table.dropSomeInvalid(tags: tags, visits: visits) : 0
+        if tags.takeRise() { table.needsInvalidSweep = true }
+        return tags.isEmpty ? 0 : table.dropSomeInvalid(tags: tags, visits: visits)
     }
 
     /// The version of the last change.

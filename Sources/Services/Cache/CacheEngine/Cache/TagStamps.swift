@@ -43,6 +43,8 @@ package struct TagStamps: TagLookup, Sendable {
     private var floor: UInt64 = 0
     /// The highest stamp of all tags. An entry with a later version needs no tag check.
     private var newest: UInt64 = 0
+    /// Whether a stamp or the floor has risen since the last call to `takeRise`.
+    private var hasRisen = false
     /// A checksum and a count for each *group*, the tags whose ids share their top eight bits. The checksum is the XOR
     /// of one hash per tag stamp.
     private var groups = Array(repeating: Group(), count: TagDigest.groupCount)
@@ -112,14 +114,27 @@ package struct TagStamps: TagLookup, Sendable {
             count += 1
             groups[group].count += 1
         }
+        hasRisen = true
         groups[group].toggle(TagStamp(tag: tag, time: stamp.time))
         byteCount += segments[segment].byteCount - bytesBefore
         lowest[segment] = segments[segment].lowest
         if count > limit { _ = foldSome(Self.foldsMax) }
     }
 
-    /// Whether any entry could be void.
-    var hasInvalidated: Bool { count > 0 || floor > 0 }
+    /// Whether no entry can be void.
+    var isEmpty: Bool { newest == 0 }
+
+    /// Returns whether entries may have become void since the last call.
+    mutating func takeRise() -> Bool {
+        defer { hasRisen = false }
+        return hasRisen
+    }
+
+    private mutating func raiseFloor(to time: UInt64) {
+        guard time > floor else { return }
+        floor = time
+        hasRisen = true
+    }
 
     /// Whether an entry with these tags and this version is void.
     package func isInvalid(_ tags: Span<UInt64>, _ version: Version) -> Bool {
@@ -145,7 +160,7 @@ package struct TagStamps: TagLookup, Sendable {
     private mutating func fold(_ segment: Int) {
         let bytesBefore = segments[segment].byteCount
         guard let stamp = segments[segment].removeLowest() else { return }
-        floor = max(floor, stamp.time)
+        raiseFloor(to: stamp.time)
         groups[TagDigest.group(of: stamp.tag)].toggle(stamp)
         groups[TagDigest.group(of: stamp.tag)].count -= 1
         byteCount += segments[segment].byteCount - bytesBefore
@@ -187,7 +202,7 @@ extension TagStamps {
 
     /// Merges another node's stamps. Adopts a higher floor too, because that node has forgotten the stamps below it.
     package mutating func merge(_ excerpt: TagExcerpt) {
-        floor = max(floor, excerpt.floor)
+        raiseFloor(to: excerpt.floor)
         newest = max(newest, floor)
         for stamp in excerpt.stamps { invalidate(stamp.tag, at: Version(time: stamp.time, node: 0)) }
     }

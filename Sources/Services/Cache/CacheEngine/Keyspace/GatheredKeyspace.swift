@@ -141,12 +141,11 @@ package final class GatheredKeyspace: Keyspace {
 
     /// Records that a change adds data, and charges the memory account for the `bytes` that the change copies.
     private func charge(_ bytes: Int) throws(CacheFault) {
-        let limits = account.limits
-        let most = batch.enforces(.budget) ? limits.limit : limits.ceiling
-        guard account.reserveRoom(bytes, most: most) else {
+        guard account.reserveRoom(bytes, most: batch.usedMax(taking: bytes, account.limits, evicts: true)) else {
             account.want(bytes)
             throw .full
         }
+        batch.noteTaken(bytes)
         charged += bytes
         hasAdded = true
         if !batch.isLifted { hasAddedUnderLimits = true }

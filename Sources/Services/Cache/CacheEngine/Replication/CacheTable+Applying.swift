@@ -51,6 +51,7 @@ extension CacheTable {
             return false
         }
         unlog(key, parts.kind)
+        if !parts.tags.isEmpty, isOwn(place) { needsInvalidSweep = true }
         return true
     }
 
@@ -119,7 +120,8 @@ extension CacheTable {
 
     /// Removes all entries and tombstones of a partition.
     mutating func dropAll(at place: Int) {
-        for ref in refs(at: place) {
+        // A removal shifts the rest of its run in the index, so begin at the end.
+        for ref in refs(at: place).reversed() {
             let record = arena.record(ref)
             takeOut(ref, key(record.key).indexHash, keyHash(record), place)
         }

@@ -28,6 +28,7 @@ extension CacheTable {
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     mutating func setReign(at place: Int, isPrimary: Bool, leavesTombstones: Bool) {
         if copies[place].isPrimary != isPrimary {
+            if isPrimary { needsInvalidSweep = true }
             foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
             if !partitions.isDurable(place) { ownPartitions += isPrimary ? 1 : -1 }
         }

@@ -2,9 +2,9 @@ import Cluster
 
 /// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
 ///
-/// A follower reports its memory use in each acknowledgement. A report over the budget triggers one round of evictions.
-/// The follower acknowledges those evictions too, so the rounds go on until it is within its budget, even if no client
-/// writes.
+/// A follower reports its memory use in each acknowledgement, and unasked while it is over its budget. Such a report
+/// triggers one round of evictions. The follower acknowledges those evictions too, so the rounds go on until it is
+/// within its budget.
 struct FollowerRelief {
     /// Milliseconds between two rounds for one follower.
     static let interval: UInt64 = 10

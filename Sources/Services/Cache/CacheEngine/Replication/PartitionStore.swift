@@ -33,6 +33,7 @@ package struct PartitionStore: ReplicaStore {
 
     package func apply(_ entry: ReplicaEntry) -> Bool {
         guard box.contents.table.apply(entry, at: place, now: shard.loop.now) else { return false }
+        noteApplied(entry)
         if box.hasLeases { endRefreshLease(entry) }
         return true
     }
@@ -44,9 +45,14 @@ package struct PartitionStore: ReplicaStore {
     package func emptyTree() -> any ReplicaTree { TreeEntry() }
 
     package func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool {
-        guard let tree = tree as? TreeEntry, tree.isWhole else { return false }
-        return box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now)
+        guard let tree = tree as? TreeEntry, tree.isWhole,
+            box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now)
+        else { return false }
+        noteApplied(entry)
+        return true
     }
+
+    private func noteApplied(_ entry: ReplicaEntry) { box.newestApplied = max(box.newestApplied, entry.version.time) }
 
     /// Ends the refresh leases that a replicated entry supersedes. Waiters are answered later, because they may call
     /// into the replica that is applying the entry.

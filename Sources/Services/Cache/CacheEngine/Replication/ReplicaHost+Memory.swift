@@ -7,6 +7,8 @@ import Replication
 extension ReplicaHost {
     /// Milliseconds between checks for too many tombstones or copies.
     private static let excessInterval: UInt64 = 1_000
+    /// The number of partitions whose primaries one check tells that this node is over its budget.
+    private static let reportsMax = 32
 
     func lookAtMemory() {
         guard ranAt >= memorySeenAt + Self.pulseInterval, !replicas.isEmpty else { return }
@@ -17,10 +19,23 @@ extension ReplicaHost {
         }
         isOverfull = false
         isNearlyFull = shard.pressure > MemoryLimits.samplingPressure
+        if stores[0].pressure > MemoryLimits.fullPressure { reportPressure() }
         guard ranAt >= excessSeenAt + Self.excessInterval else { return }
         excessSeenAt = ranAt
         if shard.hasTooManyTombstones { voidAbsent() }
         surrenderExcess()
+    }
+
+    /// Asks primaries to evict even if they stream no writes. The partitions take turns, because each report reaches
+    /// only one loop of a primary, which may have more loops than this node.
+    private func reportPressure() {
+        var left = Self.reportsMax
+        for _ in replicas.indices where left > 0 {
+            reportedPlace = (reportedPlace + 1) % replicas.count
+            guard reviews[reportedPlace].isFollowing else { continue }
+            step(reportedPlace) { $0.reportPressure(&$1, at: $2) }
+            left -= 1
+        }
     }
 
     /// Handles the memory use that a follower has reported. If it is too high, this node evicts now or in the next

@@ -6,12 +6,22 @@ extension ReplicaHost: ReplicaService {
     /// Replicates the changes that a request has just made. Call it in the same turn in which `route` returned
     /// `execute`. A request that changed nothing, or a retry that already ran, waits until earlier writes have reached
     /// the copies.
-    package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) {
+    package func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken)
+        -> Int
+    {
         let changes = takeChanges(besides: partition)
         guard !partition.isDurable else {
-            return group(partition).commit(changes, id: id, outcome: outcome, token: token)
+            group(partition).commit(changes, id: id, outcome: outcome, token: token)
+            return 0
         }
-        let place = place(of: partition)
+        replicate(changes, id: id, outcome: outcome, demand: demand, token: token)
+        return changes.written.reduce(0) { $0 + $1.byteCount }
+    }
+
+    private func replicate(
+        _ changes: ShardChanges.Part, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken
+    ) {
+        let place = place(of: changes.partition)
         endTurn()
         guard !replicas.isEmpty else { return ended.append((token, .refused(.reignLost))) }
         let (record, before) = record(changes.written, id: id, outcome: outcome, at: place)

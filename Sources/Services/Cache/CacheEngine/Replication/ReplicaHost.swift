@@ -58,6 +58,8 @@ package final class ReplicaHost: @unchecked Sendable {
     private var isComparing = false
     // State for `ReplicaHost+Memory`.
     var memorySeenAt: UInt64 = 0
+    /// The index of the replica that `reportPressure` looked at last.
+    var reportedPlace = 0
     var excessSeenAt: UInt64 = 0
     /// Whether the last memory check found the node far over its budget.
     var hadExcess = false
@@ -292,6 +294,12 @@ extension ReplicaHost {
     package func isStale(since arrival: UInt64) -> Bool {
         lookForStallAfterInput()
         return staleWindow.isStale(since: arrival)
+    }
+
+    /// Whether a stamp may be taken from the wall clock: it has not just jumped, and the other nodes accept it.
+    package var trustsClock: Bool {
+        if !isClosed { lookForStall() }
+        return isTrusted && !isOutside
     }
 
     package var isSolo: Bool { isAlone && !isOutside && !isStale && soloCount == reviews.count }

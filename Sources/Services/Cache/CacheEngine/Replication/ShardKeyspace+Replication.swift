@@ -60,6 +60,9 @@ extension ShardKeyspace: ReplicaShard {
         _ = box.contents.clock.merge(Version(time: time, node: 0), now: loop.now)
     }
 
+    /// Makes background work ask `isTrusted` before it takes a stamp from the wall clock.
+    package func guardClock(by isTrusted: @escaping () -> Bool) { box.trustsClock = isTrusted }
+
     /// The time of this shard's clock to report to other nodes.
     package var clockReading: UInt64 {
         loop.assertInLoop()

@@ -56,8 +56,7 @@ final class SnapshotIntake: @unchecked Sendable {
         switch block.kind {
         case .begin, .end: return
         case .tags: takeTags(block)
-        case .savedState:
-            savedStates[block.partition] = try? SavedReplicaState(block, isOvertaken: isOvertaken)
+        case .savedState: takeSavedState(block)
         case .entries, .tombstones:
             noteSavedState(of: block.partition)
             takeThings(block)
@@ -69,6 +68,16 @@ final class SnapshotIntake: @unchecked Sendable {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
         let latest = shard.loop.now + HybridClock.aheadMax
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
+    }
+
+    /// Loads a replica's state without its times in the future, which come from a wrong clock. Such a floor would make
+    /// every new entry look like one whose tombstone was forgotten.
+    private func takeSavedState(_ block: SnapshotBlock) {
+        guard let saved = try? SavedReplicaState(block, isOvertaken: isOvertaken) else { return }
+        let latest = (shard.loop.now + HybridClock.aheadMax) << 16
+        savedStates[block.partition] = SavedReplicaState(
+            confirmedAt: saved.confirmedAt > latest ? shard.loop.now << 16 : saved.confirmedAt,
+            floor: saved.floor > latest ? 0 : saved.floor, isOvertaken: saved.isOvertaken)
     }
 
     /// Gives the partition the oldest possible replica state if its `savedState` block was damaged. That is the safe

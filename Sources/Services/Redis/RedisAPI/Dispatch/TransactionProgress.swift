@@ -35,6 +35,11 @@ struct TransactionProgress {
         defer { keys.endBatch() }
         let batch = keys.batch
         let lastAtRisk = batch.exceeded.isEmpty ? nil : commands.lastIndex { $0.couldMeet(batch.exceeded, in: keys) }
+        if batch.exceeded.contains(.ceiling), let lastAtRisk {
+            // Nothing lifts the ceiling, so even a removal must not begin. Only a script could undo its own writes.
+            let followsWrite = commands[..<lastAtRisk].contains { $0.command.mayWrite }
+            if followsWrite || !commands[lastAtRisk].command.isScript { stop = stop ?? .outOfMemory }
+        }
 
         let replies = commands.enumerated().map { index, queued in
             // A script that meets a limit itself is undone, so only the commands after it matter.
@@ -65,7 +70,7 @@ extension QueuedCommand {
             return keys.facts(of: arguments[1]).map { $0.kind != .bytes && $0.deadlines.expiresAt != 0 } ?? false
         }
         guard command.flags.isAddition || (command.isScript && command.mayWrite) else { return false }
-        if limits.contains(.budget) || databaseOfKeys?.hasOnePartition == true { return true }
+        if !limits.isDisjoint(with: [.budget, .ceiling]) || databaseOfKeys?.hasOnePartition == true { return true }
 
         let facts = command.keys.places(in: arguments).map { keys.facts(of: arguments[$0]) }
         switch command.group {

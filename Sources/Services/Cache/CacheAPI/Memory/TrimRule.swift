@@ -1,0 +1,55 @@
+/// Decides when the allocator must return freed memory to the kernel.
+///
+/// The allocator keeps the memory of evicted values for others of a similar size, so a cache whose values change their
+/// size would grow far past its budget. The rule watches the *excess*: resident bytes minus the bytes that the cache
+/// uses. Times are monotonic milliseconds.
+struct TrimRule {
+    /// A trim is due once the excess is this many bytes above its lowest value since the last trim.
+    static let growthMax = 32 << 20
+    /// The interval between calls to `beginsTrim`.
+    static let interval: UInt64 = 100
+    /// The interval between readings while the cache's use does not change.
+    private static let idleInterval: UInt64 = 1_000
+    /// Buffers that are alive during a trim raise the lowest excess. So one more trim follows after this long without.
+    private static let quietTime: UInt64 = 10_000
+    /// A trim locks each loop's arena in turn, so the next one waits for this multiple of its duration.
+    private static let restFactor: UInt64 = 10
+
+    private var lowestExcess = Int.max
+    private var lastUsed = 0
+    private var readAt: UInt64 = 0
+    /// When the running trim began. Nil if none is running.
+    private var begunAt: UInt64?
+    private var restsUntil: UInt64 = 0
+    private var quietTrimAt = UInt64.max
+
+    /// Returns true if a trim must begin now. Call `trimEnded` after it.
+    ///
+    /// - Parameter resident: reads the resident bytes, or returns zero if it cannot.
+    mutating func beginsTrim(used: Int, now: UInt64, resident: () -> Int) -> Bool {
+        guard begunAt == nil, used != lastUsed || now >= readAt + Self.idleInterval else { return false }
+        lastUsed = used
+        readAt = now
+        guard let excess = note(resident: resident(), used: used), now >= restsUntil else { return false }
+
+        let hasGrown = excess - lowestExcess >= Self.growthMax
+        guard hasGrown || now >= quietTrimAt else { return false }
+        quietTrimAt = hasGrown ? now + Self.quietTime : .max
+        begunAt = now
+        return true
+    }
+
+    mutating func trimEnded(used: Int, now: UInt64, resident: Int) {
+        restsUntil = now + Self.restFactor * (now - (begunAt ?? now))
+        begunAt = nil
+        lowestExcess = .max
+        _ = note(resident: resident, used: used)
+    }
+
+    /// Returns the excess, or nil if the reading has failed.
+    private mutating func note(resident: Int, used: Int) -> Int? {
+        guard resident > 0 else { return nil }
+        lowestExcess = min(lowestExcess, resident - used)
+        return resident - used
+    }
+}
