@@ -88,6 +88,33 @@ import Testing
         #expect(try transact([["STRLEN", "log:0"], script([["DEL", "log:1"]])], redis) == [":0", ":1"])
     }
 
+    /// Each write evicts at most a few hundred entries, which is too little among tiny ones.
+    @Test(arguments: ["{m}", ""]) func batchesThatOutrunEvictionStayNearTheCeiling(tag: String) throws {
+        let redis = try client(.evict)
+        try #require(try redis.ask("SELECT", "0") == "+OK")
+        for start in stride(from: 0, to: 100_000, by: 1_000) {
+            _ = try redis.ask(["MSET"] + (start..<start + 1_000).flatMap { ["{m}\($0)", "1"] })
+        }
+        try #require(try redis.ask(["SADD", "{m}due"] + (0..<60).map(String.init)) == ":60")
+        let batches = (0..<60).map { "MULTI\r\nSREM {m}due \($0)\r\nSETRANGE \(tag)big\($0) 300000 x\r\nEXEC\r\n" }
+        try redis.socket.send(batches.joined() + "ECHO end\r\n")
+        var (peak, removed, added) = (0, 0, 0)
+        while case let line = try redis.line(), line != "end" {
+            peak = max(peak, account.used)
+            if line == ":1" { removed += 1 }
+            if line == ":300001" { added += 1 }
+        }
+        #expect(peak <= account.limits.ceiling + 3 * account.limits.overdraft && removed == added)
+    }
+
+    @Test func aFieldsDeadlineAboveTheCeilingRefusesTheRemovalBeforeIt() throws {
+        let redis = try client(.refuse)
+        try #require(try redis.ask("SADD", "due", "1") == ":1" && redis.ask("HSET", "codes", "a", "1") == ":1")
+        account.budget = 1 << 20
+        let replies = try transact([["SREM", "due", "1"], ["HEXPIRE", "codes", "100", "FIELDS", "1", "a"]], redis)
+        #expect(try replies.allSatisfy { $0.hasPrefix("-OOM") } && redis.ask("SCARD", "due") == ":1")
+    }
+
     @Test func oneLargeBatchStopsAtTheCeiling() throws {
         let redis = try client(.evict)
         let replies = try transact((0..<60).map { ["SETRANGE", "log:\($0)", "199999", "x"] }, redis)

@@ -36,9 +36,7 @@ extension CacheTable {
         var limits: WriteBatch.Limits = []
         if !account.hasRoomToKeep(1) || databases[database.index].refusesGrowth { limits.insert(.keptShare) }
         if policy == .refuse, account.used > account.budget { limits.insert(.budget) }
-        if account.used > account.limits.ceiling, policy == .refuse || !account.canEvictionHelp {
-            limits.insert(.ceiling)
-        }
+        if account.enforcesCeiling(evicts: policy == .evict) { limits.insert(.ceiling) }
         return limits
     }
 

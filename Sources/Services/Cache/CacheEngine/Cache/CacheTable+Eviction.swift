@@ -44,7 +44,7 @@ extension CacheTable {
             counts.refused += 1
             throw .full
         }
-        batch.noteTaken(extra)
+        account.noteTaken(extra, by: batch)
         return true
     }
 

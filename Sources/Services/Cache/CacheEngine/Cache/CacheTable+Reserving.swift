@@ -102,7 +102,7 @@ extension CacheTable {
             counts.refused += 1
             throw .full
         }
-        batch.noteTaken(need)
+        account.noteTaken(need, by: batch)
         return need
     }
 }

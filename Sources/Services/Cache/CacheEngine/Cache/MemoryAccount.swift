@@ -36,6 +36,8 @@ package final class MemoryAccount: MemoryBudget {
     /// retry succeeds.
     private let wantedBytes = Atomic<Int>(0)
     private let wantedUntil = Atomic<UInt64>(0)
+    /// The bytes that begun batches have taken above `MemoryLimits.ceiling` since memory use was last seen below it.
+    private let overrunBytes = Atomic<Int>(0)
     private let valueBytesMax: Atomic<Int>
     private let structuresSeen = Atomic(false)
 
@@ -87,7 +89,22 @@ package final class MemoryAccount: MemoryBudget {
         used + extra + wantedBytes.load(ordering: .relaxed) <= limits.deferralMax && canEvictionHelp
     }
 
-    var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
+    /// Whether a batch that begins now is held to the ceiling. Many small batches can outrun eviction, so together they
+    /// may pass the ceiling by only one overdraft.
+    func enforcesCeiling(evicts: Bool) -> Bool {
+        let overrun = overrunBytes.load(ordering: .relaxed)
+        guard used <= limits.ceiling else { return !evicts || !canEvictionHelp || overrun > limits.overdraft }
+        if overrun > 0 { overrunBytes.store(0, ordering: .relaxed) }
+        return false
+    }
+
+    /// Records that a write was allowed to take `bytes` while memory was short.
+    func noteTaken(_ bytes: Int, by batch: WriteBatch) {
+        batch.noteTaken(bytes)
+        if used + bytes > limits.ceiling { overrunBytes.wrappingAdd(bytes, ordering: .relaxed) }
+    }
+
+    private var canEvictionHelp: Bool { keptBytes.load(ordering: .relaxed) + bodies <= limits.unevictableMax }
 
     private var bodies: Int { used - heldBytes.load(ordering: .relaxed) }
 

@@ -27,8 +27,8 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
-    /// Tracks the running script or transaction. It always starts with no memory limit exceeded, because `reserveRoom`
-    /// checks the sum of the changes instead.
+    /// Tracks the running script or transaction. Only the ceiling counts as exceeded at its start, because `reserveRoom`
+    /// checks the sum of the changes against the other limits.
     package let batch = WriteBatch()
     /// Whether a transaction was stopped halfway for lack of memory, so that none of its changes may be stored.
     package var isCut = false
@@ -145,7 +145,7 @@ package final class GatheredKeyspace: Keyspace {
             account.want(bytes)
             throw .full
         }
-        batch.noteTaken(bytes)
+        account.noteTaken(bytes, by: batch)
         charged += bytes
         hasAdded = true
         if !batch.isLifted { hasAddedUnderLimits = true }
@@ -300,7 +300,9 @@ extension GatheredKeyspace {
     // Checks only the disk. The limit on never-evicted entries is checked later, for all changes together.
     package func checkDisk(for key: Span<UInt8>) throws(CacheFault) { try source?.checkDisk(for: key) }
 
-    package func beginBatch(in database: DatabaseID) { batch.begin(exceeded: []) }
+    package func beginBatch(in database: DatabaseID) {
+        batch.begin(exceeded: account.enforcesCeiling(evicts: true) ? .ceiling : [])
+    }
     package func endBatch() { batch.end() }
 
     package var isInPlace: Bool { source != nil }

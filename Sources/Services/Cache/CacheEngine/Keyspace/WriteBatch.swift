@@ -20,7 +20,7 @@ package final class WriteBatch {
         /// The memory budget, plus the allowed excess (5 %) if eviction is on. A batch can start with this limit
         /// exceeded only if eviction is off.
         package static let budget = Limits(rawValue: 1 << 1)
-        /// `MemoryLimits.ceiling`, while eviction is off or cannot help. Nothing lifts it.
+        /// `MemoryLimits.ceiling`, while eviction is off, cannot help or is outrun. Nothing lifts it.
         package static let ceiling = Limits(rawValue: 1 << 2)
     }
 

@@ -55,6 +55,9 @@ struct TransactionProgress {
 }
 
 extension QueuedCommand {
+    /// These need room, although Redis does not count them as additions.
+    private static let fieldDeadlineSetters: Set = ["hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex"]
+
     /// Unlike `database`, this is also known for a command from a peer.
     fileprivate var databaseOfKeys: DatabaseID? {
         let arguments = list.arguments
@@ -69,6 +72,7 @@ extension QueuedCommand {
         if command.name == "persist", limits.contains(.keptShare), databaseOfKeys?.hasOnePartition == false {
             return keys.facts(of: arguments[1]).map { $0.kind != .bytes && $0.deadlines.expiresAt != 0 } ?? false
         }
+        if limits.contains(.ceiling), Self.fieldDeadlineSetters.contains(command.name) { return true }
         guard command.flags.isAddition || (command.isScript && command.mayWrite) else { return false }
         if !limits.isDisjoint(with: [.budget, .ceiling]) || databaseOfKeys?.hasOnePartition == true { return true }
 
