@@ -80,6 +80,14 @@ extension PartitionReplica {
         }
     }
 
+    /// Returns whether this copy follows the primary's stream, and reports a gap if not. In an idle partition, no write
+    /// would reveal that.
+    mutating func checkStream(from primary: CopyID, in reign: Reign) -> Bool {
+        guard source?.primary != primary else { return true }
+        send(.gap, to: primary.node, in: reign)
+        return false
+    }
+
     private mutating func compare(
         _ comparison: ReplicationMessage.Comparison, from copy: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
@@ -87,6 +95,8 @@ extension PartitionReplica {
         askedSession = comparison.session
         outbox.append(.merge(time: comparison.time))
         voidIfForgotten(comparison, &store)
+        // A copy without a stream must not be found equal, or it would count as complete and never become whole.
+        guard comparison.mode == .pull || checkStream(from: copy, in: reign) else { return }
         if comparison.wantsReceipts, mayKnowMore {
             sendReceipts(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
         }

@@ -1,3 +1,17 @@
+import Cluster
+
+/// How well a node can serve the durable database of which a partition is the home (Group rule 9). For any other
+/// partition it is always `fit`.
+package enum HomeFitness: Sendable {
+    case fit
+    /// The log has not answered yet, or the standby is still loading.
+    case cold
+    /// Calls to the log keep failing.
+    case logless
+    /// The primary is writing the in-memory database to its log. An offer would abort that.
+    case movingIn
+}
+
 /// Handover: between living nodes, only the primary can pass its role on (Cache rule 6).
 ///
 /// 1. The primary stops taking writes, and waits until all pending ones are answered.
@@ -5,30 +19,41 @@
 /// 3. If the heir's digest is equal, the heir replies that it is ready, and waits.
 /// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
 ///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
+///
+/// A primary that is leaving or logless tries all complete followers in turn. Only a fit heir accepts, except that an
+/// unfit one accepts a leaving primary's second offer, so that a drain always ends.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
+        reviewRefusal()
         switch reigning?.phase {
         case .serving:
-            guard !hasUnawareCopies, let heir = heirToBe, now >= (reigning?.nextYieldAt ?? 0) else { return }
+            guard !hasUnawareCopies, now >= (reigning?.nextYieldAt ?? 0) else { return }
+            guard let heir = heirToBe else { return restAfterAllRefused() }
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
         case .yielding(let heir, let offer, let until):
-            if now >= until { return keep() }
+            if now >= until { return offer == nil ? keep() : passOver(heir) }
             if offer == nil { offerIfSettled(heir, &store) }
         case .fetching, nil: break
         }
     }
 
-    /// The first owner, if it is complete and keeps up. A primary that is leaving accepts the first such follower in
-    /// placement order that is not leaving too.
+    /// Whether any node would be a better primary than this one.
+    private var seeksHeir: Bool { view.isLeaving || fitness == .logless }
+
+    /// The first owner, if it is complete and keeps up. With `seeksHeir`, the first such follower in placement order that
+    /// is not leaving and has not been passed over.
     private var heirToBe: CopyID? {
-        guard let record, let first = owners.first, first != own.node else { return nil }
+        guard let record, let first = owners.first, first != own.node || seeksHeir,
+            fitness != .movingIn || view.isLeaving
+        else { return nil }
         for id in view.order {
             guard let follower = writes.followers.first(where: { $0.copy.node == id }),
                 let peer = view.peer(id), peer.suspectSince == nil,
                 record.isComplete(follower.copy), !follower.isLagging
             else { continue }
-            if id == first || (view.isLeaving && !peer.isLeaving) { return follower.copy }
+            let isNext = seeksHeir ? !peer.isLeaving && reigning?.passedOver.contains(id) == false : id == first
+            if isNext { return follower.copy }
         }
         return nil
     }
@@ -53,17 +78,53 @@ extension PartitionReplica {
         reigning?.nextYieldAt = now + settings.mistrustTime
     }
 
+    /// Cancels a handover whose heir has refused it or has not answered.
+    private mutating func passOver(_ heir: CopyID) {
+        keep()
+        guard !seeksHeir else {
+            reigning?.passedOver.insert(heir.node)
+            reigning?.nextYieldAt = now
+            isReviewDue = true
+            return
+        }
+        if reigning?.refusal?.heir != heir { reigning?.refusal = (heir, since: now) }
+        if let since = reigning?.refusal?.since, now >= since + settings.refusalTime {
+            reigning?.nextYieldAt = now + settings.refusedOfferInterval
+        }
+    }
+
+    private mutating func restAfterAllRefused() {
+        guard reigning?.passedOver.isEmpty == false else { return }
+        reigning?.passedOver = []
+        reigning?.nextYieldAt = now + settings.mistrustTime
+    }
+
+    /// Ends the long backoff of `passOver` once this node has to give up the role, or the heir has restarted.
+    private mutating func reviewRefusal() {
+        guard let heir = reigning?.refusal?.heir, let due = reigning?.nextYieldAt, seeksHeir || !view.isAlive(heir)
+        else { return }
+        reigning?.refusal = nil
+        let soon = seeksHeir ? now : now + settings.mistrustTime
+        reigning?.nextYieldAt = min(due, soon)
+    }
+
+    /// Whether this node wants the role. Call it once for each offer.
+    private mutating func wantsRole(of primary: CopyID) -> Bool {
+        guard fitness != .fit else { return true }
+        guard view.peer(primary.node)?.isLeaving == true else { return false }
+        defer { hasDeclinedLeaver = true }
+        return hasDeclinedLeaver
+    }
+
     /// The heir's side of an offer.
     mutating func offered(
         _ offer: ReplicationMessage.Offer, from primary: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
         _ = store.expire(through: offer.time >> 16, leavesTombstones: offer.leavesTombstones)
-        let isWilling = !declinesOffers || view.peer(primary.node)?.isLeaving == true
-        guard isWilling, store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
+        guard wantsRole(of: primary), store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
             send(.differs(session: offer.session), to: primary.node, in: reign)
-            // The start of the stream was lost. In an idle partition, no write would reveal the gap.
-            if source?.primary != primary { send(.gap, to: primary.node, in: reign) }
+            _ = checkStream(from: primary, in: reign)
             return
         }
         outbox.append(.merge(time: offer.time))
@@ -89,12 +150,12 @@ extension PartitionReplica {
         for follower in followers { send(.record(next), to: follower.copy.node) }
     }
 
-    /// Cancels the handover because the heir's digest differs. Returns false if `session` is not the current offer.
+    /// Cancels the handover because the heir is unfit or differs. Returns false if `session` is not the current offer.
     mutating func refusedOffer(_ session: UInt64, by copy: CopyID) -> Bool {
         guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session else {
             return false
         }
-        keep()
+        passOver(heir)
         reigning?.comparedAt[copy.node] = nil
         return true
     }

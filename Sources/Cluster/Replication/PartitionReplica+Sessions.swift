@@ -46,7 +46,8 @@ extension PartitionReplica {
         return Compared(sessions.map(\.peer), filled: sessions.filter(\.isDetailed).map(\.peer))
     }
 
-    private var isYielding: Bool {
+    /// Whether this primary is offering its role to another node.
+    package var isYielding: Bool {
         if case .yielding = reigning?.phase { true } else { false }
     }
 

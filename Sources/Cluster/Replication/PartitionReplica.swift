@@ -39,6 +39,7 @@ package struct PartitionReplica: Sendable {
             guard let primary = record?.primary, primary != oldValue?.primary else { return }
             ruledSince = max(now, ruledSince + 1)
             grantedToOthersUntil = grantedUntil
+            hasDeclinedLeaver = false
             routeToPrimary = .forward([primary.node])
         }
     }
@@ -110,6 +111,8 @@ package struct PartitionReplica: Sendable {
     var askedSession: UInt64 = 0
     /// The earliest time for the next `holding` message, which tells the primary that this node has entries to give up.
     var nextHoldingAt: UInt64 = 0
+    /// This node was unfit and has declined an offer of its primary, which is still leaving.
+    var hasDeclinedLeaver = false
     /// This node has no room for the copy, so the primary may dismiss it even if it is an owner.
     var isSurrendering = false
     /// This copy was dismissed while its node stops. No peer needs it; it stays for the last snapshot (Cache rule 34).
@@ -122,8 +125,8 @@ package struct PartitionReplica: Sendable {
     /// Peers that have no capacity for another comparison from this loop (Cache rule 21). No session with them starts,
     /// except for a takeover or a lease, which must not wait. The shell sets this before a step.
     package var busy: Set<NodeID> = []
-    /// Only a primary that is leaving may hand over to this node (Group rule 9). The shell sets this before a message.
-    package var declinesOffers = false
+    /// The shell calls `tick` after changing this.
+    package var fitness = HomeFitness.fit
     /// The loop's `ReadLeases.granted`. The shell sets this before a step.
     package var readLeasesGranted: [NodeID: UInt64] = [:]
 
@@ -194,6 +197,7 @@ package struct PartitionReplica: Sendable {
         view = new
         noteMajority()
         if let source, view.peer(source.primary.node)?.link != source.link { self.source = nil }
+        if let record, view.peer(record.primary.node)?.isLeaving != true { hasDeclinedLeaver = false }
         forgetReceiptsAhead()
         reviewFollowers()
         return finish(&store)

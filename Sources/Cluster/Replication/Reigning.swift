@@ -38,6 +38,10 @@ struct Reigning: Sendable {
     var unheard: [UInt64: Version] = [:]
     /// The backoff after a cancelled handover: the earliest time for the next attempt.
     var nextYieldAt: UInt64 = 0
+    /// The heirs that have refused an offer or let it time out, while this primary tries all of them in turn.
+    var passedOver: Set<NodeID> = []
+    /// The first owner's process, and since when it has taken no offer.
+    var refusal: (heir: CopyID, since: UInt64)?
     var forgetting: Forgetting?
     var lease = StructureLease()
     /// Copies that were struck, and may answer reads under a lease until they learn of it (Cache rule 40).

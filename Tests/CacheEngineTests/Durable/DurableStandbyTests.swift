@@ -1,4 +1,5 @@
 import Cluster
+import Replication
 import Structures
 import TestSupport
 import Testing
@@ -150,15 +151,15 @@ struct DurableStandbyTests {
     }
 
     @Test func aNodeIsColdUntilItsStandbyHasCaughtUpOrAMinuteIsOver() throws {
-        #expect(standby.core.isCold(now: 0))
+        #expect(standby.core.fitness(now: 0) == .cold)
         for _ in 0..<2 { standby.step(log) }
-        #expect(standby.core.phase == .following && standby.core.isCold(now: standby.time))
-        #expect(!standby.core.isCold(now: standby.time + 60_000))
+        #expect(standby.core.phase == .following && standby.core.fitness(now: standby.time) == .cold)
+        #expect(standby.core.fitness(now: standby.time + 60_000) == .fit)
         standby.look(log)
-        #expect(!standby.core.isCold(now: standby.time))
+        #expect(standby.core.fitness(now: standby.time) == .fit)
         standby.core.isOwner = false
         standby.look(log)
-        #expect(standby.contents().allSatisfy { $0 == nil } && !standby.core.isCold(now: standby.time))
+        #expect(standby.contents().allSatisfy { $0 == nil } && standby.core.fitness(now: standby.time) == .fit)
     }
 
     /// After a restart, the log can answer and the primary can offer its role before the node has a route to it.
@@ -166,7 +167,7 @@ struct DurableStandbyTests {
         standby.core.home = .unsure
         standby.core.isOwner = false
         standby.step(log)
-        #expect(standby.core.known != nil && standby.core.isCold(now: standby.time))
+        #expect(standby.core.known != nil && standby.core.fitness(now: standby.time) == .cold)
         #expect(!standby.report.isCold, "the node may never need a standby")
 
         standby.core.home = .away
@@ -174,19 +175,22 @@ struct DurableStandbyTests {
         standby.step(log)
         #expect(standby.report.isCold)
         standby.core.home = .unsure
-        #expect(standby.core.phase == .following && standby.core.isCold(now: standby.time))
+        #expect(standby.core.phase == .following && standby.core.fitness(now: standby.time) == .cold)
         #expect(standby.report.isCold)
 
         standby.look(log)
-        #expect(!standby.core.isCold(now: standby.time))
+        #expect(standby.core.fitness(now: standby.time) == .fit)
     }
 
     /// A call fails at once while a restarted node sees no majority for the log.
-    @Test func aNodeWhoseFirstCallFailsStaysColdForAFewSeconds() throws {
-        standby.answered(try #require(standby.nextCall()).ticket, nil)
-        standby.step(log)
-        #expect(standby.core.known == nil && !standby.report.isCold)
-        #expect(standby.core.isCold(now: standby.time + 2_000))
-        #expect(!standby.core.isCold(now: standby.time + 5_000))
+    @Test func aNodeWhoseCallsFailIsColdAndThenLoglessUntilAnAnswer() throws {
+        for (pause, fitness) in [(0, .cold), (4_000, .cold), (1_000, .logless)] as [(UInt64, HomeFitness)] {
+            standby.time += pause
+            standby.answered(try #require(standby.nextCall()).ticket, nil)
+            #expect(standby.core.fitness(now: standby.time) == fitness && !standby.report.isCold)
+            #expect(standby.report.trouble == (fitness == .logless ? .noLog : nil) && !standby.report.isDown)
+        }
+        standby.look(log)
+        #expect(standby.core.fitness(now: standby.time) == .fit && standby.report.trouble == nil)
     }
 }

@@ -44,6 +44,9 @@ struct LinkNetwork {
     private var random: SeededRandom
     /// Pairs of nodes that lose all writes between them and cannot dial each other.
     var blackHole: Set<Set<NodeID>> = []
+    /// Long frames to this node are lost, and hold up all later ones of their connection.
+    var deaf: NodeID?
+    private var jammed: Set<End> = []
     let delays: ClosedRange<UInt64>
 
     init(
@@ -153,7 +156,8 @@ struct LinkNetwork {
                 write(frame, from: End(node: id, boot: boot, id: connection))
             case .close(let connection, let afterWriting):
                 let end = End(node: id, boot: boot, id: connection)
-                guard let wire = wires.removeValue(forKey: end), !isCut(id, wire.other.node) else { continue }
+                guard let wire = wires.removeValue(forKey: end), !isCut(id, wire.other.node), !jammed.contains(end)
+                else { continue }
                 post(.closed(wire.other.id, afterWriting ? .ended : .reset), to: wire.other, after: wire.delay)
             case .up, .down, .dialRefused, .deliver, .undelivered, .rejected:
                 nodes[id]!.news.append((now, directive))
@@ -180,6 +184,8 @@ struct LinkNetwork {
 
     private mutating func write(_ frame: Frame, from end: End) {
         guard let wire = wires[end], !isCut(end.node, wire.other.node) else { return }
+        if wire.other.node == deaf, frame.size > 1_450 { jammed.insert(end) }
+        guard !jammed.contains(end) else { return }
         var decoder = FrameDecoder()
         if frame.type != .hello, frame.type != .goodbye {
             // Each frame passes the codec; what stands before it is the HELLO of its kind.

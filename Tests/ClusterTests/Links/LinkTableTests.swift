@@ -52,7 +52,7 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...9)
+        #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...10)
     }
 
     @Test(arguments: [Hello.versionOldest, 8])
@@ -211,7 +211,7 @@ struct LinkTableTests {
             ("x", "test", 4...7, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 4...7, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 10...11, .control, nil, .version),
+            ("a", "test", 11...12, .control, nil, .version),
             ("a", "test", 4...7, .bulk, nil, .noControl),
             ("a", "test", 4...7, .control, "c", .wrongIdentity),
             ("a", "test", 4...6, .control, nil, .version),

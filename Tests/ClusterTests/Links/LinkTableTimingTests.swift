@@ -72,7 +72,7 @@ struct LinkTableTimingTests {
         #expect(isSent)
         network.run(settings.silenceMax - 1)
         #expect(network.nodes[a]!.downs(.bulk).isEmpty)
-        let pings = network.nodes[a]!.written.filter { $0.frame.type == .ping }
+        let pings = network.nodes[a]!.written.filter { $0.frame.type == .ping && $0.time >= since }
         #expect(pings.map { $0.time - since } == [settings.silenceMax / 2])
         network.run(1)
         #expect(network.nodes[a]!.downs(.bulk) == [.silence])
@@ -89,7 +89,8 @@ struct LinkTableTimingTests {
             network.run(settings.silenceMax)
         }
         #expect(network.nodes[a]!.downs().isEmpty)
-        #expect(network.nodes[b]!.written.filter { $0.frame.type == .pong }.count == 6)
+        #expect(
+            network.nodes[b]!.written.filter { $0.frame.type == .pong }.count == 1 + 6, "the first one proves the link")
     }
 
     @Test func aConnectionWithoutHelloIsClosed() {

@@ -106,6 +106,9 @@ extension CacheInvariants {
                     "\(id) has \(record.text) for \(partition.rawValue), whose owners are "
                         + owners.map(\.text).joined(separator: " "))
             }
+            if owners.contains(id), !cache.replicas[place].isWhole {
+                return fail(.equalCopies, world, "\(id) owns \(partition.rawValue), but is not whole")
+            }
             if !owners.contains(id), !cache.stores[place].held.isEmpty {
                 return fail(
                     .equalCopies, world, "\(id) holds \(cache.stores[place].held.count) of \(partition.rawValue)")

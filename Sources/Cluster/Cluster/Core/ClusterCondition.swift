@@ -16,6 +16,8 @@ package enum ClusterCondition: String, CaseIterable, Comparable, Sendable {
     case rosterWithoutNode = "roster_without_node"
     /// Two nodes use one id.
     case uidConflict = "uid_conflict"
+    /// A member is alive, as other members say, but this node has no link to it.
+    case unlinked = "unlinked"
     /// A node is refused because of its release.
     case versionRefused = "version_refused"
 

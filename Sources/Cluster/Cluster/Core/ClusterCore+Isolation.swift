@@ -1,5 +1,7 @@
 /// A node that has reached no peer since it started still serves, and the other nodes miss its writes. Nothing else
 /// reveals this, because to this node the others just look down. So it raises a condition that names the likely cause.
+///
+/// So does a node that hears of a member only through others. The cluster then works, but not without those others.
 extension ClusterCore {
     /// Milliseconds from startup, or from the first roster with peers, to the first warning. Long enough for a dial to
     /// time out.
@@ -8,6 +10,10 @@ extension ClusterCore {
     private static let isolationInterval: UInt64 = 60_000
     /// The most nodes that the warning names.
     private static let obstaclesMax = 3
+    /// Milliseconds for which a present member may be without a link.
+    package static let unlinkedPatience: UInt64 = 10_000
+    /// The least milliseconds between two checks of all links. Membership's rounds wake the core often enough.
+    private static let linkCheckInterval: UInt64 = 1_000
 
     mutating func watchIsolation(at now: UInt64) {
         guard phase == .running, !wasLinked, !links.peers.isEmpty else {
@@ -24,15 +30,33 @@ extension ClusterCore {
         hold(.isolated, isolationText)
     }
 
+    mutating func watchLinks(at now: UInt64) {
+        guard now >= linksCheckedAt + Self.linkCheckInterval else { return }
+        linksCheckedAt = now
+        let unlinked = members.filter {
+            phase == .running && $0.isPresent && $0.id != own.id && links.peer($0.id) == nil
+        }
+        unlinkedSince = Dictionary(uniqueKeysWithValues: unlinked.map { ($0.id, unlinkedSince[$0.id] ?? now) })
+        let overdue = links.peers.filter {
+            unlinkedSince[$0.node.id].map { now >= $0 + Self.unlinkedPatience } ?? false
+        }
+        let causes = Self.causes(at: overdue).joined(separator: "; ")
+        hold(.unlinked, overdue.isEmpty ? nil : "\(own.id) has no link to \(causes)")
+    }
+
+    private static func causes(at peers: [LinkTable.Peer]) -> [String] {
+        let named = peers.prefix(obstaclesMax).map { peer in
+            "\(peer.node.id): " + (peer.obstacle?.likelyCause(at: peer.node) ?? "no answer yet")
+        }
+        return peers.count > obstaclesMax ? named + ["and \(peers.count - obstaclesMax) more"] : named
+    }
+
     private var isolationText: String {
         var reasons: [String] = []
         if let host = links.roster[own.id], host.isLoopback, links.peers.contains(where: { !$0.node.isLoopback }) {
             reasons.append("other machines cannot reach this node at \(host.host): give it another host in the roster")
         }
-        reasons += links.peers.prefix(Self.obstaclesMax).map { peer in
-            "\(peer.node.id): " + (peer.obstacle?.likelyCause(at: peer.node) ?? "no answer yet")
-        }
-        if links.peers.count > Self.obstaclesMax { reasons.append("and \(links.peers.count - Self.obstaclesMax) more") }
+        reasons += Self.causes(at: links.peers)
         return "this node has reached no other node since it started and serves alone; "
             + reasons.joined(separator: "; ")
     }

@@ -4,7 +4,7 @@ extension ClusterCore {
     /// other input.
     mutating func pass(_ input: ClusterInput, at moment: Moment) -> [ClusterDirective]? {
         if case .link(.received(let connection, let frame)) = input, frame.type.isForService,
-            let (peer, kind) = links.noteReceived(frame, on: connection)
+            let (peer, kind) = links.noteReceived(frame, on: connection, onlyIfUp: true)
         {
             membership.heard(peer, at: moment)
             return [.message(from: peer, over: kind, frame.type, frame.payload)]
@@ -33,6 +33,8 @@ extension ClusterCore {
             case .dial, .write, .close: outbox.append(.link(directive))
             case .up(let peer, .control):
                 wasLinked = true
+                // The frame that proved the link is delivered in this step, and its receiver must know the link.
+                tellLinks()
                 if conditionsHeld[.versionRefused] != nil { reviewRefusedVersions(at: moment) }
                 tellDepartures(to: peer.id, at: moment)
                 perform(membership.linkUp(peer, at: moment), at: moment)
@@ -89,13 +91,13 @@ extension ClusterCore {
 
     private mutating func rejected(_ peer: NodeID?, _ rejection: LinkRejection, at moment: Moment) {
         switch rejection.reason {
-        case .uidConflict:
+        case .uidConflict, .bootSuperseded:
             let id = rejection.isByPeer ? own.id : peer ?? own.id
             hold(.uidConflict, Self.conflictText(id), until: moment)
         case .notInRoster where rejection.isByPeer, .rosterOutdated where rejection.isByPeer && !wasLinked:
             hold(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
         case .version: reviewRefusedVersions(at: moment)
-        case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .bootSuperseded, .wrongIdentity,
+        case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .wrongIdentity,
             .noControl, .closed, .malformed, .rosterOutdated:
             break
         }

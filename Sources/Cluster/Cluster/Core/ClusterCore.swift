@@ -47,6 +47,9 @@ package struct ClusterCore: Sendable {
     var wasLinked = false
     /// When the next isolation check is due. Nil if this node has reached a peer or has no peers.
     var isolationDueAt: UInt64?
+    /// Since when each present member has been without a link, as of the last check.
+    var unlinkedSince: [NodeID: UInt64] = [:]
+    var linksCheckedAt: UInt64 = 0
     var order: PlacementOrder
     /// When to recompute the placement. Nil if it is up to date.
     var placementDueAt: UInt64?
@@ -139,12 +142,15 @@ package struct ClusterCore: Sendable {
             perform(keeper.retry(), at: moment)
         }
         if case .wake = input { wakeAsked = nil }
-        if links.revision != linksTold {
-            linksTold = links.revision
-            outbox.append(.links)
-        }
+        tellLinks()
         plan()
         return takeOutbox()
+    }
+
+    mutating func tellLinks() {
+        guard links.revision != linksTold else { return }
+        linksTold = links.revision
+        outbox.append(.links)
     }
 
     mutating func takeOutbox() -> [ClusterDirective] {
@@ -193,6 +199,7 @@ package struct ClusterCore: Sendable {
         if requests.nextDeadline <= moment.monotonic { perform(requests.tick(at: moment), at: moment) }
         endConditions(at: moment.monotonic)
         watchIsolation(at: moment.monotonic)
+        watchLinks(at: moment.monotonic)
         endDepartures(at: moment)
         if !gate.isOpen, gate.look(members, now: moment.monotonic) { outbox.append(.joined) }
         if let due = placementDueAt, due <= moment.monotonic { makePlacement(at: moment.monotonic) }

@@ -43,7 +43,8 @@ package enum FrameType: UInt8, CaseIterable, Sendable {
     case hello = 1
     /// The last frame of a side. See `GoodbyeReason`.
     case goodbye = 2
-    /// Asks for a sign of life. Sent by an end that has written but received nothing since.
+    /// Asks for a sign of life. Sent after HELLO, and by an end that has written but received nothing since. The
+    /// payload is padding.
     case ping = 3
     case pong = 4
     /// See `MembershipMessage`.

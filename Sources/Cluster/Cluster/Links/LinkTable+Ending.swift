@@ -18,8 +18,10 @@ extension LinkTable {
             connections[id]?.deadline = now + settings.retireTime
             return remind(at: now + settings.retireTime)
         }
+        let wasUp = peers[place][kind].isUp
         drop(id, afterWriting: true)
         lost(place, kind, session.peer, reason == .leaving ? .goodbye : .closed, at: now, using: &random)
+        guard wasUp || reason != .closed else { return reportUnproven(session.peer.id) }
         guard reason == .leaving else {
             let detail = "closed by the peer: \(reason.explanation)"
             return outbox.append(
@@ -110,6 +112,8 @@ extension LinkTable {
         if kind == .control { end(place, .bulk, saying: .noControl, evidence: evidence) }
         peers[place][kind].current = nil
         if kind == .control { revision += 1 }
+        guard peers[place][kind].isUp else { return }
+        peers[place][kind].isUp = false
         peers[place][kind].statistics.losses[evidence, default: 0] += 1
         outbox.append(.down(peer, kind, evidence: evidence))
     }
@@ -186,11 +190,20 @@ extension LinkTable {
     ) {
         switch connection.phase {
         case .dialling: break
-        case .greeting, .accepted: reject(id, .closed, "no HELLO arrived", at: now, using: &random)
+        case .greeting, .accepted: reject(id, .closed, "no HELLO arrived; \(Self.mtuHint)", at: now, using: &random)
         case .open(let session):
-            // The connection is silent or outdated, or its replacement never opened.
+            // The connection is silent, unproven or outdated, or its replacement never opened.
+            if connection.kind == .control, !session.hasSaidGoodbye, !session.hasHeardGoodbye,
+                peer(session.peer.id) == nil
+            {
+                reportUnproven(session.peer.id)
+            }
             let evidence: LinkEvidence = session.hasHeardGoodbye ? .replaced : .closed
             fail(id, session.hasHeardGoodbye ? .replaced : .closed, evidence: evidence, at: now, using: &random)
         }
+    }
+
+    private mutating func reportUnproven(_ peer: NodeID) {
+        report(peer, LinkRejection(reason: .closed, isByPeer: false, detail: "only HELLO arrived; \(Self.mtuHint)"))
     }
 }

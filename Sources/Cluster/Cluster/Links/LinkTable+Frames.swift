@@ -30,6 +30,7 @@ extension LinkTable {
         guard noteReceived(frame, on: id) != nil else {
             return fail(id, .malformed, evidence: .fault, at: now, using: &random)
         }
+        if kind == .control, ![.hello, .goodbye, .ping].contains(frame.type) { prove(session.peer, place, at: now) }
         switch frame.type {
         case .hello: fail(id, .malformed, evidence: .fault, at: now, using: &random)
         case .goodbye: heardGoodbye(id, GoodbyeReason(frame), session, place, kind, at: now, using: &random)
@@ -42,12 +43,14 @@ extension LinkTable {
     }
 
     /// Counts a frame as a sign of life, and returns its sender. Nil unless the connection is between HELLO and
-    /// GOODBYE.
-    mutating func noteReceived(_ frame: Frame, on id: ConnectionID) -> (peer: PeerIdentity, kind: LinkKind)? {
+    /// GOODBYE and, with `onlyIfUp`, its link is up.
+    mutating func noteReceived(_ frame: Frame, on id: ConnectionID, onlyIfUp: Bool = false) -> (
+        peer: PeerIdentity, kind: LinkKind
+    )? {
         guard let index = connections.index(forKey: id) else { return nil }
         let connection = connections.values[index]
         guard case .open(let session) = connection.phase, !session.hasHeardGoodbye, let kind = connection.kind,
-            let place = place(of: session.peer.id)
+            let place = place(of: session.peer.id), !onlyIfUp || peers[place][kind].isUp
         else { return nil }
         if connection.unansweredSince != nil || connection.hasAsked {
             connections.values[index].unansweredSince = nil

@@ -1,5 +1,9 @@
 // The HELLO exchange: identifies the peer, checks compatibility, and picks between duplicate connections.
 extension LinkTable {
+    /// Longer than the packets of any usual network, including jumbo frames.
+    private static let longPing = Frame(type: .ping, payload: [UInt8](repeating: 0, count: 10_000))
+    static let mtuHint = "if it runs, long packets may be lost on the way: compare the MTU of both machines"
+
     mutating func accepted(_ id: ConnectionID, _ claimed: NodeID?, at now: UInt64) {
         precondition(connections[id] == nil && !id.isDialled, "connection \(id.rawValue) was accepted")
         guard !isLeaving else { return outbox.append(.close(id, afterWriting: false)) }
@@ -32,10 +36,10 @@ extension LinkTable {
             end(place, .control, saying: .replaced, evidence: .replaced)
         }
         guard let current = peers[place][kind].current else {
-            return open(id, greeted, place, kind, isNew: true, at: now)
+            return open(id, greeted, place, kind, at: now)
         }
         if isAbove(id, current, peer: hello.identity) {
-            open(id, greeted, place, kind, isNew: false, at: now)
+            open(id, greeted, place, kind, at: now)
             retire(current, place, kind, at: now)
         } else {
             lose(id, greeted, place, kind, at: now)
@@ -90,25 +94,41 @@ extension LinkTable {
         return new.isDialled == (own.uid < peer.uid)
     }
 
-    private mutating func open(
-        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, isNew: Bool, at now: UInt64
-    ) {
+    private mutating func open(_ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: UInt64) {
         if !id.isDialled { answer(id, kind) }
         connections[id]?.phase = .open(session)
-        connections[id]?.deadline = nil
         settleDials(id, place, kind)
+        if peers[place][kind].isUp { peers[place][kind].statistics.replacements += 1 }
         peers[place][kind].current = id
-        peers[place][kind].wait = 0
         if kind == .control {
             revision += 1
-            peers[place].obstacle = nil
             peers[place].lastVersion = session.version
+            writeOwn(Self.longPing, on: id)
         }
-        if isNew {
+        guard kind == .control, !peers[place].control.isUp else { return use(id, place, kind, at: now) }
+        connections[id]?.deadline = now + settings.helloTime
+        remind(at: now + settings.helloTime)
+    }
+
+    /// Takes a frame from `peer` as proof that long frames pass both ways.
+    mutating func prove(_ peer: PeerIdentity, _ place: Int, at now: UInt64) {
+        guard !peers[place].control.isUp, let id = peers[place].control.current, session(id)?.peer == peer else {
+            return
+        }
+        revision += 1
+        use(id, place, .control, at: now)
+    }
+
+    /// Begins to write to the current connection of a link.
+    private mutating func use(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: UInt64) {
+        guard let session = session(id) else { return }
+        if !session.hasHeardGoodbye { connections[id]?.deadline = nil }
+        peers[place][kind].wait = 0
+        if kind == .control { peers[place].obstacle = nil }
+        if !peers[place][kind].isUp {
+            peers[place][kind].isUp = true
             peers[place][kind].statistics.connects += 1
             outbox.append(.up(session.peer, kind))
-        } else {
-            peers[place][kind].statistics.replacements += 1
         }
         if connections[id]?.isOutdated == true { outdated(id, at: now) }
         guard kind == .control, peers[place].bulk.current == nil else { return }

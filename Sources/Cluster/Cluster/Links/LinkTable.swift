@@ -16,7 +16,11 @@
 // A second UID for an id whose link is up is refused (two machines with one id, or a wiped one whose predecessor is
 // still heard). The bulk link is dialled after control, first by the same dialler, and goes down with it.
 //
-// A peer is pinged only after something was sent to it, so idle links cost nothing, however many there are.
+// A path with a wrong MTU carries HELLO and heartbeats, but jams at the first long frame. So each end follows HELLO on
+// a control connection with a long PING, and writes nothing but PONG until the link is *proven*: the peer has sent a
+// frame other than PING or GOODBYE. Only a proven link is up.
+//
+// Later a peer is pinged only after something was sent to it, so idle links cost nothing, however many there are.
 
 /// The core that manages a node's links. It numbers dials, and learns the results of its directives from `LinkInput`.
 package struct LinkTable: Sendable {
@@ -60,6 +64,8 @@ package struct LinkTable: Sendable {
     struct Way: Sendable {
         /// The open connection that frames are written to.
         var current: ConnectionID?
+        /// Whether the link was reported as up. `current` is set, and is proven or replaces one that was.
+        var isUp = false
         /// The dial in progress, until its HELLO is answered.
         var dialled: ConnectionID?
         /// When to dial next. Nil if no dial is needed.
@@ -144,11 +150,11 @@ package struct LinkTable: Sendable {
 extension LinkTable {
     /// The process at the other end of the link to `id`, or nil if the link is down.
     package func peer(_ id: NodeID, _ kind: LinkKind = .control) -> PeerIdentity? {
-        guard let place = place(of: id) else { return nil }
+        guard let place = place(of: id), peers[place][kind].isUp else { return nil }
         return session(peers[place][kind].current)?.peer
     }
 
-    /// The protocol version of the link to `id`, or nil if the link is down.
+    /// The protocol version of the link to `id`, or nil if it has no open connection.
     package func version(of id: NodeID) -> UInt16? {
         guard let place = place(of: id) else { return nil }
         return session(peers[place].control.current)?.version
@@ -158,13 +164,13 @@ extension LinkTable {
     package func peers(below version: UInt16) -> [NodeID] { peers.filter { $0.lastVersion < version }.map(\.node.id) }
 
     /// The nodes that were linked before `versionRequired` rose above their version.
-    var outdatedPeers: [NodeID] { peers(below: versionRequired).filter { peer($0) != nil } }
+    var outdatedPeers: [NodeID] { peers(below: versionRequired).filter { version(of: $0) != nil } }
 
     /// The number of the connection that carries the control link to `identity`. It changes after each break or
     /// replacement: frames sent on one connection may be lost, or arrive after those sent on the next. Nil if the link
     /// is down or leads to another process of that node.
     package func number(of identity: PeerIdentity) -> UInt64? {
-        guard let place = place(of: identity.id), let current = peers[place].control.current,
+        guard let place = place(of: identity.id), let current = peers[place].control.current, peers[place].control.isUp,
             session(current)?.peer == identity
         else { return nil }
         return current.rawValue
@@ -175,7 +181,7 @@ extension LinkTable {
         peers.flatMap { peer in
             LinkKind.allCases.map { kind in
                 var statistics = peer[kind].statistics
-                statistics.isUp = peer[kind].current != nil
+                statistics.isUp = peer[kind].isUp
                 return (peer.node.id, kind, statistics)
             }
         }
@@ -215,7 +221,7 @@ extension LinkTable {
     ) -> LinkDirective? {
         let payloadMax = frame.type.mayBeCut ? Frame.messageMax : kind.payloadMax
         precondition(frame.payload.count <= payloadMax, "\(frame.payload.count) bytes in a frame of \(kind)")
-        guard let place = place(of: id), let connection = peers[place][kind].current,
+        guard let place = place(of: id), peers[place][kind].isUp, let connection = peers[place][kind].current,
             let index = connections.index(forKey: connection),
             case .open = connections.values[index].phase
         else { return nil }

@@ -45,7 +45,7 @@ package struct OutboundQueue: Sendable {
     /// crowd out other frames.
     package static func bytesMax(_ frameClass: FrameClass) -> Int {
         switch frameClass {
-        // A handful of frames of 16 bytes, and HELLO.
+        // A handful of frames of 16 bytes, HELLO, and one long PING.
         case .link: .max
         case .gossip: 256 << 10
         case .request, .publish: 4 << 20

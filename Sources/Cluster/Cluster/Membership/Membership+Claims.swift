@@ -44,12 +44,15 @@ extension Membership {
 
     // MARK: Admission
 
-    /// The index of the peer's record. Nil if the peer is not a member, is older than the known process, or uses the id
-    /// of another node that is still heard.
+    /// The index of the peer's record. Nil if the peer is not a member, is older than a process that is still present,
+    /// or uses the id of another node that is still heard.
+    ///
+    /// An older process is the original of a clone that has gone. It must wait while the clone is merely suspect, or the
+    /// two would take turns.
     mutating func admit(_ peer: PeerIdentity) -> Int? {
         guard let index = places[peer.id] else { return nil }
         guard let known = records[index].identity, known != peer else { return index }
-        if known.uid == peer.uid { return peer.boot > known.boot ? index : nil }
+        if known.uid == peer.uid { return peer.boot > known.boot || !records[index].isPresent ? index : nil }
         guard !isStillHeard(index) else {
             outbox.append(.conflict(peer))
             return nil

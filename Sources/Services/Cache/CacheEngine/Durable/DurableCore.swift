@@ -38,6 +38,8 @@ package struct DurableCore<Waiter> {
     private let limits: DurableLimits
     package private(set) var phase = Phase.idle
     package var home = Home.unsure
+    /// This node is the primary, and `home` is unsure only because it is offering the role to another node.
+    package var isOffering = false
     /// This node acts as the primary, but another node may be serving the database with a majority (Cache rule 41: a
     /// primary that hears a majority overrules a takeover).
     package var mayHaveRival = false
@@ -76,6 +78,11 @@ package struct DurableCore<Waiter> {
     private var needsEpoch = false
     /// The time since which this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?
+    /// When the first of the calls failed that have not been followed by an answer.
+    private var failingSince: UInt64?
+    /// Whether calls have gone on failing for `limits.loglessTime`. One failure means nothing: the log also refuses an
+    /// outdated epoch.
+    private var isLogless = false
     private var isLogReplaced = false
     private var counts = (loads: 0, appends: 0)
 
@@ -127,7 +134,8 @@ package struct DurableCore<Waiter> {
         if home == .away { isCurrent = false }
         if !home.isHere { answeredSince = nil }
         let isDue = home.isHere && isNeeded(table)
-        stuckSince = isDue && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
+        stuckSince =
+            hasRole && isNeeded(table) && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
         if (phase == .idle && mayClaim) || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
             phase = .claiming
@@ -150,6 +158,8 @@ package struct DurableCore<Waiter> {
     package mutating func answered(
         _ ticket: UInt64, _ answer: DurableLogAnswer?, _ table: inout CacheTable, at moment: Moment
     ) {
+        failingSince = answer == nil ? failingSince ?? moment.monotonic : nil
+        isLogless = failingSince.map { moment.monotonic >= $0 + limits.loglessTime } ?? false
         guard let (awaited, count) = call, awaited == ticket else { return }
         call = nil
         answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil
@@ -188,20 +198,23 @@ package struct DurableCore<Waiter> {
         report.keysElsewhere = max(0, report.size.keys - loaded.keys)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
         report.isStandby = phase == .following && load?.isDone == true
-        report.isCold = isCold(now: now) && (wantsStandby || phase == .following)
-        report.trouble = home.isHere ? trouble(table, now: now) : nil
+        report.isCold = fitness(now: now) == .cold && (wantsStandby || phase == .following)
+        report.hasRole = hasRole
+        report.trouble = hasRole ? trouble(table, now: now) : isLogless ? .noLog : nil
         return report
     }
 
     /// Whether the database should be loaded. A database that has keys is loaded even before a request asks for it.
     func isNeeded(_ table: borrowing CacheTable) -> Bool { isWanted || hasKeys(table) }
 
-    /// Whether this node should put off becoming the primary, because its standby is still loading and requests would
-    /// have to wait for that. Until the log has answered, the database may be empty, so the limit is shorter.
-    func isCold(now: UInt64) -> Bool {
-        let timeMax = known == nil ? DurableLogRequest.time : limits.coldTimeMax
-        return lacksStandby && now < (coldSince ?? now) + timeMax
+    /// Whether this node should become or stay the primary. Requests would have to wait for a standby that is loading.
+    package func fitness(now: UInt64) -> HomeFitness {
+        if isLogless { return .logless }
+        if phase == .movingIn { return .movingIn }
+        return known == nil || (lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax) ? .cold : .fit
     }
+
+    private var hasRole: Bool { home.isHere || isOffering }
 
     /// Whether to delay claiming the log, which could lock out a healthy primary. If there may be another primary, this
     /// node waits until the log has been reachable for a second (Group rule 10).
@@ -218,8 +231,9 @@ package struct DurableCore<Waiter> {
     /// loaded from then on, because it never falls far behind. A node that is unsure of the primary, as just after its
     /// start, can already be offered the role, so it counts as an owner.
     private var lacksStandby: Bool {
-        guard let bytes = known?.state.size.bytes else { return !home.isHere }
-        guard wantsStandby || home == .unsure, fault == nil, bytes >= limits.coldBytesMin else { return false }
+        guard let bytes = known?.state.size.bytes, bytes >= limits.coldBytesMin, fault == nil,
+            wantsStandby || (home == .unsure && !isOffering)
+        else { return false }
         return phase != .following || load?.hasCaughtUp != true
     }
 
@@ -230,15 +244,15 @@ package struct DurableCore<Waiter> {
     private func trouble(_ table: borrowing CacheTable, now: UInt64) -> DurableReport.Trouble? {
         if let fault { return fault == .tooLarge ? .tooLarge : .unreadable }
         guard phase != .serving else { return known?.isDiskShort == true ? .diskShort : nil }
-        guard isCurrent else { return .noLog }
+        guard isCurrent, !isLogless else { return .noLog }
         guard let stuckSince, now >= stuckSince + limits.troubleTime else { return hasKeys(table) ? .loading : nil }
-        return known?.state.sealed == 0 && home == .here(isWhole: false) ? .cannotMoveIn : .noLog
+        return known?.state.sealed == 0 && home != .here(isWhole: true) ? .cannotMoveIn : .noLog
     }
 
     /// Milliseconds between two calls that only ask for the state of the log.
     private func lookInterval(_ table: borrowing CacheTable) -> UInt64 {
         guard isCurrent || !home.isHere else { return 0 }
-        let isIdle = table.account.kept == 0 && known != nil && stuckSince == nil
+        let isIdle = table.account.kept == 0 && known != nil && stuckSince == nil && failingSince == nil
         return isIdle ? limits.idleLookInterval : limits.lookInterval
     }
 

@@ -23,6 +23,8 @@ final class DurableHost {
     /// Whether a request was told to wait, and must be routed again once the database takes requests.
     private var hasParked = false
     private var report = DurableReport()
+    /// As the home's replica was last told.
+    private(set) var fitness = HomeFitness.cold
 
     /// Bytes of bookkeeping for one held reply.
     private static let overhead = 128
@@ -44,8 +46,6 @@ final class DurableHost {
     }
 
     private var loop: EventLoop { replicas.loop }
-
-    var isCold: Bool { core.isCold(now: loop.monotonicNow) }
 
     // MARK: Requests
 
@@ -128,6 +128,7 @@ final class DurableHost {
     private func lookAround() {
         let home = partition.home
         let old = core.database.shown
+        core.isOffering = false
         switch replicas.route(home, isRead: false) {
         case .execute, .full:
             core.home = .here(isWhole: replicas.structureAccess(of: home) == .open)
@@ -137,7 +138,9 @@ final class DurableHost {
             } else if keyspace.box.contents.table.entries(of: old) > 0 {
                 _ = keyspace.shard.assumeIsolated { $0.clear(home, of: old) }
             }
-        case .wait, .read: core.home = .unsure
+        case .wait, .read:
+            core.home = .unsure
+            core.isOffering = replicas.isOffering(home)
         case .forward:
             core.home = .away
             core.isOwner = replicas.isOwner(of: home)
@@ -157,6 +160,10 @@ final class DurableHost {
             reportChanged(core.database, report, new)
             report = new
             board[core.database] = new
+        }
+        if case let new = inPlace(&core, { $0.fitness(now: loop.monotonicNow) }), new != fitness {
+            fitness = new
+            replicas.adopt(new, of: partition.home)
         }
         for (waiter, copies) in core.takeEnded() {
             switch waiter {
@@ -190,8 +197,21 @@ extension ReplicaHost {
             guard let partition = database.partition, database.shown.index % loopCount == loop.index else { continue }
             let group = DurableHost(database, in: partition, self, keyspace, log, board, reportChanged: reportChanged)
             groups[partition] = group
+            adopt(group.fitness, of: partition.home)
             group.advanceAtEndOfTurn()
         }
+    }
+
+    fileprivate func adopt(_ fitness: HomeFitness, of home: PartitionID) {
+        guard !replicas.isEmpty else { return }
+        step(place(of: home)) { replica, store, moment in
+            replica.fitness = fitness
+            return replica.tick(&store, at: moment)
+        }
+    }
+
+    fileprivate func isOffering(_ home: PartitionID) -> Bool {
+        !replicas.isEmpty && ask(place(of: home)) { $0.isYielding }
     }
 
     /// Makes each durable database learn its log's size and faults again, because a restore has replaced the logs.

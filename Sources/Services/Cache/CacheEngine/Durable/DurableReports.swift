@@ -4,7 +4,7 @@ import Reactor
 /// The status of a durable database, as one node sees it.
 package struct DurableReport: Equatable, Sendable {
     package enum Trouble: CaseIterable, Sendable {
-        /// The database's log has not answered yet, or this node has been unable to claim it for several seconds.
+        /// The database's log has not answered yet, or this node has been unable to reach or claim it for several seconds.
         case noLog
         case loading
         /// The in-memory database cannot be migrated, because its newest keys may be on unreachable nodes. Requests
@@ -25,8 +25,10 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var isStandby = false
     /// Whether this node may become the next primary, but is still loading its standby copy from the log.
     package internal(set) var isCold = false
-    /// The database's current problem, if any. Only the node that should serve the database reports one. The default
-    /// applies until the first report.
+    /// Whether this node should serve the database.
+    var hasRole = true
+    /// The database's current problem, if any. A node without the role reports only `noLog`. The default applies until
+    /// the first report.
     package internal(set) var trouble: Trouble? = .noLog
     /// Whether the log has reported no keys, and the in-memory database has none to migrate either.
     package internal(set) var isKnownEmpty = false
@@ -40,7 +42,10 @@ package struct DurableReport: Equatable, Sendable {
 
     /// Whether this node should serve the database but cannot. An empty database counts as down only if its log cannot
     /// be loaded.
-    package var isDown: Bool { trouble.map { $0.isUnloadable || (!isServedHere && !isKnownEmpty) } ?? false }
+    package var isDown: Bool {
+        guard hasRole, let trouble else { return false }
+        return trouble.isUnloadable || (!isServedHere && !isKnownEmpty)
+    }
 }
 
 package typealias DurableReportHandler = (DatabaseID, _ old: DurableReport, _ new: DurableReport) -> Void

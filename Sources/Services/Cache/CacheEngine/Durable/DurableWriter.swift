@@ -89,6 +89,8 @@ package struct DurableLimits {
     var rivalTime = ReplicationSettings().informTime
     /// A node reports trouble once it has been unable to claim the log of a needed database for this long.
     var troubleTime: UInt64 = 3_000
+    /// A node whose calls to the log have all failed for this long seeks another primary, and takes no offers.
+    var loglessTime: UInt64 = 5_000
     /// The polling interval for a log while no requests arrive. `idleLookInterval` applies instead if the node knows of
     /// no never-evicted entries, durable or not.
     var lookInterval: UInt64 = 1_000

@@ -212,6 +212,7 @@ extension ReplicaHost {
         }
         stores = replicas.indices.map { shard.store(of: partition(at: $0)) }
         savedStates = [:]
+        for (partition, group) in groups { replicas[place(of: partition.home)].fitness = group.fitness }
         if isTrusted { trust() }
     }
 
@@ -238,11 +239,7 @@ extension ReplicaHost {
     }
 
     private func received(_ message: ReplicationMessage, from sender: CopyID) {
-        let isCold = message.partition.group?.durable.partition.flatMap { groups[$0] }?.isCold ?? false
-        step(place(of: message.partition)) { replica, store, moment in
-            replica.declinesOffers = isCold
-            return replica.received(message, from: sender, &store, at: moment)
-        }
+        step(place(of: message.partition)) { $0.received(message, from: sender, &$1, at: $2) }
     }
 
     // MARK: Stalls

@@ -74,7 +74,8 @@ package struct ClusterStatus {
         }
 
         if moving > 0 { issues.append("\(moving) partitions are not yet where they belong") }
-        return issues + serviceIssues + snapshot.conditions.map(\.1)
+        // Each node's figures have its missing links.
+        return issues + serviceIssues + snapshot.conditions.filter { $0.0 != .unlinked }.map(\.1)
     }
 
     package func write(to json: inout JSONWriter) {

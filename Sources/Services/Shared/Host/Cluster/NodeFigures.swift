@@ -122,6 +122,9 @@ extension NodeFigures {
         figures.reasons = readiness.reasons
         figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
         figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
+        for case (.unlinked, let text) in view.snapshot.conditions {
+            figures.issues.append(String(text.trimmingPrefix("\(view.snapshot.own.id) ")))
+        }
         for (kind, text) in node.services.enterEach({ $0.comparedTexts }).joined() {
             figures.hashes[kind] = shortHash(of: text)
             if kind == .settings, let file = try? JSONDocument(Array(text.utf8)) { figures.hashSettings(file.root) }

@@ -1,0 +1,117 @@
+import Cluster
+import Replication
+import TestSupport
+import Testing
+
+@testable import CacheEngine
+
+/// One node with a lasting fault does not stop the database at the sound majority.
+@Suite(.optimisedOnly) struct OneSickNodeTests {
+    enum Fault: CaseIterable {
+        case noLog, noLogAfterRestart, coldDuringDrain, longFramesInLost, longFramesOutLost, cutLink, departedClone
+    }
+
+    private func settled(count: Int) throws -> SickNetwork {
+        let network = SickNetwork(count: count)
+        network.run(for: 6_000)
+        try #require(network.storedAt.count == count)
+        return network
+    }
+
+    private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {
+        network.nodes[node].cluster.conditions.map(\.condition)
+    }
+
+    /// Expects one primary for five seconds, and a confirmed write at each of `nodes` in every two.
+    private func expectService(_ network: SickNetwork, at nodes: [Int], isDurable: Bool = true) {
+        let primary = network.primary(at: nodes[0])
+        for _ in 0..<5 {
+            network.run(for: 1_000)
+            for node in nodes {
+                #expect(network.primary(at: node) == primary)
+                #expect(
+                    (isDurable ? network.storedAt : network.cachedAt)[node, default: 0] + 2_000 > network.now,
+                    "at \(node)")
+            }
+        }
+    }
+
+    @Test(arguments: Fault.allCases, 0..<3) func theSoundNodesServe(fault: Fault, sick: Int) throws {
+        let network = try settled(count: 3)
+        var served = (0..<3).filter { $0 != sick }
+        switch fault {
+        case .noLog: network.logless = [sick]
+        case .noLogAfterRestart:
+            network.logless = [sick]
+            network.restart(sick)
+        case .coldDuringDrain:
+            network.neverLoading = [sick]
+            network.restart(sick)
+            network.run(for: 5_000)
+            network.drain(try #require(network.primary(at: served[0])))
+        case .longFramesInLost: network.dropsLongFrames = { _, to in to == sick }
+        case .longFramesOutLost: network.dropsLongFrames = { from, _ in from == sick }
+        case .cutLink:
+            network.cut = [sick, served[0]]
+            served.append(sick)
+        case .departedClone:
+            let clone = network.start(sick)
+            network.run(for: 10_000)
+            for node in 0..<3 { #expect(conditions(network, at: node).contains(.uidConflict)) }
+            network.kill(clone)
+            served.append(sick)
+        }
+        network.run(for: 20_000)
+        expectService(network, at: served)
+
+        let unlinked = (0..<3).filter { conditions(network, at: $0).contains(.unlinked) }
+        #expect(Set(unlinked) == network.cut)
+        let report = network.nodes[sick].group.report
+        if !network.logless.isEmpty { #expect(report.trouble == .noLog && !report.isDown) }
+    }
+
+    @Test func aMissingLinkIsNamedUntilItIsBack() throws {
+        let network = try settled(count: 3)
+        network.cut = [0, 2]
+        network.run(for: 25_000)
+        let text = try #require(network.nodes[0].cluster.conditions.first?.text)
+        #expect(text == "n0 has no link to n2: 10.0.0.3:1 does not answer; a firewall may block the port")
+        network.cut = []
+        network.run(for: 8_000)
+        #expect(conditions(network, at: 0).isEmpty)
+    }
+
+    @Test(arguments: 1...3) func withoutAnyLogTheCacheServesAndDrainsEnd(count: Int) throws {
+        let network = try settled(count: count)
+        let primary = try #require(network.primary(at: 0))
+        network.logless = Set(0..<count)
+        network.run(for: 10_000)
+        expectService(network, at: Array(0..<count), isDurable: false)
+        #expect(network.primary(at: 0) == primary)
+        for _ in 0..<200 {
+            network.run(for: 10)
+            #expect(network.nodes[primary].group.report.isDown)
+        }
+        guard count > 1 else { return }
+
+        network.drain(primary)
+        network.run(for: 3_000)
+        #expect(network.primary(at: 0) != primary)
+        expectService(network, at: Array(0..<count), isDurable: false)
+    }
+
+    @Test func offersToALoglessFirstOwnerBecomeRareUntilItRestarts() throws {
+        let network = try settled(count: 3)
+        let first = try #require(network.primary(at: 0))
+        network.logless = [first]
+        network.run(for: 70_000)
+        let before = network.offerCount
+        network.run(for: 60_000)
+        #expect(network.offerCount - before == 2)
+
+        network.logless = []
+        network.restart(first)
+        network.run(for: 5_000)
+        #expect(network.primary(at: 0) == first)
+    }
+}

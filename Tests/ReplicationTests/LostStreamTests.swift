@@ -1,0 +1,12 @@
+import Testing
+
+@testable import Replication
+
+struct LostStreamTests {
+    /// A copy that is voided in the middle of a comparison loses its stream in this way.
+    @Test func aCopyWithoutItsStreamBecomesWholeAgainWithoutWrites() throws {
+        let network = try ReplicaNetwork.settled()
+        network.nodes[1].replica.source = nil
+        #expect(network.run(atMost: 15_000) { network.nodes[1].replica.isWhole })
+    }
+}
