@@ -1,7 +1,6 @@
 """Long pipelines for a durable database run to their end, unless their deadline, a freeze or their token ends them."""
 import json
 import threading
-import time
 
 import pytest
 import tokens
@@ -47,7 +46,9 @@ def test_a_rest_pipeline_writes_nothing_after_its_timeout(cluster):
         answer = client.request(
             "POST", "/db/8/pipeline", body=json.dumps(commands).encode(), headers={"X-Request-Timeout": "500ms"})
     (credit,) = ask(node, ("GET", "credit"))
-    time.sleep(1)
+    # The rest of the pipeline would run between these scripts.
+    for _ in range(20):
+        ask(node, ("EVAL", busy_for(20) + "return 1", 0))
     assert answer.status == 503 and 0 < int(credit) < 200 and ask(node, ("GET", "credit")) == [credit]
 
 
@@ -76,7 +77,8 @@ def test_the_rest_of_a_batch_follows_its_token(change):
             for redis, name in (owner, "owner"), (export, "export"):
                 assert redis.pipeline([("AUTH", tokens.text(name)), ("SELECT", 8)]) == [OK, OK]
             wait_until(lambda: owner.call("SET", "own:large", "x" * 500_000) == OK, "database 8 is served", 60)
-            export.send(encode("MGET", "own:large") * 100 + encode("MSET", "account", 1) + encode("MSET", "own:done", 1))
+            writes = encode("MSET", "account", 1) + encode("MSET", "own:done", 1)
+            export.send(encode("MGET", "own:large") * 100 + writes)
             export.read()
 
             restricted = [tokens.entry("export", keys=["own:*"])] if change == "restricted" else []

@@ -41,8 +41,8 @@ extension PartitionReplica {
     /// Whether any node would be a better primary than this one.
     private var seeksHeir: Bool { view.isLeaving || fitness == .logless }
 
-    /// The first owner, if it is complete and keeps up. With `seeksHeir`, the first such follower in placement order that
-    /// is not leaving and has not been passed over.
+    /// The first owner, if it is complete and keeps up. With `seeksHeir`, the first such follower in placement order
+    /// that is not leaving and has not been passed over.
     private var heirToBe: CopyID? {
         guard let record, let first = owners.first, first != own.node || seeksHeir,
             fitness != .movingIn || view.isLeaving

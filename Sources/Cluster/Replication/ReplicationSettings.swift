@@ -6,7 +6,8 @@ package struct ReplicationSettings: Hashable, Sendable {
     package var acknowledgeTime: UInt64 = 250
     /// How long the heir in a handover has to confirm that it is ready.
     package var offerTime: UInt64 = 250
-    /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this often.
+    /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this
+    /// often.
     package var refusedOfferInterval: UInt64 = 30_000
     package var refusalTime: UInt64 = 60_000
     /// How long a stand-in follows before it is also sent the older data (Cache rule 14).

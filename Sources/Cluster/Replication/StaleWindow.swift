@@ -1,6 +1,6 @@
 /// The time after a long stall in which clients' changes are refused: they may have waited in their sockets, and their
-/// clients may have repeated them at other nodes (Cache rule 11). Input that had arrived by the window's end stays stale
-/// for ever, however late its turn comes. All times are monotonic milliseconds.
+/// clients may have repeated them at other nodes (Cache rule 11). Input that had arrived by the window's end stays
+/// stale for ever, however late its turn comes. All times are monotonic milliseconds.
 package struct StaleWindow: Sendable {
     /// Changes that waited behind a shorter stall still run. The promise is 2 s; the rest is margin.
     private static let stallMax: UInt64 = 3_000

@@ -4,8 +4,8 @@ import TestSupport
 
 @testable import CacheEngine
 
-/// Processes that each join a `ClusterCore`, the replica of database 8's home and its `DurableCore`, as their shells do.
-/// They share one `NaiveLog`, which answers a process that is linked to a majority.
+/// Processes that each join a `ClusterCore`, the replica of database 8's home and its `DurableCore`, as their shells
+/// do. They share one `NaiveLog`, which answers a process that is linked to a majority.
 final class SickNetwork {
     static let home = testGroup.partition!.home
     /// Milliseconds that each step of the clock, frame and call to the log takes.

@@ -8,8 +8,8 @@ import Web
 
 @testable import Node
 
-/// An error tells the truth, and a request that was given up starts no more writes. Node 0 has the clients and node 1 the
-/// keys. Database 8 is not durable here; test_groups_given_up.py has its batches.
+/// An error tells the truth, and a request that was given up starts no more writes. Node 0 has the clients and node 1
+/// the keys. Database 8 is not durable here; test_groups_given_up.py has its batches.
 @Suite(.serialized, .optimisedOnly) struct GivenUpRequestTests {
     enum Front: CaseIterable {
         case resp, rest
@@ -49,15 +49,32 @@ import Web
         _ = isDone.wait { $0 }
     }
 
+    /// The monotonic clock of the nodes, in milliseconds.
+    private var now: UInt64 { EventLoop.nanoseconds / 1_000_000 }
+
     private func cause(_ event: Event) {
         switch event {
-        case .deadline: Thread.sleep(forTimeInterval: 0.12)
+        case .deadline:
+            let deadline = now + 120
+            #expect(Deadline.waitUntil { now >= deadline })
         case .stall:
-            cluster.board.state.withLock { $0.stalledUntil = EventLoop.nanoseconds / 1_000_000 + 1 }
-            Thread.sleep(forTimeInterval: 0.01)
+            let end = now + 1
+            cluster.board.state.withLock { $0.stalledUntil = end }
+            // A loop's cached time is rounded down, and later input must arrive after the stall.
+            #expect(Deadline.waitUntil { now >= end + 10 })
         case .revocation: publish([Self.tokens[0]])
         case .changedToken: publish([Self.tokens[0], TestTokens.entry("client", Self.roles + [.jobs])])
         }
+    }
+
+    /// A pipeline has no request under way for a moment between two commands, so one look is not enough.
+    private func waitUntilIdle() {
+        var idleLooks = 0
+        let isIdle = Deadline.waitUntil {
+            idleLooks = cluster.hasRequests(at: 0) ? 0 : idleLooks + 1
+            return idleLooks == 50
+        }
+        #expect(isIdle)
     }
 
     /// Runs `event` while the first command waits at its primary. Returns the answer as text.
@@ -74,13 +91,13 @@ import Web
                     (commands + [["QUIT"]]).map { "\"\($0.joined(separator: "\" \""))\"\r\n" }.joined())
             case .rest: try http.send(request("POST", "/db/\(database)/pipeline", fields, body: body))
             }
-            while !cluster.hasRequests(at: 0) { Thread.sleep(forTimeInterval: 0.001) }
+            #expect(Deadline.waitUntil { cluster.hasRequests(at: 0) })
             cause(event)
         }
         guard front == .rest else { return sequence(state: 0) { _ in try? redis.line() }.joined(separator: "\n") }
         if let answer = try? http.answer() { return "\(answer.status) \(answer.text)" }
         // The pipeline goes on without its connection.
-        repeat { Thread.sleep(forTimeInterval: 0.05) } while cluster.hasRequests(at: 0)
+        waitUntilIdle()
         return "closed"
     }
 
@@ -129,10 +146,10 @@ import Web
         let fields = TestTokens.field("client") + "X-Request-Timeout: 100ms\r\n"
         try cluster.holding(Self.heldKey, in: 0, at: 1) {
             try http.send(request("POST", "/db/0" + path, fields, body: body))
-            Thread.sleep(forTimeInterval: 1.3)
+            let status = try http.answer().status
+            #expect(status == 503)
         }
-        #expect(try http.answer().status == 503)
-        repeat { Thread.sleep(forTimeInterval: 0.05) } while cluster.hasRequests(at: 0)
+        waitUntilIdle()
         #expect(try redis.ask("LLEN", queue) == ":1")
     }
 
@@ -163,7 +180,6 @@ import Web
         // Every read ends within a command.
         while (try? redis.socket.send(" streamed 1\r\nSET")) != nil, let reply = try? redis.line() {
             try #require(reply.hasPrefix("-CLUSTERDOWN") && start.duration(to: .now) < .seconds(60))
-            Thread.sleep(forTimeInterval: 0.05)
         }
         #expect(start.duration(to: .now) >= .seconds(4.9))
         #expect(try client("owner").ask("EXISTS", "streamed") == ":0")

@@ -47,8 +47,8 @@ extension Membership {
     /// The index of the peer's record. Nil if the peer is not a member, is older than a process that is still present,
     /// or uses the id of another node that is still heard.
     ///
-    /// An older process is the original of a clone that has gone. It must wait while the clone is merely suspect, or the
-    /// two would take turns.
+    /// An older process is the original of a clone that has gone. It must wait while the clone is merely suspect, or
+    /// the two would take turns.
     mutating func admit(_ peer: PeerIdentity) -> Int? {
         guard let index = places[peer.id] else { return nil }
         guard let known = records[index].identity, known != peer else { return index }

@@ -1,9 +1,10 @@
 import DequeModule
 
-/// Decides which of a client's single-key commands for a durable database may go out behind those in flight. A pure core.
+/// Decides which of a client's single-key commands for a durable database may go out behind those in flight. A pure
+/// core.
 ///
-/// A read may have to run again after a failover, and must not then see a later write of its client. So that write waits
-/// here, where it holds up nobody else. Writes of other keys go on, because applications share one connection.
+/// A read may have to run again after a failover, and must not then see a later write of its client. So that write
+/// waits here, where it holds up nobody else. Writes of other keys go on, because applications share one connection.
 ///
 /// The client numbers its commands in rising order.
 package struct DurableWindow: Sendable {

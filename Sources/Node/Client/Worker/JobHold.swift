@@ -3,8 +3,8 @@ import Reactor
 /// The reason why a queue has jobs for a worker, but hands out none just now.
 enum JobHold: Hashable, Sendable {
     case limit
-    /// An ordered queue is idle and has a free slot, but its first ready job is of a type that this worker does not take.
-    /// The queue's rate may keep that job from its own worker for `rateTime` milliseconds.
+    /// An ordered queue is idle and has a free slot, but its first ready job is of a type that this worker does not
+    /// take. The queue's rate may keep that job from its own worker for `rateTime` milliseconds.
     case blocked(queue: String, id: String, type: String, rateTime: UInt64)
 }
 

@@ -32,8 +32,8 @@ extension CacheService {
         }
         if let versionsAheadUntil {
             warnings.append(
-                "has cache versions from a clock that was ahead: restart no node before \(versionsAheadUntil.rfc3339.text), "
-                    + "or old values can come back")
+                "has cache versions from a clock that was ahead: restart no node before "
+                    + "\(versionsAheadUntil.rfc3339.text), or old values can come back")
         }
         return warnings + groupWarnings
     }

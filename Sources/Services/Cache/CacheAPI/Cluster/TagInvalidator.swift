@@ -74,8 +74,8 @@ final class TagInvalidator: @unchecked Sendable {
         }
     }
 
-    /// Runs the next step of a round once the node trusts its clock. A stamp from a wrong clock would stay in the future
-    /// after the clock is corrected. The round is abandoned if all callers give up meanwhile.
+    /// Runs the next step of a round once the node trusts its clock. A stamp from a wrong clock would stay in the
+    /// future after the clock is corrected. The round is abandoned if all callers give up meanwhile.
     private func whenTrusted(_ step: @escaping @Sendable () async -> Void) {
         loop.run { [self] in
             while !LoopCache.of(loop).replicas.trustsClock {

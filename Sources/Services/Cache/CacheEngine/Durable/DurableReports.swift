@@ -4,7 +4,8 @@ import Reactor
 /// The status of a durable database, as one node sees it.
 package struct DurableReport: Equatable, Sendable {
     package enum Trouble: CaseIterable, Sendable {
-        /// The database's log has not answered yet, or this node has been unable to reach or claim it for several seconds.
+        /// The database's log has not answered yet, or this node has been unable to reach or claim it for several
+        /// seconds.
         case noLog
         case loading
         /// The in-memory database cannot be migrated, because its newest keys may be on unreachable nodes. Requests

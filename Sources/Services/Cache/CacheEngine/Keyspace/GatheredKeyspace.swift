@@ -27,8 +27,8 @@ package final class GatheredKeyspace: Keyspace {
     private var slots: [[UInt8]: Slot] = [:]
     private var charged = 0
     private var keptBytesAtStart = 0
-    /// Tracks the running script or transaction. Only the ceiling counts as exceeded at its start, because `reserveRoom`
-    /// checks the sum of the changes against the other limits.
+    /// Tracks the running script or transaction. Only the ceiling counts as exceeded at its start, because
+    /// `reserveRoom` checks the sum of the changes against the other limits.
     package let batch = WriteBatch()
     /// Whether a transaction was stopped halfway for lack of memory, so that none of its changes may be stored.
     package var isCut = false

@@ -7,8 +7,9 @@
 /// 3. Once the batch has removed a key or changed a structure, only the ceiling applies. Otherwise DEL followed by HSET
 ///    would lose the hash, and a full queue could not be drained, since a worker's script takes a job and then stores
 ///    its lock.
-/// 4. If `Limits.ceiling` was not exceeded at the start, `MemoryLimits.ceiling` stops only a batch that has itself taken
-///    more than one `overdraft`. A small batch finishes even if the budget was just lowered, or copies filled the node.
+/// 4. If `Limits.ceiling` was not exceeded at the start, `MemoryLimits.ceiling` stops only a batch that has itself
+///    taken more than one `overdraft`. A small batch finishes even if the budget was just lowered, or copies filled the
+///    node.
 package final class WriteBatch {
     package struct Limits: OptionSet, Sendable {
         package let rawValue: UInt8

@@ -30,8 +30,8 @@ extension CommandError {
         CommandError("ERR the command succeeded for only some keys. For the others: \(error.text)")
     }
 
-    /// Picks one error to represent several failed parts, preferring one whose part may have taken effect. Returns nil if
-    /// there are none.
+    /// Picks one error to represent several failed parts, preferring one whose part may have taken effect. Returns nil
+    /// if there are none.
     static func ofAll(_ errors: [CommandError]) -> CommandError? {
         errors.first(where: \.leavesOutcomeOpen) ?? errors.first
     }

@@ -5,8 +5,8 @@ import RedisCommands
 import Replication
 import Web
 
-/// A client's authority for the commands that it has sent, but that have not begun. The rest of a pipeline can wait long
-/// enough for its client to give up and repeat it elsewhere, or to lose its token.
+/// A client's authority for the commands that it has sent, but that have not begun. The rest of a pipeline can wait
+/// long enough for its client to give up and repeat it elsewhere, or to lose its token.
 struct Mandate: Sendable {
     var caller: Caller
     /// No input of these commands arrived earlier. Monotonic milliseconds; nil for the node's own work.

@@ -157,8 +157,8 @@ extension RESPConnection {
         }
     }
 
-    /// A transaction that was sent without awaiting this reply must not run unguarded. A client that reads the error and
-    /// repeats WATCH starts afresh.
+    /// A transaction that was sent without awaiting this reply must not run unguarded. A client that reads the error
+    /// and repeats WATCH starts afresh.
     private func refuseWatch(_ error: CommandError) {
         if error.isClusterFault, hasInputWaiting { session.watched.isIncomplete = true }
         executor.noteRefusal(error, afterWatchIn: session.database)
