@@ -11,7 +11,9 @@ struct KeptRosterTests {
 
     @Test(
         arguments: [
-            (1, [11, 12], KeptRoster.valid), (2, [11, 22], .valid), (1, [21, 22], .void), (3, [21, 12], .void),
+            (1, [11, 12], KeptRoster.valid), (2, [11, 22], .valid), (1, [21, 22], .copied), (2, [21, 22], .copied),
+            (3, [21, 22], .void),
+            (3, [21, 12], .void),
             (2, [21, 12], .ambiguous(formerAddress: "10.0.0.1:11")),
         ] as [(Int, [Int?], KeptRoster)])
     func aNodeAtAnotherAddressNeverDialsByItsKeptRoster(generation: Int, ports: [Int?], verdict: KeptRoster) {
@@ -23,5 +25,9 @@ struct KeptRosterTests {
         let (kept, own) = (Self.roster(2, [nil, 12]), NodeID("n1")!)
         #expect(KeptRoster(kept, file: Self.roster(1, [11, 12]), own: own) == .valid)
         #expect(KeptRoster(kept, file: Self.roster(1, [21, 22]), own: own) == .void)
+    }
+
+    @Test(arguments: [[11], [0], [0, 12]]) func aNodeThatHadNoPeersIsNeverACopy(ports: [Int]) {
+        #expect(KeptRoster(Self.roster(1, ports), file: Self.roster(1, [21, 22]), own: NodeID("n1")!) == .void)
     }
 }

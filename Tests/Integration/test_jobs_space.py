@@ -3,6 +3,7 @@ import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
 
+import pytest
 from data_folders import MIB, size, small_disk
 from expectations import put
 from http_client import Connection
@@ -100,3 +101,24 @@ def test_a_file_that_cannot_shrink_is_rewritten_and_idle_logs_are_emptied():
         node.start()
         assert set(all_jobs(node)) == ids
         assert (data(node) / "jobs-00.sqlite").stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("sizes", [("40m", "48m", "120m"), ("120m", "48m", "40m")])
+def test_unequal_disks_refuse_jobs_once_no_majority_has_room(sizes):
+    with planned(jobPartitions=1, jobs={"diskReserve": "32MiB"}) as cluster, ExitStack() as stack:
+        for node, each in zip(cluster.nodes, sizes):
+            stack.enter_context(small_disk(node, each))
+        first = cluster.start()["n1"]
+        wait_until_settled(cluster.nodes)
+        job = {"type": "t", "queue": "burst", "payload": "x" * 50_000}
+
+        def is_refused():
+            answer = post(first, "/v1/jobs", job)
+            return answer.status == 503 and answer.json()["code"] == "storage_full"
+
+        wait_until(is_refused, "the second disk is short", 120, 0.005)
+        # The smallest disk has 8 MiB above its reserve, and the second 16.
+        assert 9 * MIB < count(first, "ready") * 50_000 < 24 * MIB
+        assert complete(first, lease(first, "burst", count=1)[0]) == 200
+        assert post(first, "/v1/queues/burst/purge", {}).status == 200
+        wait_until(lambda: takes_jobs(first), "all queues take jobs", 60, 0.2)

@@ -98,12 +98,13 @@ def test_the_backup_unit_leaves_the_tries_to_its_script():
 
 
 @pytest.mark.parametrize("failures, tries, status", [(0, 1, 0), (1, 2, 0), (4, 5, 0), (5, 5, 3)])
-def test_the_backup_script_tries_five_times_and_deletes_old_backups_only_after_a_success(
+def test_the_backup_script_tries_five_times_and_deletes_old_backups_except_the_newest_three(
         tmp_path, failures, tries, status):
     calls, old = tmp_path / "calls", tmp_path / "backups/old.backup"
     old.parent.mkdir()
-    old.touch()
-    os.utime(old, (0, 0))
+    for day, file in enumerate([old, *(old.with_stem(name) for name in "abc")]):
+        file.touch()
+        os.utime(file, (day * 86_400, day * 86_400))
     for name, text in {
         "backup": (DEPLOY / "backup").read_text().replace("/var/backups/tribe", str(old.parent)),
         "tribe": f'#!/bin/sh\necho try >> {calls}\n[ "$(grep -c try {calls})" -gt {failures} ] || exit 3\n',
@@ -115,4 +116,4 @@ def test_the_backup_script_tries_five_times_and_deletes_old_backups_only_after_a
                          text=True, timeout=60, check=False)
     assert ran.returncode == status, ran.stderr
     assert calls.read_text().splitlines() == ["try"] + ["pause 900", "try"] * (tries - 1)
-    assert old.exists() == (status != 0)
+    assert sorted(file.stem for file in old.parent.iterdir()) == ["a", "b", "c"]

@@ -14,13 +14,15 @@ private let partition = JobPartitionID(rawValue: 0)
 
 /// Three voters, of which `a` leads and should.
 private struct Reports {
-    var homes = [a, b, c]
+    var homes: [RaftMember]
     var copies: [RaftMember: JobReport.Copy] = [:]
     var leaving: Set<RaftMember> = []
     var others: [NodeID: JobPeer] = [:]
     var favourite: NodeID?
+    var mark: UInt64?
 
-    init() {
+    init(homes: [RaftMember] = [a, b, c]) {
+        self.homes = homes
         for voter in homes {
             var copy = JobReport.Copy(logID: 7, .open)
             (copy.term, copy.members) = (Term(rawValue: 1), RaftMembers(voters: homes))
@@ -34,11 +36,17 @@ private struct Reports {
         for (member, copy) in copies {
             var report = JobReport()
             (report.revision, report.mayLead, report.copies) = (1, !leaving.contains(member), [partition: copy])
-            #expect((try? JobReport(reading: report.bytes.span)) == report)
+            var rooms = WireWriter()
+            JobRoom.write(report.copies.compactMapValues(\.room), to: &rooms)
+            let roomBytes = rooms.bytes
+            var received = try? JobReport(reading: report.bytes.span)
+            received?.copies[partition]?.room = try? JobRoom.all(in: roomBytes.span)[partition]
+            #expect(received == report)
             peers[member.id] = .linked(member.uid, report)
         }
         let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
-        return JobPartitionView(partition, manifest, homes: homes.map(\.id), favourite: favourite, peers: peers)
+        return JobPartitionView(
+            partition, manifest, homes: homes.map(\.id), favourite: favourite, mark: mark, peers: peers)
     }
 }
 
@@ -136,5 +144,81 @@ struct JobPartitionViewTests {
                 #expect(throws: WireFault.self) { try CopyMessage.all(in: once.span.extracting(0..<length)) }
             }
         }
+    }
+}
+
+/// Unequal disks, and copies that are catching up.
+struct JobDiskViewTests {
+    enum Health: CaseIterable {
+        case roomy, short, failed, lagging, away, old, oldAndShort
+
+        var isOpen: Bool { self != .failed && self != .away }
+        var hasRoom: Bool { [.roomy, .lagging, .old].contains(self) }
+    }
+
+    /// The first node leads, at index 1,000. The others lack a few entries, as they do under load.
+    private func reports(_ healths: [Health]) -> Reports {
+        var reports = Reports(homes: ["a", "b", "c", "d", "e"].prefix(healths.count).map { member($0) })
+        let voters = healths.count == 2 ? [a] : reports.homes
+        reports.mark = 900
+        for (member, health) in zip(reports.homes, healths) {
+            var copy = reports.copies[member]!
+            copy.members = RaftMembers(voters: voters, learners: reports.homes.filter { !voters.contains($0) })
+            copy.last = LogPosition(index: LogIndex(rawValue: 1_000), term: Term(rawValue: 1))
+            if member == a { copy.behind = [0] + healths.dropFirst().map { $0 == .lagging ? 101 : 100 } }
+            copy.state = health == .failed ? .failed : .open
+            copy.trouble = health.hasRoom ? nil : "the disk is full"
+            let isMeasured = health != .old && health != .oldAndShort
+            copy.room = isMeasured ? JobRoom(fileBytes: 10, headroom: health.hasRoom ? 500 : 0) : nil
+            reports.copies[member] = health == .away ? nil : copy
+        }
+        return reports
+    }
+
+    @Test(arguments: [1, 2, 3, 5]) func additionsNeedRoomOnAMajorityAndNothingElse(count: Int) {
+        var all: [[Health]] = [[.roomy], [.short]]
+        for _ in 1..<count { all = all.flatMap { first in Health.allCases.map { first + [$0] } } }
+        for healths in all {
+            let group = reports(healths).group
+            let hasOpenMajority = 2 * healths.count(where: \.isOpen) > count
+            let hasRoomyMajority = 2 * healths.count(where: \.hasRoom) > count
+            #expect((group.headroom != nil) == (count >= 3 && hasOpenMajority), "\(healths)")
+            if let headroom = group.headroom { #expect((headroom >= 500) == hasRoomyMajority, "\(healths)") }
+            #expect((group.state == .ok) == healths.allSatisfy { $0 == .roomy || $0 == .old }, "\(healths)")
+        }
+    }
+
+    @Test func aLaggingCopyIsNamedAndChangesNeitherRouteNorTarget() {
+        let (sound, lagging) = (reports([.roomy, .roomy, .roomy]).group, reports([.roomy, .lagging, .roomy]).group)
+        #expect(lagging.trouble(of: b) == "it is catching up" && lagging.trouble(of: c) == nil)
+        #expect(lagging.route == sound.route && lagging.target == sound.target && lagging.needs(c) == sound.needs(c))
+    }
+
+    @Test func onlyTheOneFullDiskThatCannotCatchUpIsOutgrown() {
+        #expect(reports([.roomy, .failed, .roomy]).group.outgrown == b)
+        for healths in [[.roomy, .short, .roomy], [.roomy, .lagging, .roomy], [.roomy, .failed, .away]] as [[Health]] {
+            #expect(reports(healths).group.outgrown == nil)
+        }
+        var broken = reports([.roomy, .failed, .roomy])
+        broken.copies[b]?.room = JobRoom(fileBytes: 10, headroom: 500)
+        #expect(broken.group.outgrown == nil)
+    }
+
+    /// A report is up to a tick old when it is judged, and followers are half a tick behind.
+    @Test func steadyLoadNeverChangesTheState() {
+        var mark = LagMark()
+        var reports = reports([.roomy, .roomy, .roomy])
+        mark.note(last: 900)
+        for tick in 0..<20 as Range<UInt64> {
+            let last = 1_000 + 200 * tick
+            reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: last), term: Term(rawValue: 1))
+            mark.note(last: last)
+            for isAfterTick in [false, true] {
+                if isAfterTick { mark.tick() }
+                reports.mark = mark.index
+                #expect(reports.group.state == .ok)
+            }
+        }
+        #expect(mark.index == 1_000 + 200 * 17)
     }
 }

@@ -166,7 +166,7 @@ extension QueuesCommand {
 extension JobsCommand {
     struct Resume: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Start pushes and schedules, which a restore leaves paused.",
+            abstract: "Start pushes and schedules, which a restore or a copy leaves paused.",
             discussion: """
                 Do not run this in a drill: the cluster would call your production application.
 

@@ -66,6 +66,7 @@ final class NodeRuntime: Sendable {
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
+        if kept?.isCopied == true { try nodeCluster.registry.noteCopied() }
         for loop in group.loops {
             loop.wait {
                 LoopParts(node: context, loop: loop, nodeCluster: loop.index == 0 ? nodeCluster : nil).adopt(files?.tls)
@@ -88,6 +89,8 @@ final class NodeRuntime: Sendable {
         if isAlone {
             try join()
             Self.waitUntilAlone(context)
+        } else {
+            group.loops[0].wait { TokenService.of(context).assumeIsolated { $0.awaitPeers() } }
         }
         server = try Self.listen(context, on: claim, tls: files?.tls)
         tls = NodeTLS(group: group, server: server, context: files?.tls, logger: logger)

@@ -20,6 +20,7 @@ package enum HostFile {
         /// The lower 12 bits.
         package let mode: UInt32
         package let isOwn: Bool
+        package let byteCount: Int
         /// Tells the file from another that has taken its name.
         package let identity: Identity
         fileprivate let group: gid_t
@@ -78,7 +79,8 @@ package enum HostFile {
         guard unsafe stat(path, &status) == 0 else { return nil }
         return Status(
             isFile: status.st_mode & S_IFMT == S_IFREG, isFolder: status.st_mode & S_IFMT == S_IFDIR,
-            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), identity: Identity(status),
+            mode: status.st_mode & 0o7777, isOwn: status.st_uid == geteuid(), byteCount: status.st_size,
+            identity: Identity(status),
             group: status.st_gid)
     }
 

@@ -40,8 +40,31 @@ struct RegistryTests {
         #expect(registry.merge([old], now: 3).isEmpty)
         #expect(registry.view["a"] == nil)
         #expect(registry.all.count == 1)
-        #expect(registry.tidy(now: 31 * Self.day) == false)
-        #expect(registry.all.isEmpty)
+        _ = try registry.change("state/a", to: nil, by: "ann", at: Self.n1, now: 2)
+        #expect(registry.tidy(now: 400 * Self.day) == false)
+        #expect(registry.all.map(\.key) == ["a"] && registry.merge([old], now: 400 * Self.day).isEmpty)
+    }
+
+    @Test func registriesConvergeAfter400DaysAndKeepOnlyTheNewestOldTombstones() throws {
+        var present = Registry()
+        let reason = String(repeating: "r", count: 1_000)
+        for number in 0..<1_500 { _ = try present.change("k\(number)", to: [1], by: "ann", at: Self.n1, now: 1) }
+        var absent = present
+        for number in 0..<1_500 {
+            let ends = number.isMultiple(of: 2)
+            _ = try present.change(
+                "k\(number)", to: ends ? [2] : nil, by: "ann", reason: reason, until: ends ? 10 + UInt64(number) : nil,
+                at: Self.n1, now: ends ? 2 : 10 + UInt64(number))
+        }
+        let now = 400 * Self.day
+        let untidied = present.all
+        _ = present.tidy(now: now)
+        #expect((1_000..<1_050).contains(present.all.count) && present["k1499"] != nil && present["k0"] == nil)
+        #expect(present.merge(untidied, now: now).isEmpty)
+
+        #expect(absent.merge(untidied, now: now).count == 1_500)
+        #expect(present.merge(absent.all, now: now).isEmpty && absent.all == present.all)
+        #expect(absent.view.records.isEmpty)
     }
 
     @Test func aValueEndsAtItsTime() throws {

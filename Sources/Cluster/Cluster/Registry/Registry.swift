@@ -61,18 +61,18 @@ package struct Registry: Sendable {
 
     /// Merges records from another node or from disk. Returns those that were new.
     package mutating func merge(_ others: [RegistryRecord], now: UInt64) -> [RegistryRecord] {
-        var news: [RegistryRecord] = []
+        var news: [(record: RegistryRecord, removesValue: Bool)] = []
         for var record in others {
             if record.hasEnded(at: now) { record.value = nil }
             guard !Self.isForgotten(record, now: now) else { continue }
-            let place = records.registryPlace(of: record.key)
-            if place < records.count, records[place].key == record.key, records[place].version >= record.version {
-                continue
-            }
-            put(record, at: place)
-            news.append(record)
+            let known = self[record.key]
+            if let known, known.version >= record.version { continue }
+            put(record, at: records.registryPlace(of: record.key))
+            news.append((record, known?.value != nil))
         }
-        return news
+        if news.contains(where: { $0.record.isOldTombstone(at: now) }) { dropOldTombstones(now: now) }
+        // A peer offers a dropped tombstone again at each comparison.
+        return news.filter { $0.removesValue || self[$0.record.key] != nil }.map(\.record)
     }
 
     /// Removes expired values and drops old tombstones. Returns true if a value was removed.
@@ -83,17 +83,28 @@ package struct Registry: Sendable {
             record.value = nil
             put(record, at: place)
         }
-        let forgotten = records.filter { Self.isForgotten($0, now: now) }
-        if !forgotten.isEmpty {
-            bytes -= forgotten.reduce(0) { $0 + $1.size }
-            records.removeAll { Self.isForgotten($0, now: now) }
-        }
+        dropOldTombstones(now: now)
         return values != before
     }
 
+    /// Old tombstones of operators' settings stay, or a node that returns after months would bring the values back.
     private static func isForgotten(_ record: RegistryRecord, now: UInt64) -> Bool {
-        guard record.value == nil else { return false }
-        return max(record.version.milliseconds, record.until ?? 0) + RegistryLimits.tombstoneAge <= now
+        record.isOldTombstone(at: now) && record.key.hasPrefix(ChangeLog.statePrefix)
+    }
+
+    /// Keeps the newest old tombstones that fit `RegistryLimits.oldTombstoneBytes`. Every node chooses the same.
+    private mutating func dropOldTombstones(now: UInt64) {
+        var room = RegistryLimits.oldTombstoneBytes
+        var dropped: Set<String> = []
+        let old = records.filter { $0.isOldTombstone(at: now) }
+        for record in old.sorted(by: { ($0.endedAt, $0.key) > ($1.endedAt, $1.key) }) {
+            let isForgotten = Self.isForgotten(record, now: now)
+            if !isForgotten { room -= record.size }
+            guard isForgotten || room < 0 else { continue }
+            dropped.insert(record.key)
+            bytes -= record.size
+        }
+        if !dropped.isEmpty { records.removeAll { dropped.contains($0.key) } }
     }
 
     private mutating func put(_ record: RegistryRecord, at place: Int) {

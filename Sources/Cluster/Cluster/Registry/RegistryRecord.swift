@@ -28,6 +28,11 @@ package struct RegistryRecord: Hashable, Sendable {
         return until <= now
     }
 
+    /// When the key of a tombstone lost its value, in milliseconds since 1970.
+    var endedAt: UInt64 { max(version.milliseconds, until ?? 0) }
+
+    func isOldTombstone(at now: UInt64) -> Bool { value == nil && endedAt + RegistryLimits.tombstoneAge <= now }
+
     /// Bytes that count against `RegistryLimits.bytes`.
     package var size: Int { key.utf8.count + (value?.count ?? 0) + author.utf8.count + reason.utf8.count }
 
@@ -63,6 +68,8 @@ package enum RegistryLimits {
     package static let valueBytes = 16 << 10
     /// The limit for the author's name, and separately for the reason.
     package static let textBytes = 1_024
-    /// How long a tombstone is kept, in milliseconds. A node that was away for longer may bring the value back.
+    /// Every tombstone is kept this long, in milliseconds. Older ones under `state/` are dropped.
     package static let tombstoneAge: UInt64 = 30 * 24 * 3_600_000
+    /// The total size of the other tombstones beyond that age.
+    package static let oldTombstoneBytes = 1 << 20
 }

@@ -5,8 +5,11 @@
 package enum KeptRoster: Hashable, Sendable {
     /// The node has not moved, so the kept roster applies unless the file has a higher generation.
     case valid
-    /// The node has moved or is a copy, so only the file applies.
+    /// The node has moved, so only the file applies.
     case void
+    /// Like `void`, but all nodes have new addresses without a higher generation. The cluster may be a copy, which must
+    /// not repeat the pushes of its original. A single node changes its address too often to be taken for one.
+    case copied
     /// The file moves this node but not all others, without a higher generation. The node must not start.
     case ambiguous(formerAddress: String)
 
@@ -16,7 +19,8 @@ package enum KeptRoster: Hashable, Sendable {
         if former == file[own]?.peerAddress {
             self = .valid
         } else if !file.nodes.contains(where: { addresses.contains($0.peerAddress) }) {
-            self = .void
+            let hadPeers = kept.nodes.count > 1 && kept[own]?.peer != 0
+            self = hadPeers && file.generation <= kept.generation ? .copied : .void
         } else if let former {
             self = file.generation > kept.generation ? .void : .ambiguous(formerAddress: former)
         } else {

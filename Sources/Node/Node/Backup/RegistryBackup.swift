@@ -7,6 +7,7 @@ import Web
 /// These keys describe one cluster, and would be untrue of another that the backup is restored into.
 private func isLeftOut(_ key: String) -> Bool {
     key.hasPrefix(RegistryView.gateKeyPrefix) || key.hasPrefix(AlertService.statePrefix)
+        || key == RegistryView.copiedKey
         || [RegistryView.restoreKey, RegistryView.backupKey, RegistryView.backupsExpectedKey].contains(key)
 }
 

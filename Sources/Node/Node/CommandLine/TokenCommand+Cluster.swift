@@ -86,14 +86,30 @@ extension TokenCommand {
 
         func run() throws {
             try reportingFailures {
+                let wasInFile = isInFile
                 let answer = try options.client().request("DELETE", "/v1/tokens/" + NodeClient.percentEncoded(name))
                 answer.warnOfPendingNodes()
+                if wasInFile {
+                    HostProcess.writeToStandardError(
+                        "tribe: the tokens file still lists the revoked token \(name): remove it on every server, or a "
+                            + "replaced server accepts it\n")
+                }
                 if name == "admin" || (try? options.client().ask("GET", "/v1/tokens"))?.status == 401 {
                     HostProcess.writeToStandardError(
                         "tribe: if admin.env has this token, replace it on every server, or backups will fail\n")
                 }
                 HostProcess.writeToStandardOutput(options.json ? answer.line : Array("revoked \(name)\n".utf8))
             }
+        }
+
+        /// False if the node cannot be asked; the revocation then reports why.
+        private var isInFile: Bool {
+            guard let list = try? JSONDocument(options.client().request("GET", "/v1/tokens").body) else { return false }
+            var items = list.root.member("items")?.elements
+            while let item = items?.next() {
+                if item.member("name")?.string == name, item.member("source")?.string == "file" { return true }
+            }
+            return false
         }
     }
 }

@@ -45,6 +45,10 @@ struct TokenBook {
         valid = Array(known.filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
     }
 
+    var revokedInFile: [String] {
+        Set(known.filter { isInFile($0) && revoked.contains($0.digest.hex) }.map(\.name)).sorted()
+    }
+
     func isInFile(_ entry: TokenEntry) -> Bool { inFile.contains(entry.digest.hex) }
 
     func adding(_ entry: TokenEntry) throws(Problem) -> Change {

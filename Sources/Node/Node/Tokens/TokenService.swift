@@ -33,6 +33,19 @@ actor TokenService: NodeService {
         book = file.map { TokenBook(file: $0, []) }
     }
 
+    /// For a node with peers. If it has saved no tokens, it calls none wrong until it has heard those of a peer.
+    func awaitPeers() {
+        guard let cluster, records.isEmpty else { return }
+        // Each loop gets the new tokens before it gets the end of the wait.
+        func tellLoops(_ mayLackTokens: Bool) {
+            for loop in cluster.node.group.loops {
+                loop.executeHereOrThere { LoopParts.of(loop).access.mayLackTokens = mayLackTokens }
+            }
+        }
+        tellLoops(true)
+        cluster.registry.peers?.whenInformed = { tellLoops(false) }
+    }
+
     func adopt(file: [TokenEntry]?) {
         self.file = file
         publish()
@@ -46,6 +59,12 @@ actor TokenService: NodeService {
     }
 
     var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
+
+    var warnings: [String] {
+        (book?.revokedInFile ?? []).map {
+            "still lists the revoked token \($0) in its tokens file: remove it there, or a replaced server accepts it"
+        }
+    }
 
     var nodeIssues: [String] {
         guard cluster?.registry.isLost == true else { return [] }

@@ -31,6 +31,8 @@ package actor CacheService: NodeService {
     /// The settings from startup or the latest reload. Changes made with CONFIG SET are not included.
     private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
+    /// Those of the databases 8 to 15 that held keys without being durable, when the metrics were last gathered.
+    var volatileGroups: [UInt8] = []
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 

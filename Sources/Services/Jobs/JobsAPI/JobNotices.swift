@@ -36,6 +36,14 @@ enum JobNotices {
 
     static let suspended = "pushes and schedules are paused since a restore: tribe jobs resume starts them"
 
+    static let copied =
+        "pushes and schedules are paused, because all addresses are new and this cluster may be a copy: if it has only "
+        + "moved, tribe jobs resume starts them"
+
+    static let outgrown =
+        "its disk is too full to catch up, even after a purge: give it more space, or stop it and follow the steps for a "
+        + "lost disk in docs/job-store.md"
+
     static let noKeys = "it leads pushed queues and cannot sign their calls: set jobs.push.keysFile on this node"
 
     static func missingZones(_ names: [String]) -> String {

@@ -201,7 +201,7 @@ extension JobService {
 
         var stalled = MetricFamily(
             MetricName.jobsAutomationStalled, .gauge,
-            "1 while pushes or schedules stand still: after a restore, or without a key or a time zone.",
+            "1 while pushes or schedules stand still: after a restore or copy, or without a key or a time zone.",
             merging: .highest)
         stalled.add(parts.notices.isEmpty ? 0 : 1)
 
@@ -233,7 +233,9 @@ extension JobService {
             (groups.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
         ]
         let reports = (parts?.held.reports ?? [:]).sorted { $0.key < $1.key }
+        let outgrown = Set(groups.compactMap(\.outgrown?.id)).sorted()
         return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" } + reports.flatMap(Self.issues)
+            + outgrown.map { "\($0): \(JobNotices.outgrown)" }
     }
 
     /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.

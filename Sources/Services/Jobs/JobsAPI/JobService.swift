@@ -103,6 +103,7 @@ package actor JobService: NodeService {
 
     package func registryChanged(_ view: RegistryView) {
         parts?.held.wasRestored = view.lastRestore != nil
+        parts?.held.isCopied = view.isCopied
         parts?.held.gate = ProtocolGate.allCases.last(where: view.isOpen)
     }
 
@@ -205,10 +206,12 @@ extension JobService.Parts {
 
     /// The reasons why pushes or schedules are stalled in this node's partitions.
     var notices: [String] {
-        let isSuspended = held.statuses.contains { $0.isLeader && $0.copy?.automation.isSuspended == true }
+        let paused = held.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(held.isSuspended)
+        let isCopied = held.isCopied && paused.contains(where: \.hasPushesOrSchedules)
         let zones = schedules.missingZones
         return [
-            isSuspended ? JobNotices.suspended : nil, pusher.stalledCount > 0 ? JobNotices.noKeys : nil,
+            isCopied ? JobNotices.copied : nil, paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
+            pusher.stalledCount > 0 ? JobNotices.noKeys : nil,
             zones.isEmpty ? nil : JobNotices.missingZones(zones),
         ].compactMap(\.self)
     }

@@ -33,6 +33,13 @@ enum RecoveryHandlers {
     static let resume: APIRoute.Handler = { service, exchange, _ in
         guard exchange.admitsToWholeCluster() else { return }
         let call = JobExchange(service, exchange)
+        guard LoopParts.of(service.loop).registry.view.isCopied else { return resumePartitions(call) }
+        service.changeRegistry(RegistryView.copiedKey, to: Array("false".utf8), for: exchange) { _ in
+            resumePartitions(call)
+        }
+    }
+
+    private static func resumePartitions(_ call: JobExchange) {
         call.perform {
             var resumed = 0
             for partition in call.jobs.partitions {

@@ -23,6 +23,10 @@ extension CacheService {
         if settings.wantsDurableGroups, begin.dataDirectory == nil, !settings.isDevelopment {
             warnings.append("cannot make databases 8 to 15 durable: set dataDir")
         }
+        if !volatileGroups.isEmpty, !settings.wantsDurableGroups, !settings.isDevelopment {
+            let numbers = volatileGroups.map(String.init).joined(separator: ", ")
+            warnings.append("keeps database \(numbers) in memory only, so a crash can lose keys: set groups.durable")
+        }
         return warnings
     }
 
@@ -104,7 +108,7 @@ extension CacheService {
             "cannot load \(databases), whose log has a record that this release cannot read: run the release that "
                 + "wrote it, or restore a backup into empty data directories"
         case .diskShort:
-            "refuses additions to \(databases): the disk of its log has less free space than jobs.diskReserve plus "
+            "refuses additions to \(databases): the disks of its log have less free space than jobs.diskReserve plus "
                 + "twice the size of all durable databases"
         }
     }

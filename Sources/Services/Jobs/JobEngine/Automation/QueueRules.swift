@@ -69,4 +69,6 @@ package struct AutomationStatus: Equatable, Sendable {
     package var rules: [String: QueueRules] = [:]
     /// The revision of the most recently changed schedule.
     package var scheduleRevision: UInt64 = 0
+
+    package var hasPushesOrSchedules: Bool { scheduleRevision > 0 || rules.values.contains(where: \.isPushed) }
 }

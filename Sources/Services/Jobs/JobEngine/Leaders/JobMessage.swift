@@ -29,6 +29,8 @@ package struct JobMessage: Hashable, Sendable {
         case relay = 10
         /// A message that was passed on: the original sender's identity, then the message.
         case relayed = 11
+        /// The `JobRoom` of each copy, sent before each report. A node of 0.6.0 drops it.
+        case room = 12
     }
 
     /// The largest log entry. An entry must fit into one message along with all headers.

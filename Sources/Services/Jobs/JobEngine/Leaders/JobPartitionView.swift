@@ -49,12 +49,14 @@ package struct JobPartitionView: Sendable {
     package let members: RaftMembers
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
+    /// See `LagMark`. Nil counts as the leader's last index.
+    private let mark: UInt64?
     private let revision: UInt32
     private let peers: [NodeID: JobPeer]
 
     /// - Parameter peers: any node that is missing from it counts as unreachable.
     package init(
-        _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil,
+        _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil, mark: UInt64? = nil,
         peers: [NodeID: JobPeer]
     ) {
         let origin = manifest[id]
@@ -74,6 +76,7 @@ package struct JobPartitionView: Sendable {
         self.leader = leader?.key
         revision = manifest.revision
         self.favourite = favourite
+        self.mark = mark
         self.peers = peers
     }
 
@@ -171,6 +174,30 @@ extension JobPartitionView {
     }
 }
 
+// MARK: - Disks
+
+extension JobPartitionView {
+    /// The `JobRoom.headroom` that a majority of the voters reaches with open copies. Nil with fewer than three voters,
+    /// where the leader's disk decides, and without an open majority, or an outage would read as a full disk.
+    package var headroom: Int? {
+        let majority = members.voters.count / 2 + 1
+        let open = members.voters.filter(isOpen).compactMap { copies[$0] }
+        guard members.voters.count >= 3, open.count >= majority else { return nil }
+        return open.map { $0.room?.headroom ?? ($0.trouble == nil ? .max : 0) }.sorted(by: >)[majority - 1]
+    }
+
+    /// The member whose disk is too full to catch up, while all other voters are sound. A purge does not help it,
+    /// because its copy must first store the entries before the purge.
+    package var outgrown: RaftMember? {
+        let unsound = members.voters.filter { !isSound($0) }
+        guard unsound.count == 1, let member = unsound.first, let copy = copies[member], copy.trouble != nil,
+            !isOpen(member) || lags(member), let headroom = copy.room?.headroom,
+            let lead = leader.flatMap({ copies[$0] })
+        else { return nil }
+        return headroom <= lead.room?.fileBytes ?? 0 ? member : nil
+    }
+}
+
 // MARK: - For operators
 
 extension JobPartitionView {
@@ -185,7 +212,17 @@ extension JobPartitionView {
     package var state: State {
         guard leader != nil else { return route == .awaited ? .atRisk : .noQuorum }
         let counted = homes.count == 2 ? members.all : members.voters
-        return counted.count { isOpen($0) && copies[$0]?.trouble == nil } >= homes.count ? .ok : .atRisk
+        return counted.count(where: isSound) >= homes.count ? .ok : .atRisk
+    }
+
+    private func isSound(_ member: RaftMember) -> Bool { isOpen(member) && trouble(of: member) == nil }
+
+    package var lastIndex: UInt64? { leader.flatMap { copies[$0] }?.last.index.rawValue }
+
+    /// Whether a member lacks entries that the leader had a moment ago. This must not affect routes or members.
+    package func lags(_ member: RaftMember) -> Bool {
+        guard let lastIndex, let count = behind(member) else { return false }
+        return lastIndex - min(count, lastIndex) < min(mark ?? lastIndex, lastIndex)
     }
 
     /// Whether the partition's members or leader still differ from their target.
@@ -204,7 +241,7 @@ extension JobPartitionView {
 
     /// Describes why a member is unusable, or soon will be.
     package func trouble(of member: RaftMember) -> String? {
-        if let copy = copies[member] { return copy.trouble }
+        if let copy = copies[member] { return copy.trouble ?? (lags(member) ? "it is catching up" : nil) }
         return report(of: member.id) == nil ? "it can't be reached" : "it is waiting for a copy"
     }
 }

@@ -59,6 +59,8 @@ package struct JobReport: Hashable, Sendable {
         package var behind: [UInt64] = []
         /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
+        /// Sent in a message of its own. Nil until it is measured, and for a node of 0.6.0.
+        package var room: JobRoom?
 
         package init(logID: UInt64, _ state: State) {
             self.logID = logID

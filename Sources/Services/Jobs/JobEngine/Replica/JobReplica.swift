@@ -13,6 +13,8 @@ package struct JobReplica: Sendable {
     package var settings: JobStoreSettings
     /// False while free disk space is below the reserve.
     package var hasRoom = true
+    /// False while a majority of the voters is open, but no majority has room.
+    package var hasMajorityRoom = true
     /// See `RedoCore.isArmed`.
     package var hasRing = false { didSet { if oldValue, !hasRing { resetShortcut() } } }
     package var shortcut = DurableFastPath()
@@ -113,6 +115,8 @@ extension JobReplica {
             answer(ticket, nil)
         } else if isTooNew(command) {
             answer(ticket, .refused(.upgradePending))
+        } else if !hasMajorityRoom, command.addsJobs {
+            answer(ticket, .refused(.storageFull))
         } else if !hasRoom, hasOthers, command.addsJobs {
             // A member with room is about to take over, if there is one.
             answer(ticket, raft.target?.leader == nil ? .refused(.storageFull) : nil)

@@ -29,6 +29,13 @@ package struct JobFile: Sendable {
 
     package var exists: Bool { HostFile.status(of: path) != nil }
 
+    /// Nil if the free space is unknown. The file may be missing.
+    package func room(above reserve: Int) -> JobRoom? {
+        let folder = String(path[...(path.lastIndex(of: "/") ?? path.startIndex)])
+        guard let free = DiskSpace.free(at: folder) else { return nil }
+        return JobRoom(fileBytes: HostFile.status(of: path)?.byteCount ?? 0, headroom: free - reserve)
+    }
+
     package var hasWALOrRing: Bool { HostFile.status(of: walPath) != nil || HostFile.status(of: ring)?.isFile == true }
 
     /// Where a replacement for this file is assembled.

@@ -221,6 +221,8 @@ extension JobStore {
         for (_, completion) in unanswered { completion(answer) }
     }
 
+    package func adopt(hasMajorityRoom: Bool) { replica.hasMajorityRoom = hasMajorityRoom }
+
     package func adopt(_ clock: ClusterClock) {
         if clock.trust != replica.clock.trust { flushSoon() }
         replica.clock = clock

@@ -42,6 +42,13 @@ package struct JobStoreStatistics: Hashable, Sendable {
 
     package init() {}
 
+    /// Nil if the free space is unknown.
+    package func room(above reserve: Int) -> JobRoom? {
+        guard let freeBytes else { return nil }
+        // `spareBytes` can be a second old, so only a shortage gives zero.
+        return JobRoom(fileBytes: fileBytes, headroom: shortage == nil ? max(1, freeBytes + spareBytes - reserve) : 0)
+    }
+
     /// Whether durable databases of this total size may grow. Emptying them takes room too: pops are logged, and a
     /// compaction writes a second copy before the first goes.
     package func hasRoom(forGroupsOf bytes: Int, reserve: Int) -> Bool {

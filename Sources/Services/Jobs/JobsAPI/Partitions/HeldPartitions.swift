@@ -36,6 +36,8 @@ final class HeldPartitions {
     private var isAnyRestoring = false
     /// Whether the registry says that a backup has been restored into this cluster.
     var wasRestored = false
+    /// Whether the registry says that this cluster began as a copy of another, and has not been resumed.
+    var isCopied = false { didSet { if isCopied != oldValue { reviewSoon() } } }
     /// The latest open gate. The stores are told at once, because the step that opened it may arrive in the same turn.
     var gate: ProtocolGate? {
         didSet {
@@ -49,7 +51,11 @@ final class HeldPartitions {
     /// Whether new jobs are refused, because a restore needs an empty cluster.
     var isFenced: Bool { isAnyRestoring || awaitsRestore }
 
+    /// Whether a partition makes no pushes and fires no schedules until `tribe jobs resume`.
+    func isSuspended(_ status: AutomationStatus) -> Bool { isCopied || status.isSuspended }
+
     private var placement: JobPlacement
+    private var marks: [JobPartitionID: LagMark] = [:]
     private(set) var clock: ClusterClock
     /// Monotonic milliseconds.
     private let startedAt: UInt64
@@ -84,7 +90,8 @@ final class HeldPartitions {
 
         timer = LoopTimer(loop: loop) { [unowned self] in
             peers.tick()
-            for partition in all { partition.assumeIsolated { $0.lookAtDivergedFile() } }
+            for id in marks.keys { marks[id]?.tick() }
+            for partition in all { partition.assumeIsolated { $0.lookAtFiles() } }
             reviewSoon()
         }
         timer?.start(after: Self.reportInterval, every: Self.reportInterval)
@@ -93,6 +100,9 @@ final class HeldPartitions {
     private var view: ClusterView { peers.view }
 
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
+
+    /// Whether this node's copy of a partition is catching up, as of the last review.
+    func lags(in id: JobPartitionID) -> Bool { Int(id.rawValue) < groups.count && groups[Int(id.rawValue)].lags(own) }
 
     /// The manifest as saved on disk. If files followed an unsaved one, a crash could leave a file with an unknown log.
     var manifest: JobManifest? { folder.keptManifest }
@@ -187,12 +197,14 @@ extension HeldPartitions {
             let favourites = favourites
             groups = all.map {
                 JobPartitionView(
-                    $0.id, manifest, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id], peers: nodes)
+                    $0.id, manifest, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id],
+                    mark: marks[$0.id]?.index, peers: nodes)
             }
             for (partition, group) in zip(all, groups) {
+                if let last = group.lastIndex { marks[group.id, default: LagMark()].note(last: last) }
                 // Until a node has joined, its roster may be an old one.
                 let target = snapshot.isJoined ? group.target : nil
-                partition.assumeIsolated { $0.adopt(target, settings) }
+                partition.assumeIsolated { $0.adopt(target, settings, headroom: group.headroom) }
                 guard group.hasDropped(own) else { continue }
                 partition.assumeIsolated { $0.remove() }
                 statuses[Int(partition.id.rawValue)] = partition.status

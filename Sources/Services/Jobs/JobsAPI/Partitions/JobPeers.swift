@@ -15,6 +15,7 @@ final class JobPeers {
 
     private var paths = JobPaths()
     private var reports: [NodeID: (from: PeerIdentity, report: JobReport)] = [:]
+    private var rooms: [NodeID: (from: PeerIdentity, copies: [JobPartitionID: JobRoom])] = [:]
     /// The last report sent to the peers, without the figures that change with every entry. Nil if a report is due.
     private var told: JobReport?
     private let transmit: ([PeerMessage]) -> Void
@@ -111,11 +112,20 @@ extension JobPeers {
         return isNews
     }
 
+    /// Stores the disk space of a peer's copies. Returns true if it has changed.
+    func receive(_ copies: [JobPartitionID: JobRoom], from peer: PeerIdentity) -> Bool {
+        rooms.updateValue((peer, copies), forKey: peer.id)?.copies != copies
+    }
+
     /// The state of each peer. Unreachable nodes are left out.
     var all: [NodeID: JobPeer] {
         var peers: [NodeID: JobPeer] = [:]
         for member in others {
             if paths.paths[member.id] != nil, let (peer, report) = reports[member.id], peer == member.identity {
+                var report = report
+                if let (measurer, copies) = rooms[member.id], measurer == peer {
+                    for (id, room) in copies { report.copies[id]?.room = room }
+                }
                 peers[member.id] = .linked(peer.uid, report)
             } else if member.isPresent || !view.snapshot.isJoined {
                 peers[member.id] = .awaited
@@ -132,15 +142,20 @@ extension JobPeers {
         for id in report.copies.keys {
             outline.copies[id]?.last = .zero
             outline.copies[id]?.behind = []
+            outline.copies[id]?.room = nil
         }
         guard outline != told, !linked.isEmpty else { return }
         told = outline
 
+        let room = JobMessage(.room).bytes { JobRoom.write(report.copies.compactMapValues(\.room), to: &$0) }
         let full = JobMessage(.reportWithNotes).bytes { $0.append(raw: report.bytes) }
-        let direct = linked.keys.map { PeerMessage(.jobs, full, to: $0) }
+        let relayed = paths.paths.filter { $0.value != .direct }.keys
         // Reports also go over silent links, so that the other end notices when a link recovers.
         transmit(
-            direct + paths.paths.filter { $0.value != .direct }.map { routed(PeerMessage(.jobs, full, to: $0.key)) })
+            [room, full].flatMap { bytes in
+                linked.keys.map { PeerMessage(.jobs, bytes, to: $0) }
+                    + relayed.map { routed(PeerMessage(.jobs, bytes, to: $0)) }
+            })
     }
 }
 

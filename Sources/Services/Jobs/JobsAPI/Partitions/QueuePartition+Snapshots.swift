@@ -56,6 +56,7 @@ extension QueuePartition {
                     log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(fault)"])
                 } else {
                     complain(fault)
+                    lacksSnapshot = true
                 }
                 discardDownload()
                 return answer(fault.isDamage ? .damaged : .declined)

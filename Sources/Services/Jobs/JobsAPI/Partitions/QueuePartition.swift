@@ -41,6 +41,13 @@ actor QueuePartition: LoopActor {
     private var trouble: (reason: String, remedy: String)?
     /// True if another node rejected this copy's snapshot, or if two nodes were found leading at once.
     private var isSuspect = false
+    /// True if `trouble` is that a snapshot could not be stored. The open file works, but cannot catch up.
+    var lacksSnapshot = false
+    /// The disk space while the file is in trouble and not open. `JobStoreStatistics` has that of an open one.
+    private var closedRoom: JobRoom?
+    private var isMeasuring = false
+    /// See `JobPartitionView.headroom`.
+    private var headroom: Int?
     /// A problem that affects the file while it is open.
     private var hindrance: (reason: String, remedy: String)?
     /// The number of failures since the file last worked.
@@ -75,10 +82,27 @@ actor QueuePartition: LoopActor {
         }
     }
 
-    func lookAtDivergedFile() { if divergedFile != nil { divergedFile = file?.diverged } }
+    /// Called once a second.
+    func lookAtFiles() {
+        if divergedFile != nil { divergedFile = file?.diverged }
+        guard store == nil, trouble != nil, let file else {
+            closedRoom = nil
+            return
+        }
+        guard !isMeasuring else { return }
+        isMeasuring = true
+        loop.offload { [reserve = host.settings.jobs.diskReserve] in
+            file.room(above: reserve)
+        } completion: { [self] room in
+            isMeasuring = false
+            closedRoom = room
+        }
+    }
 
     /// `target` gives the members that the Raft group should have, or is nil if this node does not know them.
-    func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings) {
+    func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings, headroom: Int?) {
+        self.headroom = headroom
+        store?.adopt(hasMajorityRoom: headroom != 0)
         store?.adopt(target)
         store?.adopt(settings)
         store?.adopt(host.clock)
@@ -102,6 +126,7 @@ actor QueuePartition: LoopActor {
         guard let origin else { return nil }
         var copy = JobReport.Copy(logID: origin.logID, failures > 0 ? .failed : .opening)
         copy.trouble = (trouble ?? hindrance).map { "\($0.reason): \($0.remedy)" }
+        copy.room = store?.statistics.room(above: host.settings.jobs.diskReserve) ?? closedRoom
         switch state {
         case .closed, .busy, .closing: break
         case .absent:
@@ -173,13 +198,14 @@ actor QueuePartition: LoopActor {
         store.ask(query, completion: notingDisk(of: store, completion))
     }
 
-    /// Wraps `completion`, so that a durable log's answer says whether the disk has room for the databases to grow.
+    /// Wraps `completion`, so that a durable log's answer says whether the disks have room for the databases to grow.
     private func notingDisk(of store: JobStore, _ completion: @escaping JobStore.Completion) -> JobStore.Completion {
-        { [host] answer in
+        { [host, headroom] answer in
             guard case .group(var group) = answer else { return completion(answer) }
             // The node's total may be a few seconds old, and undercount a fast-growing database.
             let bytes = max(LoopParts.of(host.loop).node.durableBytes.load(ordering: .relaxed), group.state.size.bytes)
-            group.isDiskShort = !store.statistics.hasRoom(forGroupsOf: bytes, reserve: host.settings.jobs.diskReserve)
+            let hasOwnRoom = store.statistics.hasRoom(forGroupsOf: bytes, reserve: host.settings.jobs.diskReserve)
+            group.isDiskShort = headroom.map { $0 == 0 || $0 < 2 * bytes } ?? !hasOwnRoom
             completion(.group(group))
         }
     }
@@ -344,7 +370,8 @@ extension QueuePartition {
 
     private func noteHealth(of store: JobStore) {
         let isProven = store.statistics.commits > 0 || loop.monotonicNow >= openedAt + Self.probation
-        if trouble != nil, !isSuspect, failures == 0 || isProven {
+        lacksSnapshot = lacksSnapshot && host.lags(in: id)
+        if trouble != nil, !isSuspect, !lacksSnapshot, failures == 0 || isProven {
             trouble = nil
             failures = 0
             log(.info, "jobs can be kept again")

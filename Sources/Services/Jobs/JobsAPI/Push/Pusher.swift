@@ -75,7 +75,7 @@ final class Pusher: @unchecked Sendable {
         loop.assertInLoop()
         queues = [:]
         for partition in held.statuses where partition.isLeader && draining == nil {
-            guard let status = partition.copy?.automation, !status.isSuspended else { continue }
+            guard let status = partition.copy?.automation, !held.isSuspended(status) else { continue }
             for (name, rules) in status.rules where rules.isPushed { queues[name] = partition.id }
         }
 

@@ -32,6 +32,7 @@ final class QStashFront: HTTPFallback {
         guard !service.access.isUnguarded else { return nil }
         switch service.access.requester(of: exchange) {
         case .missing, .wrong: return Problem(.unauthorized, "Set QSTASH_TOKEN to a valid token of this cluster.")
+        case .unsure: return Problem(.noQuorum, LoopAccess.unsureText)
         case .tooMany: return Problem(.tooManyRequests, "Too many logins from this address have failed.")
         case .token(let token):
             exchange.caller = token

@@ -75,7 +75,7 @@ final class ScheduleRunner {
             let status = copy.automation
             if timetable.scheduler.revision < status.scheduleRevision {
                 load(timetable, current: status.scheduleRevision)
-            } else if !status.isSuspended, !held.isFenced {
+            } else if !held.isSuspended(status), !held.isFenced {
                 fire(timetable.scheduler.due(at: now), timetable)
                 if !timetable.isBusy { sleep = min(sleep, timetable.scheduler.deadline - now) }
             }

@@ -69,6 +69,7 @@ extension CommandError {
             + "<pass> option can be used to authenticate the client and select the RESP protocol version at the same "
             + "time")
     static let wrongPassword = CommandError("WRONGPASS invalid username-password pair or user is disabled.")
+    static let tokensUnknown = CommandError("LOADING " + LoopAccess.unsureText)
     static let noPermissionForKey = CommandError(
         "NOPERM this user has no permissions to access one of the keys used as arguments")
     static let noPermissionForChannel = CommandError(

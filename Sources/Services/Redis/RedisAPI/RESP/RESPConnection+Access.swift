@@ -60,6 +60,8 @@ extension RESPConnection {
             updateSufficientRoles()
         case .wrong:
             throw .wrongPassword
+        case .unsure:
+            throw .tokensUnknown
         case .tooMany(let seconds):
             // Deferred, so that the error is written first.
             connection.loop.execute { [self] in end() }

@@ -29,6 +29,8 @@ extension UpstashFront {
             answerError(exchange, HTTPStatus(401), "WRONGPASS invalid or missing auth token") {
                 $0.headers("WWW-Authenticate: Bearer\r\n")
             }
+        case .unsure:
+            answerError(exchange, HTTPStatus(503), CommandError.tokensUnknown.text) { $0.headers("Retry-After: 2\r\n") }
         case .tooMany(let seconds):
             answerLimited(exchange, .tooManyLogins(seconds), seconds: Int(seconds))
         }

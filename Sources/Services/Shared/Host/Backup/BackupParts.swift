@@ -36,6 +36,10 @@ extension RegistryView {
     /// Written when a node first sees `alerts.backupEvery`.
     package static let backupsExpectedKey = "state/backups-expected"
 
+    /// True from the first start of a copied cluster (`KeptRoster.copied`) until `tribe jobs resume` sets it to false.
+    package static let copiedKey = "state/copied"
+
+    package var isCopied: Bool { self[Self.copiedKey]?.value == Array("true".utf8) }
     package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
     /// Milliseconds since 1970.
     package var lastBackup: UInt64? { self[Self.backupKey]?.version.milliseconds }

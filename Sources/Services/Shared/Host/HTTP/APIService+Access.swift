@@ -56,6 +56,8 @@ extension APIService {
             exchange.respond(.unauthorized, "Send a token in the header Authorization: Bearer TOKEN.")
         case .wrong:
             exchange.respond(.unauthorized, "The token is not valid.")
+        case .unsure:
+            exchange.respond(.noQuorum, LoopAccess.unsureText)
         case .tooMany(let seconds):
             let detail = "More than \(FailedLogins.perWindowMax) logins from this address have failed in a minute."
             exchange.respond(Problem(.tooManyRequests, detail, retryAfter: Int(seconds)))

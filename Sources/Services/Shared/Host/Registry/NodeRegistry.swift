@@ -31,6 +31,19 @@ package final class NodeRegistry: @unchecked Sendable {
         view = registry.view
     }
 
+    /// Saves `RegistryView.copiedKey`. Blocks, so call it only at startup, before the new roster is kept.
+    package func noteCopied() throws {
+        // With the oldest possible version, a node that starts late cannot undo `tribe jobs resume`.
+        _ = try registry.change(
+            RegistryView.copiedKey, to: Array("true".utf8), by: "start", at: node.identity.peer.id, now: 0)
+        view = registry.view
+        do throws(HostFile.Fault) {
+            try file?.saveNow(registry, changes)
+        } catch {
+            throw DataDirectory.Fault.unusable(error)
+        }
+    }
+
     /// The loops have their parts, and the services have started.
     package func start(_ cluster: NodeCluster) {
         endTimer = LoopTimer(loop: loop) { [unowned self] in tidy() }

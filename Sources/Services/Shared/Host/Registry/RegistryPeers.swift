@@ -14,6 +14,8 @@ package final class RegistryPeers {
     private var timer: LoopTimer?
     /// Whether `isCaughtUp` was ever true thanks to a peer.
     private(set) var hasCaughtUp = false
+    /// Called once, when a comparison has finished or no other node is left to compare with.
+    package var whenInformed: (() -> Void)?
 
     /// Milliseconds between two comparisons with all linked nodes.
     private static let interval: UInt64 = 15_000
@@ -127,6 +129,7 @@ package final class RegistryPeers {
 
     private func noteCatchingUp() {
         if !hasCaughtUp, finished.hasAny { hasCaughtUp = isCaughtUp }
+        if finished.hasAny || cluster.view.snapshot.members.count <= 1 { whenInformed.take()?() }
     }
 }
 

@@ -55,6 +55,11 @@ final class RegistryStore {
         if !isWriting { write(on: loop, current) }
     }
 
+    /// Blocks, so call it only at startup.
+    func saveNow(_ registry: Registry, _ changes: ChangeLog) throws(HostFile.Fault) {
+        try HostFile.replace(path, with: RegistryFile.write(registry, changes))
+    }
+
     /// The registry is safe without the marker, so a failure only leaves it to the next write.
     private static func create(_ marker: String) {
         if HostFile.isMissing(marker) { try? HostFile.replace(marker, with: []) }

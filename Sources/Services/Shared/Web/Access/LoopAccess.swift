@@ -7,6 +7,8 @@ package import Reactor
 package final class LoopAccess {
     /// Nil if there is no tokens file, in which case everyone has full access.
     package private(set) var tokens: TokenTable?
+    /// Whether the cluster may have tokens that this node has never heard of, as on a server that was replaced.
+    package var mayLackTokens = false
     private let failures: FailedLogins
 
     package init(tokens: TokenTable?, failures: FailedLogins) {
@@ -28,9 +30,13 @@ package final class LoopAccess {
         name == "default" || tokens?.tokens.contains { $0.name == name } ?? false
     }
 
+    package static let unsureText = "This node has not heard the cluster's tokens from another node yet. Try another."
+
     package enum Login {
         case token(Token)
         case wrong
+        /// The token is unknown here, but see `mayLackTokens`. The client should try another node.
+        case unsure
         /// Too many logins from this address have failed. Carries the seconds to wait.
         case tooMany(UInt64)
     }
@@ -38,7 +44,8 @@ package final class LoopAccess {
     /// Authenticates a token. Requires a tokens file.
     package func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
         if let token = tokens?.token(presented: presented), !token.isRevoked { return .token(token) }
-        return failed(from: address())
+        let failure = failed(from: address())
+        return mayLackTokens ? .unsure : failure
     }
 
     /// Counts a failed login.
@@ -64,6 +71,7 @@ extension LoopAccess {
         case token(Token)
         case missing
         case wrong
+        case unsure
         case tooMany(UInt64)
     }
 
@@ -87,6 +95,7 @@ extension LoopAccess {
             exchange.memory = RememberedLogin(token: token, presented: [UInt8](span: presented))
             return .token(token)
         case .wrong: return .wrong
+        case .unsure: return .unsure
         case .tooMany(let seconds): return .tooMany(seconds)
         }
     }

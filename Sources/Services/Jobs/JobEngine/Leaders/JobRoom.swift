@@ -1,0 +1,33 @@
+package import Cluster
+
+/// The disk space of one copy of a job partition, in bytes.
+package struct JobRoom: Hashable, Sendable {
+    package let fileBytes: Int
+    /// Free space and the file's free pages, above `jobs.diskReserve`. Zero during a shortage.
+    package let headroom: Int
+
+    package init(fileBytes: Int, headroom: Int) {
+        self.fileBytes = fileBytes
+        self.headroom = max(0, headroom)
+    }
+
+    /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8`.
+    package static func write(_ rooms: [JobPartitionID: JobRoom], to writer: inout WireWriter) {
+        for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
+            writer.append(id.rawValue)
+            writer.append(UInt64(room.fileBytes))
+            writer.append(UInt64(room.headroom))
+        }
+    }
+
+    package static func all(in bytes: Span<UInt8>) throws(WireFault) -> [JobPartitionID: JobRoom] {
+        var reader = WireReader(bytes)
+        var rooms: [JobPartitionID: JobRoom] = [:]
+        while reader.remaining > 0 {
+            let id = try reader.jobPartition()
+            let fileBytes = Int(clamping: try reader.number(UInt64.self))
+            rooms[id] = JobRoom(fileBytes: fileBytes, headroom: Int(clamping: try reader.number(UInt64.self)))
+        }
+        return rooms
+    }
+}
