@@ -9,7 +9,8 @@ package struct ReplicationSettings: Hashable, Sendable {
     /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this
     /// often.
     package var refusedOfferInterval: UInt64 = 30_000
-    package var refusalTime: UInt64 = 60_000
+    /// Longer than a node can be cold, so that it gets the role as soon as it is fit.
+    package var refusalTime: UInt64 = 75_000
     /// How long a stand-in follows before it is also sent the older data (Cache rule 14).
     package var fillAfter: UInt64 = 30_000
     /// The interval between two comparisons of a copy (Cache rule 20).

@@ -57,7 +57,9 @@ import Testing
         case .departedClone:
             let clone = network.start(sick)
             network.run(for: 10_000)
-            for node in 0..<3 { #expect(conditions(network, at: node).contains(.uidConflict)) }
+            for process in network.nodes {
+                #expect(process.cluster.conditions.contains { $0.text.contains("claims the id n\(sick) ") })
+            }
             network.kill(clone)
             served.append(sick)
         }
@@ -104,7 +106,7 @@ import Testing
         let network = try settled(count: 3)
         let first = try #require(network.primary(at: 0))
         network.logless = [first]
-        network.run(for: 70_000)
+        network.run(for: 85_000)
         let before = network.offerCount
         network.run(for: 60_000)
         #expect(network.offerCount - before == 2)

@@ -20,6 +20,7 @@ extension LinkTable {
         if let (reason, detail) = refusal(of: hello, on: id) {
             // A `PeerProbe` expects to be refused, so there is nothing to report.
             if hello.versions == Hello.probeVersions, !id.isDialled { return refuse(id, reason) }
+            if reason == .uidConflict || reason == .bootSuperseded { connections[id]?.peer = hello.identity.id }
             return reject(id, reason, detail, at: now, using: &random)
         }
         guard let place = place(of: hello.identity.id), let connection = connections[id] else { return }

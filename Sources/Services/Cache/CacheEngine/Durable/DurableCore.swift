@@ -37,7 +37,9 @@ package struct DurableCore<Waiter> {
     let database: DatabaseID
     private let limits: DurableLimits
     package private(set) var phase = Phase.idle
-    package var home = Home.unsure
+    package var home = Home.unsure { didSet { if case .here(let isWhole) = home { wasWhole = isWhole } } }
+    /// `isWhole` as of the last time that `home` was here. An offer does not change it.
+    private var wasWhole = false
     /// This node is the primary, and `home` is unsure only because it is offering the role to another node.
     package var isOffering = false
     /// This node acts as the primary, but another node may be serving the database with a majority (Cache rule 41: a
@@ -132,7 +134,7 @@ package struct DurableCore<Waiter> {
         recent.forget(before: now - min(now, limits.outcomeTime))
         leaveIfDue(&table, now: now)
         if home == .away { isCurrent = false }
-        if !home.isHere { answeredSince = nil }
+        if !hasRole { answeredSince = nil }
         let isDue = home.isHere && isNeeded(table)
         stuckSince =
             hasRole && isNeeded(table) && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
@@ -162,7 +164,7 @@ package struct DurableCore<Waiter> {
         isLogless = failingSince.map { moment.monotonic >= $0 + limits.loglessTime } ?? false
         guard let (awaited, count) = call, awaited == ticket else { return }
         call = nil
-        answeredSince = answer != nil && home.isHere ? answeredSince ?? moment.monotonic : nil
+        answeredSince = answer != nil && hasRole ? answeredSince ?? moment.monotonic : nil
         guard let answer else { return stepBack(&table, now: moment.monotonic) }
         if phase == .serving, answer.state.last != known?.state.last { counts.appends += 1 }
         known = answer
@@ -246,7 +248,7 @@ package struct DurableCore<Waiter> {
         guard phase != .serving else { return known?.isDiskShort == true ? .diskShort : nil }
         guard isCurrent, !isLogless else { return .noLog }
         guard let stuckSince, now >= stuckSince + limits.troubleTime else { return hasKeys(table) ? .loading : nil }
-        return known?.state.sealed == 0 && home != .here(isWhole: true) ? .cannotMoveIn : .noLog
+        return known?.state.sealed == 0 && !wasWhole ? .cannotMoveIn : .noLog
     }
 
     /// Milliseconds between two calls that only ask for the state of the log.
