@@ -32,7 +32,8 @@ def test_unknown_tokens_are_sent_to_other_nodes_and_status_names_a_revoked_one()
         def run(token, *words):
             return tribe(*words, "--url", first.url, TRIBE_TOKEN=token)
 
-        new = wait_until(lambda: run(old, "token", "add", "heir", "--roles", "read,admin").stdout.strip(), "added", 30, 0.5)
+        adding = ("token", "add", "heir", "--roles", "read,admin")
+        new = wait_until(lambda: run(old, *adding).stdout.strip(), "it is added", 30, 0.5)
         assert "still lists the revoked token owner" in run(new, "token", "revoke", "owner").stderr
         status = run(new, "status", "--wait", "all", "--timeout", "50s")
         assert status.returncode == 0 and "n3 still lists the revoked token owner" in " ".join(status.stdout.split())
