@@ -30,4 +30,9 @@ struct KeptRosterTests {
     @Test(arguments: [[11], [0], [0, 12]]) func aNodeThatHadNoPeersIsNeverACopy(ports: [Int]) {
         #expect(KeptRoster(Self.roster(1, ports), file: Self.roster(1, [21, 22]), own: NodeID("n1")!) == .void)
     }
+
+    /// Otherwise a node that was inspected by itself would pause its whole cluster when it returns.
+    @Test func aNodeThatStartsAloneIsNeverACopy() {
+        #expect(KeptRoster(Self.roster(1, [11, 12]), file: Self.roster(1, [21]), own: NodeID("n1")!) == .void)
+    }
 }

@@ -170,6 +170,7 @@ struct JobDiskViewTests {
             copy.trouble = health.hasRoom ? nil : "the disk is full"
             let isMeasured = health != .old && health != .oldAndShort
             copy.room = isMeasured ? JobRoom(fileBytes: 10, headroom: health.hasRoom ? 500 : 0) : nil
+            copy.room?.hasFault = health == .failed
             reports.copies[member] = health == .away ? nil : copy
         }
         return reports
@@ -201,6 +202,10 @@ struct JobDiskViewTests {
         }
         var broken = reports([.roomy, .failed, .roomy])
         broken.copies[b]?.room = JobRoom(fileBytes: 10, headroom: 500)
+        broken.copies[b]?.room?.hasFault = true
+        var shortAndLagging = reports([.roomy, .short, .roomy])
+        shortAndLagging.copies[a]?.behind = [0, 500, 0]
+        #expect(shortAndLagging.group.outgrown == nil)
         #expect(broken.group.outgrown == nil)
     }
 

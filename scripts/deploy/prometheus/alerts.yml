@@ -31,7 +31,7 @@ groups:
         expr: "max by (member) (tribe_disk_full) > 0"
         for: 0s
         labels: {severity: critical}
-        annotations: {summary: "{{ $labels.member }} refuses jobs or durable writes for lack of disk space"}
+        annotations: {summary: "{{ $labels.member }} has no disk space for new jobs or durable writes"}
       - alert: TribeBackupOverdue
         expr: "max(tribe_backup_overdue) > 0"
         for: 0s

@@ -47,7 +47,7 @@ ALERTS = [
     Alert("TribeDisk", "max by (member) (tribe_disk_usage_ratio) > 0.85", "5m",
           "warning", "The disk of {{ $labels.member }} is {{ $value | humanizePercentage }} full"),
     Alert("TribeDiskFull", "max by (member) (tribe_disk_full) > 0", "0s",
-          "critical", "{{ $labels.member }} refuses jobs or durable writes for lack of disk space"),
+          "critical", "{{ $labels.member }} has no disk space for new jobs or durable writes"),
     Alert("TribeBackupOverdue", "max(tribe_backup_overdue) > 0", "0s", "warning", "No backup has finished in time"),
     Alert("TribeStalls", "sum by (instance) (increase(tribe_loop_stalls_total[5m])) > 3", "0s",
           "warning", "{{ $labels.instance }} stalled several times in 5 minutes"),

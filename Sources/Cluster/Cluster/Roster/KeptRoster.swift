@@ -19,8 +19,8 @@ package enum KeptRoster: Hashable, Sendable {
         if former == file[own]?.peerAddress {
             self = .valid
         } else if !file.nodes.contains(where: { addresses.contains($0.peerAddress) }) {
-            let hadPeers = kept.nodes.count > 1 && kept[own]?.peer != 0
-            self = hadPeers && file.generation <= kept.generation ? .copied : .void
+            let hasPeers = kept.nodes.count > 1 && file.nodes.count > 1 && kept[own]?.peer != 0
+            self = hasPeers && file.generation <= kept.generation ? .copied : .void
         } else if let former {
             self = file.generation > kept.generation ? .void : .ambiguous(formerAddress: former)
         } else {

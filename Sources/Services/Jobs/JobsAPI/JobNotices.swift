@@ -41,8 +41,8 @@ enum JobNotices {
         + "moved, tribe jobs resume starts them"
 
     static let outgrown =
-        "its disk is too full to catch up, even after a purge: give it more space, or stop it and follow the steps "
-        + "for a lost disk in docs/job-store.md"
+        "its disk is too full to catch up, even after a purge: give it more space, or purge, stop it, empty its data "
+        + "directory and start it again (docs/job-store.md)"
 
     static let noKeys = "it leads pushed queues and cannot sign their calls: set jobs.push.keysFile on this node"
 

@@ -190,7 +190,9 @@ extension JobService {
         let bytes = node.durableBytes.load(ordering: .relaxed)
         let reserve = parts?.held.settings.jobs.diskReserve ?? 0
         let hasRoom = statistics.allSatisfy { $0.hasRoom(forGroupsOf: bytes, reserve: reserve) }
-        family.add(hasRoom ? 0 : 1, ("member", node.identity.peer.id.text))
+        // A disk that is quite full has no open files to measure.
+        let hasFullCopy = parts?.held.reports[node.identity.peer.id]?.copies.values.contains { $0.room?.headroom == 0 }
+        family.add(hasRoom && hasFullCopy != true ? 0 : 1, ("member", node.identity.peer.id.text))
         return family
     }
 

@@ -190,7 +190,7 @@ extension JobPartitionView {
     /// because its copy must first store the entries before the purge.
     package var outgrown: RaftMember? {
         let unsound = members.voters.filter { !isSound($0) }
-        guard unsound.count == 1, let member = unsound.first, let copy = copies[member], copy.trouble != nil,
+        guard unsound.count == 1, let member = unsound.first, let copy = copies[member], copy.room?.hasFault == true,
             !isOpen(member) || lags(member), let headroom = copy.room?.headroom,
             let lead = leader.flatMap({ copies[$0] })
         else { return nil }

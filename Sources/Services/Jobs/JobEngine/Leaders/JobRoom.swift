@@ -5,18 +5,21 @@ package struct JobRoom: Hashable, Sendable {
     package let fileBytes: Int
     /// Free space and the file's free pages, above `jobs.diskReserve`. Zero during a shortage.
     package let headroom: Int
+    /// The file or a snapshot has had a fault. A mere shortage is none.
+    package var hasFault = false
 
     package init(fileBytes: Int, headroom: Int) {
         self.fileBytes = fileBytes
         self.headroom = max(0, headroom)
     }
 
-    /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8`.
+    /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasFault 1`.
     package static func write(_ rooms: [JobPartitionID: JobRoom], to writer: inout WireWriter) {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {
             writer.append(id.rawValue)
             writer.append(UInt64(room.fileBytes))
             writer.append(UInt64(room.headroom))
+            writer.append(room.hasFault)
         }
     }
 
@@ -27,6 +30,8 @@ package struct JobRoom: Hashable, Sendable {
             let id = try reader.jobPartition()
             let fileBytes = Int(clamping: try reader.number(UInt64.self))
             rooms[id] = JobRoom(fileBytes: fileBytes, headroom: Int(clamping: try reader.number(UInt64.self)))
+            let hasFault = try reader.flag()
+            rooms[id]?.hasFault = hasFault
         }
         return rooms
     }

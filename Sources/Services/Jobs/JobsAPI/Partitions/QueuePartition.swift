@@ -127,6 +127,7 @@ actor QueuePartition: LoopActor {
         var copy = JobReport.Copy(logID: origin.logID, failures > 0 ? .failed : .opening)
         copy.trouble = (trouble ?? hindrance).map { "\($0.reason): \($0.remedy)" }
         copy.room = store?.statistics.room(above: host.settings.jobs.diskReserve) ?? closedRoom
+        copy.room?.hasFault = trouble != nil
         switch state {
         case .closed, .busy, .closing: break
         case .absent:

@@ -110,7 +110,7 @@ extension AlertRule {
             "disk", "The disk of a node is filling up", series: MetricName.diskUsageRatio, threshold: 0.85,
             for: 5 * 60_000, endLevel: 0.8),
         AlertRule(
-            "disk-full", "A node refuses jobs or durable writes for lack of disk space", severity: .critical,
+            "disk-full", "A node has no disk space for new jobs or durable writes", severity: .critical,
             series: MetricName.diskFull, threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
