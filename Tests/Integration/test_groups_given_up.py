@@ -72,7 +72,7 @@ def test_the_rest_of_a_batch_follows_its_token(change):
     with planned(1, **durable(tokensFile="tokens.json")) as cluster:
         node = cluster["n1"]
         tokens.write(node.folder / "tokens.json", [tokens.entry("owner"), tokens.entry("export")])
-        cluster.start(settled=False)
+        node.start()
         with RESPConnection(node.entry["resp"]) as owner, RESPConnection(node.entry["resp"]) as export:
             for redis, name in (owner, "owner"), (export, "export"):
                 assert redis.pipeline([("AUTH", tokens.text(name)), ("SELECT", 8)]) == [OK, OK]
