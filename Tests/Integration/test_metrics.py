@@ -139,6 +139,15 @@ def test_errors_of_all_nodes_are_grouped_by_class_and_route(start_cluster):
         assert groups["TypeError", "/a"]["firstSeen"] <= groups["TypeError", "/a"]["lastSeen"]
 
 
+def test_errors_keep_no_secrets_even_where_they_are_cut(start_node):
+    node = start_node()
+    padding = "x" * 970
+    report(node.port, {"kind": "error", "class": "E", "route": "/pay?token=hunter2",
+                       "message": f"key=hunter2 {padding} db://u:hunter2hunter2@host"})
+    (group,) = gathered(node, "/v1/metrics/errors")["items"]
+    assert (group["route"], group["example"]) == ("/pay?token=***", f"key=*** {padding} db://u:***@host")
+
+
 def test_the_history_of_all_nodes_adds_up(start_cluster):
     cluster = start_cluster()
     for node in cluster.nodes:

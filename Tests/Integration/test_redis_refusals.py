@@ -60,9 +60,15 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
     assert "tribe token new --database 8" in text and "all is well" not in text
 
 
-def test_refusals_over_http_count_too(cluster):
+def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count_too(cluster):
     node, move = cluster["n1"], ["SMOVE", "a", "b", "x"]
+    with group(node, 0) as redis, group(node, 2) as other:
+        probe = ("EVAL", "for _, key in ipairs(KEYS) do redis.call('get', key) end", 2, "test1", "test2")
+        assert [each.call(*probe).code for each in (redis, other) * 2] == ["CROSSSLOT"] * 4
+        assert [other.call(*move).code for _ in range(2)] == ["CROSSSLOT"] * 2
+    wait_for(node, {("SMOVE", 2): 2})
+    assert condition(node, "commands_refused") == 0
     for path, body in [("", move), ("/pipeline", [move]), ("/multi-exec", [["GET", "a"], move]),
                        ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
         assert b"/db/8" in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
-    wait_for(node, {("SMOVE", 2): 3, ("SORT", 2): 1})
+    wait_for(node, {("SMOVE", 2): 5, ("SORT", 2): 1})

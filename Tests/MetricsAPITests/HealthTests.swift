@@ -46,6 +46,12 @@ struct HealthTests {
         #expect(health.status == .unhealthy)
     }
 
+    @Test(arguments: [[4_000, 1_020], [1_020, 4_000]]) func aWarningDoesNotLowerThePenaltyOfAFailure(ages: [Int]) {
+        var family = MetricFamily("tribe_jobs_oldest_ready_seconds", .gauge, "")
+        for age in ages { family.add(age, ("queue", "q\(age)")) }
+        #expect(Health(Self.figures([family])).checks.first { $0.name == "jobs" }?.penalty == 40)
+    }
+
     @Test func aQueueThatCronEmptiesOrThatIsPausedCostsNothing() {
         let age = { Self.gauge("tribe_jobs_oldest_ready_seconds", $0, ("queue", "mail")) }
         #expect(Health(Self.figures([age(610)])).score == 100)

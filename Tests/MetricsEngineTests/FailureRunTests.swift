@@ -12,7 +12,12 @@ struct FailureRunTests {
         ("e0@0 d1@10 e1@20 d0@30 e2@40", true), ("50@0 41@10 51@20 52@40 40@41", true),
         ("50@0 51@20 52@40 21@41", false), ("e0@0 e0@20 e0@40 s1@40", false),
         ("e0@0 s1@10 e0@20 s1@30 e0@40", false), ("e0@0 s1@10 e0@20 s1@30 e0@40 r1@50", false),
-        ("e0@0 e0@20 e0@40 -0@21639", true), ("e0@0 e0@20 e0@40 -0@21640", false), ("e0@0 e1@20 e2@30000", false),
+        ("e0@0 e0@20 e0@40 -0@21639", true), ("e0@0 e0@20 e0@40 -0@21640", false), ("e0@0 e1@20 e2@180021", false),
+        ("50@0 51@86400 52@172800", true), ("50@0 50@180000 50@360000", true), ("50@0 50@180001 50@360001", false),
+        ("50@0 50@86400 50@172800 -0@345599", true), ("50@0 50@86400 50@172800 -0@345600", false),
+        ("50@0 21@86400 r1@86410 50@172800 50@259200", false), ("50@0 20@43200 50@86400 20@100000 50@172800", false),
+        ("50@0 50@20 50@40 r0@50", true), ("e0@0 e1@20 e2@40 r0@50 r1@60 r2@70", true),
+        ("50@0 50@20 50@40 r0@50 21@60 r1@70", false), ("50@0 50@20 r0@30 51@40", false),
     ])
     func threeFailuresApartWithoutASuccessAnywhereAreARun(story: String, isFailing: Bool) {
         var nodes = Array(repeating: ApplicationMetrics(seriesMax: 10), count: 3)
@@ -23,17 +28,33 @@ struct FailureRunTests {
             now = Moment(monotonic: time, wall: 1_700_000_000_000 + time)
             if word.first == "r" { nodes[node] = ApplicationMetrics(seriesMax: 10) }
             for event in Self.events[word.first!] ?? [] { nodes[node].record(event, at: now) }
-            let all = nodes.flatMap(\.sharedSeries)
-            for index in nodes.indices where nodes[index].dependsOnOthers(at: now) { nodes[index].see(all) }
+            let all = SeriesFigures.merged(nodes.map(\.sharedSeries))
+            let isFiring = all.contains { $0.run.isFailing(at: now.wall) }
+            for index in nodes.indices where isFiring || nodes[index].dependsOnOthers(at: now) {
+                nodes[index].see(all, at: now)
+            }
         }
         #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.run.isFailing(at: now.wall) } == [isFailing])
     }
 
-    @Test func aFullTableKeepsAQuietSeriesThatHasFailed() {
+    @Test(arguments: [([0], 2, true), ([0], 13, false), ([0, 24, 48], 95, true), ([0, 24, 48], 97, false)])
+    func aFullTableKeepsASeriesThatIsFailingOrHasFailedLately(hours: [UInt64], now: UInt64, isKept: Bool) {
         var store = ApplicationMetrics(seriesMax: 1)
-        store.record(Self.events["5"]![0], at: Moment(monotonic: 1, wall: 1))
-        store.record(Self.events["s"]![0], at: Moment(monotonic: 7_200_000, wall: 7_200_000))
-        #expect(Set(store.sharedSeries.map(\.key)) == [SeriesKey(.request, "/"), .other(.operation)])
+        for hour in hours { store.record(Self.events["5"]![0], at: Self.moment(hour: hour)) }
+        store.record(Self.events["s"]![0], at: Self.moment(hour: now))
+        let expected = isKept ? [SeriesKey(.request, "/"), .other(.operation)] : [SeriesKey(.operation, "pay")]
+        #expect(store.sharedSeries.map(\.key) == expected)
+    }
+
+    @Test func aFullTableCopiesNoRun() {
+        var (failing, full) = (ApplicationMetrics(seriesMax: 1), ApplicationMetrics(seriesMax: 0))
+        for hour in 0..<3 as Range<UInt64> { failing.record(Self.events["5"]![0], at: Self.moment(hour: hour)) }
+        full.see(failing.sharedSeries, at: Self.moment(hour: 2))
+        #expect(full.sharedSeries.isEmpty)
+    }
+
+    private static func moment(hour: UInt64) -> Moment {
+        Moment(monotonic: hour * 3_600_000, wall: 1 + hour * 3_600_000)
     }
 
     @Test func anErrorCreatesNoOperationAndOtherHasNoRun() {

@@ -10,6 +10,7 @@ struct RecentRefusalsTests {
         #expect(refusals.warning(now: 59 * 60_000)?.contains("LMOVE in database 0 (3).") == true)
         #expect(refusals.warning(now: 60 * 60_000)?.contains("LMOVE in database 0 (2).") == true)
         #expect(refusals.warning(now: 90 * 60_000) == nil)
+        #expect(refusals.areRepeated(now: 59 * 60_000) && !refusals.areRepeated(now: 60 * 60_000))
     }
 
     @Test func theMostFrequentCallsComeFirstAndTheListIsShort() throws {

@@ -27,8 +27,10 @@ struct NamedFiles: Sendable {
         self.secrets = secrets
     }
 
-    /// Reads them. On a thread that is no loop.
-    init(of reading: SettingsReading, _ sources: SettingsSources) throws(SettingFaults) {
+    /// Reads them. On a thread that is no loop. With `hasValidCertificate`, an expired one is a fault.
+    init(of reading: SettingsReading, _ sources: SettingsSources, hasValidCertificate: Bool = false)
+        throws(SettingFaults)
+    {
         var faults: [SettingFault] = []
         func note(_ key: String, _ message: String, hint: String) {
             faults.append(SettingFault(reading.place(of: reading.table[key], sources), message, hint: hint))
@@ -47,6 +49,11 @@ struct NamedFiles: Sendable {
             tls = try NodeTLS.load(reading.settings.tls)
         } catch {
             note("tls.cert", "\(error)", hint: "Name a certificate with its chain and its key, as PEM files")
+        }
+        if hasValidCertificate, let end = tls?.certificate?.expiresAt, end < HostProcess.wallMilliseconds {
+            note(
+                "tls.cert", "the certificate expired at \(Timestamp(milliseconds: end).rfc3339.text)",
+                hint: "Renew it, or name the one in use, which is still valid")
         }
         self.tls = tls
         var secrets: PeerSecrets?

@@ -96,12 +96,14 @@ extension SettingsKeeper {
         guard !asked.isEmpty else { return }
         isReading = true
         let reader = reader
+        let hasValidCertificate = (tls.timeLeft ?? 0) > 0
         loop.offload { [paths] in
             let former = paths.map(FileStamp.init)
             var reading = reader.read()
             guard reading.faults.isEmpty else { return Fresh(reading, nil, former) }
             do throws(SettingFaults) {
-                return Fresh(reading, try NamedFiles(of: reading, reader.sources), former)
+                let files = try NamedFiles(of: reading, reader.sources, hasValidCertificate: hasValidCertificate)
+                return Fresh(reading, files, former)
             } catch {
                 reading.faults = error.all
                 return Fresh(reading, nil, former)

@@ -1,6 +1,6 @@
 /// Prepares text that a client has sent, such as an error or a label, for readers outside the cluster.
 package enum ForeignText {
-    /// One line, without colour codes, control characters and the passwords of URLs.
+    /// One line, without colour codes, control characters and secrets.
     package static func line(_ text: String) -> String {
         var line = String.UnicodeScalarView()
         var rest = text.unicodeScalars[...]
@@ -14,32 +14,54 @@ package enum ForeignText {
                 line.append(scalar)
             }
         }
-        return withoutPasswords(String(line))
+        return withoutSecrets(String(line))
     }
 
-    /// An error as one short line. Passwords go before the final cut, because one is recognised by the `@` after it.
+    /// An error as one short line. Secrets go before the final cut, because a password is recognised by the `@` after it.
     package static func error(_ kind: String, message: String) -> String {
         let whole = [kind, message].filter { !$0.isEmpty }.joined(separator: ": ")
         return String(line(String(whole.unicodeScalars.prefix(errorSearchedMax))).unicodeScalars.prefix(errorMax))
     }
 
-    /// In Unicode scalars: how much of an error is kept, and how much is searched for passwords beforehand.
+    /// In Unicode scalars: how much of an error is kept, and how much is searched for secrets beforehand.
     private static let errorMax = 200
-    private static let errorSearchedMax = 2_500
+    package static let errorSearchedMax = 2_500
 
-    /// Replaces the password of each URL with `***`.
-    package static func withoutPasswords(_ text: String) -> String {
+    /// Replaces with `***` the password of each URL, and each value after one of `secretNames` and `=`.
+    package static func withoutSecrets(_ text: String) -> String {
         var kept: [UInt8] = []
         var rest = ArraySlice(text.utf8)
         while let byte = rest.popFirst() {
+            var secret: Range<Int>?
+            if byte == UInt8(ascii: ":"), rest.starts(with: "//".utf8) {
+                secret = password(in: rest.dropFirst(2).prefix(authorityMax))
+            } else if byte == UInt8(ascii: "="), endsInSecretName(kept) {
+                secret = value(atStartOf: rest)
+            }
             kept.append(byte)
-            guard byte == UInt8(ascii: ":"), rest.starts(with: "//".utf8) else { continue }
-            guard let password = password(in: rest.dropFirst(2).prefix(authorityMax)) else { continue }
-            kept += rest[..<password.lowerBound]
+            guard let secret else { continue }
+            kept += rest[..<secret.lowerBound]
             kept += "***".utf8
-            rest = rest[password.upperBound...]
+            rest = rest[secret.upperBound...]
         }
         return String(decoding: kept, as: UTF8.self)
+    }
+
+    /// These count in any case and at the end of a longer name, as in `api_key`, `accessToken` or `PGPASSWORD`.
+    private static let secretNames = ["key", "token", "secret", "password"]
+
+    private static func endsInSecretName(_ text: [UInt8]) -> Bool {
+        secretNames.contains { name in text.suffix(name.utf8.count).lazy.map { $0 | 0x20 }.elementsEqual(name.utf8) }
+    }
+
+    /// A quoted value ends at its closing quote. Any other ends where a query, a connection string or a word does.
+    private static func value(atStartOf text: ArraySlice<UInt8>) -> Range<Int>? {
+        let quote = text.first.flatMap { "\"'".utf8.contains($0) ? $0 : nil }
+        let value =
+            quote == nil
+            ? text.prefix { $0 > UInt8(ascii: " ") && !"&;\"".utf8.contains($0) }
+            : text.dropFirst().prefix { $0 != quote }
+        return value.isEmpty ? nil : value.indices
     }
 
     /// The bytes after `://` that are searched for a password.

@@ -25,7 +25,7 @@ struct FuzzReports: FuzzSubject {
         guard let report = try? NodeReport(reading: input) else { return false }
         let series = SeriesFigures.merged([report.series, report.series])
         check(series.count == Set(report.series.map(\.key)).count)
-        for run in series.map(\.run) { check(!run.isFailing(at: 50_000) || run.hasFailed(at: 50_000)) }
+        for run in series.map(\.run) { check(!run.isFailing(at: 50_000) || run.canCount(at: 50_000)) }
 
         let families = MetricFamily.merged([report.families, report.families])
         check(families.count == Set(report.families.map(\.name)).count)

@@ -14,7 +14,8 @@ struct TokenBook {
         let added: TokenEntry?
         let keys: [String]
 
-        var value: [UInt8] { Array((added?.line ?? "true").utf8) }
+        /// JSON. A revocation has the token's name, which needs no escapes.
+        var value: [UInt8] { Array((added?.line ?? "\"\(name)\"").utf8) }
     }
 
     /// Those of the file come first, so no number of added ones can push them out.
@@ -22,10 +23,12 @@ struct TokenBook {
     /// Revoked ones too.
     private let known: [TokenEntry]
     private let inFile: Set<String>
-    private let revoked: Set<String>
+    /// Names by digest. Revocations of 0.6.0 have no name, so the start of the digest stands in.
+    let revoked: [String: String]
 
     private static let addedPrefix = "state/tokens/"
     private static let revokedPrefix = "state/revoked/"
+    private static let digitsShown = 8
 
     static func records(in view: RegistryView) -> [RegistryRecord] {
         Array(view.entries(prefix: revokedPrefix) + view.entries(prefix: addedPrefix))
@@ -38,15 +41,23 @@ struct TokenBook {
             return (try? TokenTable.entries(in: list.span)) ?? []
         }
         inFile = Set(file.map(\.digest.hex))
-        revoked = Set(
-            view.entries(prefix: Self.revokedPrefix).map { String($0.key.dropFirst(Self.revokedPrefix.count)) })
+        revoked = view.entries(prefix: Self.revokedPrefix).reduce(into: [:]) { names, record in
+            let digest = String(record.key.dropFirst(Self.revokedPrefix.count))
+            let name = record.value.flatMap(Self.name)
+            names[digest] = name ?? String(digest.prefix(Self.digitsShown))
+        }
         known = file + added
-        var seen = revoked
+        var seen = Set(revoked.keys)
         valid = Array(known.filter { seen.insert($0.digest.hex).inserted }.prefix(TokenTable.countMax))
     }
 
+    private static func name(inRevocation value: [UInt8]) -> String? {
+        guard let document = try? JSONDocument(value) else { return nil }
+        return document.root.string
+    }
+
     var revokedInFile: [String] {
-        Set(known.filter { isInFile($0) && revoked.contains($0.digest.hex) }.map(\.name)).sorted()
+        Set(known.filter { isInFile($0) && revoked[$0.digest.hex] != nil }.map(\.name)).sorted()
     }
 
     func isInFile(_ entry: TokenEntry) -> Bool { inFile.contains(entry.digest.hex) }
@@ -56,7 +67,7 @@ struct TokenBook {
         guard !valid.contains(where: { $0.name == entry.name }) else {
             throw Problem(.conflict, "The name '\(entry.name)' is in use: choose another, or revoke that token first.")
         }
-        guard !revoked.contains(digest), !valid.contains(where: { $0.digest.hex == digest }) else {
+        guard revoked[digest] == nil, !valid.contains(where: { $0.digest.hex == digest }) else {
             throw Problem(.conflict, "This token is in use or was revoked: draw a new one.")
         }
         guard valid.count < TokenTable.countMax else {

@@ -13,6 +13,7 @@ actor TokenService: NodeService {
     private var file: [TokenEntry]?
     private var records: [RegistryRecord] = []
     private var book: TokenBook?
+    private var revokedUses = RevokedTokenUses()
 
     static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/tokens", .listTokens, .anywhere(list))),
@@ -61,9 +62,22 @@ actor TokenService: NodeService {
     var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
 
     var warnings: [String] {
-        (book?.revokedInFile ?? []).map {
+        let listed = (book?.revokedInFile ?? []).map {
             "still lists the revoked token \($0) in its tokens file: remove it there, or a replaced server accepts it"
         }
+        let used = revokedUses.persistent(now: loop.monotonicNow).map {
+            "keeps refusing a client that has the revoked token \($0): give it a new one, or see docs/security.md if "
+                + "the token has leaked"
+        }
+        return listed + used
+    }
+
+    func gatherMetrics() -> [MetricFamily] {
+        var conditions = MetricFamily.conditions
+        for name in revokedUses.persistent(now: loop.monotonicNow) {
+            conditions.add(1, ("name", "revoked_token_used"), ("token", name))
+        }
+        return [conditions]
     }
 
     var nodeIssues: [String] {
@@ -88,9 +102,22 @@ actor TokenService: NodeService {
 
     private func publish() {
         book = file.map { TokenBook(file: $0, records) }
+        watchForUses(of: book?.revoked ?? [:])
         cluster?.node.publish(book?.valid) { [logger, count = book?.valid.count] gone in
             guard let count else { return }
             logger.info("tokens reloaded", metadata: ["tokens": "\(count)", "gone": "\(gone.joined(separator: ","))"])
+        }
+    }
+
+    /// Unknown tokens are ignored, because scanners send those.
+    private func watchForUses(of revoked: [String: String]) {
+        for loop in cluster?.node.group.loops ?? [] {
+            loop.executeHereOrThere { [weak self] in
+                LoopParts.of(loop).access.onInvalidToken = { [weak self] digest in
+                    guard let name = revoked[digest.hex] else { return }
+                    self?.tell { $0.revokedUses.note(name, now: $0.loop.monotonicNow) }
+                }
+            }
         }
     }
 }

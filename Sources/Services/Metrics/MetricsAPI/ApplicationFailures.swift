@@ -5,6 +5,7 @@ import Web
 
 /// Tells alerts which routes and operations fail, and why.
 enum ApplicationFailures {
+    static let ruleName = "only-failing"
     static let flagName = MetricName.appFailing
 
     /// `series` must be those of the whole cluster, because a success at any node ends a run.

@@ -21,6 +21,8 @@ struct ClusterFigures: Sendable {
     var jobPartitionsReported = 0
     /// The last minute of all applications.
     var application = ApplicationFigures()
+    /// Empty unless the nodes were asked for their series.
+    var series: [SeriesFigures] = []
     /// The values of each metric, merged as its family says. Those of applications are among them.
     var families: [MetricFamily] = []
     var details: [AlertDetail] = []
@@ -92,7 +94,7 @@ extension ClusterFigures {
         details = families.filter { !$0.isShown }.flatMap(\.samples)
             .sorted { $0.value.number > $1.value.number }.compactMap { AlertDetail($0) }
         families = families.filter(\.isShown)
-        let series = SeriesFigures.merged(ordered.map(\.series))
+        series = SeriesFigures.merged(ordered.map(\.series))
         families += ApplicationFamilies(application, series).all
         // A node that sends no runs may have the successes.
         if ordered.allSatisfy(\.hasRuns) { families.append(ApplicationFailures.flags(of: series, at: now)) }

@@ -40,13 +40,18 @@ struct ErrorReport: Sendable {
             json.array("items") { json in
                 for group in groups {
                     json.object { json in
-                        json.member("class", group.kind)
+                        json.member("class", ForeignText.withoutSecrets(group.kind))
                         json.key("route")
-                        if group.route.isEmpty { json.null() } else { json.string(group.route) }
+                        if group.route.isEmpty {
+                            json.null()
+                        } else {
+                            json.string(ForeignText.withoutSecrets(group.route))
+                        }
                         json.member("count", Int(clamping: group.count))
                         json.member("firstSeen", time: group.first)
                         json.member("lastSeen", time: group.last)
-                        json.member("example", group.example)
+                        // A node of 0.6.0 keeps the message as it came.
+                        json.member("example", ForeignText.withoutSecrets(group.example))
                     }
                 }
             }

@@ -45,7 +45,7 @@ struct Health: Equatable, Sendable {
         /// Something is not as it should be. `max`: of all warnings of this check.
         mutating func warn(_ penalty: Int, max limit: Int = 100, _ issue: Issue) {
             if state == .ok { state = .warning }
-            self.penalty = min(self.penalty + penalty, limit)
+            self.penalty = max(self.penalty, min(self.penalty + penalty, limit))
             issues.append(issue)
         }
 

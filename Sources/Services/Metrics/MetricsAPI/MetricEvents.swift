@@ -57,7 +57,9 @@ enum MetricEvents {
         let kind = fields.required("class", .name)
         let message = fields.optional("message", .string) ?? ""
         let route = fields.optional("route", .name) ?? ""
-        return kind.map { .error(kind: $0, message: String(message.prefix(messageMax)), route: route) }
+        // The cut could take away the `@` by which a password is recognised.
+        let safe = ForeignText.withoutSecrets(String(message.prefix(ForeignText.errorSearchedMax)))
+        return kind.map { .error(kind: $0, message: String(safe.prefix(messageMax)), route: route) }
     }
 
     private static func readOperation(_ fields: inout JSONFields) -> ApplicationEvent? {

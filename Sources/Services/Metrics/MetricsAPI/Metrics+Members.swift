@@ -16,8 +16,8 @@ extension Metrics {
         let others = Dictionary(uniqueKeysWithValues: documents.answers).compactMapValues {
             try? NodeReport(reading: $0)
         }
-        for report in others.values { see(report.series) }
         var figures = ClusterFigures(of: cluster.view.snapshot, own: own, others: others, now: loop.now)
+        see(figures.series)
         figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(loop).registry.view)
         figures.jobPartitions = cluster.node.settings.jobPartitions
         return figures

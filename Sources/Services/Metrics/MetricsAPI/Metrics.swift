@@ -25,15 +25,15 @@ package actor Metrics: NodeService {
     private var eventCount: UInt64 = 0
     let timeline: TimelineKeeper
     private let disk: DiskWatch
-    private var gaugesSeenAt: UInt64 = 0
+    private var seriesSeenAt: UInt64 = 0
     var alertHistory = AlertHistory()
     private var knownLimit: (bytes: Int, until: UInt64) = (0, 0)
 
     package static let questions: [PeerQuestion] = [.metrics]
     /// Milliseconds between two looks at the cluster's health.
     static let watchInterval: UInt64 = 1_000
-    /// Milliseconds between two looks at the gauges and successes of other nodes.
-    private static let gaugeInterval: UInt64 = 5_000
+    /// Milliseconds between two looks at the gauges, successes and failing runs of other nodes.
+    private static let seriesInterval: UInt64 = 5_000
     /// Milliseconds between two readings of the memory limit, which take several files.
     private static let limitInterval: UInt64 = 10_000
 
@@ -78,7 +78,7 @@ package actor Metrics: NodeService {
         for event in events { store.record(event, at: now) }
     }
 
-    func see(_ others: [SeriesFigures]) { store.see(others) }
+    func see(_ merged: [SeriesFigures]) { store.see(merged, at: now) }
 
     // MARK: Health
 
@@ -106,13 +106,21 @@ package actor Metrics: NodeService {
     /// Gathers the figures of all nodes and judges them.
     private func look(_ parts: NodeReport.Parts) async -> (figures: ClusterFigures, health: Health) {
         disk.maybeMeasure()
-        let isGaugeLookDue = loop.monotonicNow >= gaugesSeenAt + Self.gaugeInterval && store.dependsOnOthers(at: now)
-        if isGaugeLookDue { gaugesSeenAt = loop.monotonicNow }
-        let figures = await figures(isGaugeLookDue ? parts.union(.series) : parts)
+        let isSeriesLookDue = loop.monotonicNow >= seriesSeenAt + Self.seriesInterval && needsSeriesOfOthers
+        if isSeriesLookDue { seriesSeenAt = loop.monotonicNow }
+        let figures = await figures(isSeriesLookDue ? parts.union(.series) : parts)
         let health = Health(figures)
         latestHealth = health
         timeline.record(figures, health)
         return (figures, health)
+    }
+
+    /// While `only-failing` fires, every node copies the runs behind it, so that one node's death is no all-clear.
+    private var needsSeriesOfOthers: Bool {
+        store.dependsOnOthers(at: now)
+            || AlertDocument.alerts(in: LoopParts.of(loop).registry.view).contains {
+                $0.key.rule == ApplicationFailures.ruleName && $0.endedAt == nil
+            }
     }
 
     /// Also writes a `LiveDocument`, and sends it to the open dashboards.

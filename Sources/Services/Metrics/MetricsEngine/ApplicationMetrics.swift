@@ -67,21 +67,30 @@ package struct ApplicationMetrics: Sendable {
         if isFailure { series[index].run.fail(at: now.wall) } else { series[index].run.succeed(at: now.wall) }
     }
 
-    /// Keeps the newer gauges and successes that other nodes have for this node's series. Otherwise the restart of such
-    /// a node would bring this node's older value or failures back.
-    package mutating func see(_ others: [SeriesFigures]) {
-        for other in others {
-            guard let index = indexes[other.key] else { continue }
+    /// Takes from the cluster's merged series what the restart or death of another node must not undo: newer gauges and
+    /// successes, and runs that are failing.
+    package mutating func see(_ merged: [SeriesFigures], at now: Moment) {
+        for other in merged {
+            let isFailing = other.run.isFailing(at: now.wall)
+            guard let index = isFailing ? indexIfRoom(of: other.key, at: now) : indexes[other.key] else { continue }
             if other.key.kind == .gauge { series[index].see(other.value, reportedAt: other.time) }
             series[index].run.succeed(at: other.run.succeededAt)
+            if isFailing { series[index].run = FailureRun(merging: [series[index].run, other.run]) }
         }
     }
 
     private mutating func index(of key: SeriesKey, at now: Moment) -> Int {
+        indexIfRoom(of: key, at: now) ?? indexes[.other(key.kind)] ?? addSeries(.other(key.kind))
+    }
+
+    /// Makes the series if it is new. Nil if the table is full.
+    private mutating func indexIfRoom(of key: SeriesKey, at now: Moment) -> Int? {
         if let known = indexes[key] { return known }
         if series.count >= seriesMax { sweep(at: now) }
-        let isFull = series.count >= seriesMax && key != .other(key.kind)
-        guard !isFull else { return index(of: .other(key.kind), at: now) }
+        return series.count < seriesMax ? addSeries(key) : nil
+    }
+
+    private mutating func addSeries(_ key: SeriesKey) -> Int {
         series.append(MetricSeries(key))
         indexes[key] = series.count - 1
         return series.count - 1
@@ -91,7 +100,7 @@ package struct ApplicationMetrics: Sendable {
     private mutating func sweep(at now: Moment) {
         guard now.monotonic >= sweepAt else { return }
         sweepAt = now.monotonic + Self.sweepInterval
-        series.removeAll { $0.usedAt + Self.idleMax < now.monotonic && !$0.run.hasFailed(at: now.wall) }
+        series.removeAll { $0.usedAt + Self.idleMax < now.monotonic && !$0.run.isWorthKeeping(at: now.wall) }
         indexes.removeAll(keepingCapacity: true)
         for (index, series) in series.enumerated() { indexes[series.key] = index }
     }
@@ -128,9 +137,9 @@ package struct ApplicationMetrics: Sendable {
         .sorted { $0.key < $1.key }
     }
 
-    /// Whether `see` could change anything that matters.
+    /// Whether another node may know of a newer gauge, or of a success that ends this node's failures.
     package func dependsOnOthers(at now: Moment) -> Bool {
-        series.contains { $0.key.kind == .gauge || $0.run.hasFailed(at: now.wall) }
+        series.contains { $0.key.kind == .gauge || $0.run.canCount(at: now.wall) }
     }
 
     /// The route with the most failed requests in the last minute.

@@ -11,8 +11,13 @@ package struct FailureRun: Hashable, Sendable {
 
     private static let length = 3
     private static let gapMin: UInt64 = 15_000
-    /// A run ends after this long without a failure.
-    private static let gapMax: UInt64 = 6 * 3_600_000
+    /// Failures that are further apart make no run. A daily cron route may miss one day.
+    private static let gapMax: UInt64 = 50 * 3_600_000
+    /// A run ends after this long without a failure, or after twice its last gap if that is longer. Otherwise a nightly
+    /// route would get an all-clear each morning.
+    private static let quietTimeMin: UInt64 = 6 * 3_600_000
+    /// A full table keeps a series for this long after a failure that has not made a run yet.
+    private static let keptTime: UInt64 = 12 * 3_600_000
 
     package init() {}
 
@@ -34,12 +39,20 @@ package struct FailureRun: Hashable, Sendable {
         failures.append(time)
     }
 
-    /// Whether it has a failure that can still be part of a run.
-    func hasFailed(at now: UInt64) -> Bool { failures.last.map { now < $0 + 2 * Self.gapMax } ?? false }
+    /// Whether it is failing, or has a failure that can still become part of a run.
+    func canCount(at now: UInt64) -> Bool { hasFailed(within: Self.gapMax, at: now) || isFailing(at: now) }
+
+    func isWorthKeeping(at now: UInt64) -> Bool { hasFailed(within: Self.keptTime, at: now) || isFailing(at: now) }
 
     package func isFailing(at now: UInt64) -> Bool {
-        failures.count == Self.length
-            && zip(failures, failures.dropFirst() + [now]).allSatisfy { $1 < $0 + Self.gapMax }
+        guard failures.count == Self.length else { return false }
+        let gaps = zip(failures, failures.dropFirst()).map { $1 - $0 }
+        let quietTime = max(Self.quietTimeMin, 2 * (gaps.last ?? 0))
+        return gaps.allSatisfy { $0 <= Self.gapMax } && hasFailed(within: quietTime, at: now)
+    }
+
+    private func hasFailed(within time: UInt64, at now: UInt64) -> Bool {
+        failures.last.map { now < $0 + time } ?? false
     }
 }
 

@@ -110,8 +110,10 @@ package actor RedisService: NodeService {
     }
 
     package func gatherMetrics() -> [MetricFamily] {
+        let now = loop.monotonicNow
+        let isRefusing = recentRefusals.areRepeated(now: now) || endedScripts.scriptWarning(now: now) != nil
         var conditions = MetricFamily.conditions
-        conditions.add(warnings.isEmpty ? 0 : 1, ("name", "commands_refused"))
+        conditions.add(isRefusing ? 1 : 0, ("name", "commands_refused"))
         return [conditions]
     }
 

@@ -135,7 +135,7 @@ extension AlertMessage.Item {
         let status = notice.kind == .resolved ? "resolved" : "firing"
         let own = [AlertLabel(name: "alertname", value: key.rule), AlertLabel(name: "cluster", value: sender.cluster)]
         let others = key.labels.filter { !["alertname", "cluster", "severity"].contains($0.name) }
-            .map { AlertLabel(name: $0.name, value: ForeignText.withoutPasswords($0.value)) }
+            .map { AlertLabel(name: $0.name, value: ForeignText.withoutSecrets($0.value)) }
         let group = (own + others).sorted()
         let labels = group + [AlertLabel(name: "severity", value: severity.rawValue)]
         let pairs = group.map { "\($0.name)=\($0.value.debugDescription)" }
@@ -165,7 +165,7 @@ extension AlertMessage.Item {
     }
 
     private func writeAnnotations(to json: inout JSONWriter) {
-        json.member("summary", ForeignText.withoutPasswords(summary))
+        json.member("summary", ForeignText.withoutSecrets(summary))
         json.member("value", AlertMessage.short(notice.value))
     }
 

@@ -147,7 +147,7 @@ extension AlertRule {
             severity: .critical,
             series: MetricName.condition, threshold: 0, for: 60_000),
         AlertRule(
-            "only-failing", "A route or an operation fails every time", severity: .critical,
+            ApplicationFailures.ruleName, "A route or an operation fails every time", severity: .critical,
             series: ApplicationFailures.flagName, threshold: 0),
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,

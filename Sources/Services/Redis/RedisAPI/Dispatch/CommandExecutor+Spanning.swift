@@ -16,7 +16,7 @@ extension CommandExecutor {
     ) {
         do throws(CommandError) {
             switch command.spread {
-            case .refuse: throw command.crossSlot
+            case .refuse: throw command.isClusterProbe(list.arguments) ? .clusterProbed : command.crossSlot
             case .split: try runInParts(command, list, isRead: isRead, under: mandate, completion: completion)
             case .borrow:
                 loop.reply(to: completion) { [self] in

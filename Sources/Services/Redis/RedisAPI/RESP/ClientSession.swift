@@ -12,6 +12,8 @@ final class ClientSession: @unchecked Sendable {
     let localAddress: String
     /// The identity that the client has authenticated as.
     var caller: Caller
+    /// The digest of the token that the client had when it became a stranger.
+    var lostToken: SHA256Digest?
     /// Milliseconds since 1970.
     let connectedAt: UInt64
     var version = RESPVersion.two

@@ -16,6 +16,7 @@ extension RESPConnection {
     /// error and returns false if the command may not run.
     func admits(_ command: Command, _ row: Int, _ arguments: Arguments) -> Bool {
         if let refusal = session.caller.refusal(of: command, arguments, in: session.nextDatabase) {
+            if isStranger, let lost = session.lostToken { server.access.onInvalidToken(lost) }
             reject(refusal, row)
             return false
         }
@@ -55,6 +56,7 @@ extension RESPConnection {
         switch login {
         case .token(let token):
             session.caller = .token(token)
+            session.lostToken = nil
             if !session.hasSelected { session.database = executor.node.live.database(token.database) }
             updatePlainness()
             updateSufficientRoles()
@@ -85,6 +87,7 @@ extension RESPConnection {
     /// loses its transaction. If it may no longer receive its messages, the connection closes.
     func reviewCaller() {
         let renewed = server.access.renewed(session.caller)
+        if case .token(let token) = session.caller, case .stranger = renewed { session.lostToken = token.digest }
         session.caller = renewed
         updateSufficientRoles()
         guard !isReceivingForbidden else { return connection.close() }

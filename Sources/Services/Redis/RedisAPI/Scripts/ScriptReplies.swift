@@ -77,6 +77,8 @@ extension CommandError {
             + "declared key, or \(groupAdvice)")
     static let scriptCrossSlot = CommandError(
         "CROSSSLOT Keys of a script don't hash to the same slot: give them the same {hash tag}, or \(groupAdvice)")
+    /// It gives no advice, so `noteRefusal` does not count it.
+    static let clusterProbed = CommandError("CROSSSLOT Keys of a script don't hash to the same slot")
     static let searchInScript = CommandError(
         "ERR Script attempted to look at all keys, which are spread over the cluster: \(groupAdvice)")
     static let scriptHoldsTooMuch = CommandError(

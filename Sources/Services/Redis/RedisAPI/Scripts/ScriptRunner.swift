@@ -5,6 +5,7 @@ import Host
 import Logging
 import Reactor
 import RedisCommands
+import Web
 
 /// Runs the scripts of one loop.
 ///
@@ -264,6 +265,13 @@ extension Command {
     /// Whether this is an empty key, which libraries pass to scripts as a placeholder.
     func isBlank(_ key: Span<UInt8>) -> Bool {
         isScript && DatabaseID.name(of: key).isEmpty && !DatabaseID(of: key).hasOnePartition
+    }
+
+    /// Whether this is the script with which Redisson tests for a cluster at each start.
+    func isClusterProbe(_ arguments: Arguments) -> Bool {
+        guard isScript, arguments.count >= 5, arguments[2].isEqual(to: "2") else { return false }
+        return DatabaseID.name(of: arguments[3]).isEqual(to: "test1")
+            && DatabaseID.name(of: arguments[4]).isEqual(to: "test2")
     }
 
     /// The error for a call whose keys are in several partitions.

@@ -17,11 +17,15 @@ struct RecentRefusals {
     private static let minute: UInt64 = 60_000
     private static let minutesKept: UInt64 = 60
     private static let callsShownMax = 8
+    /// Fewer refusals may be somebody's typing errors.
+    private static let repeatedMin = 3
 
     mutating func count(_ name: String, in database: DatabaseID, now: UInt64) {
         if counts[now / Self.minute] == nil { counts = recent(now: now) }
         counts[now / Self.minute, default: [:]][Call(name: name, database: database.shown.number), default: 0] += 1
     }
+
+    func areRepeated(now: UInt64) -> Bool { recent(now: now).values.flatMap(\.values).reduce(0, +) >= Self.repeatedMin }
 
     /// The warning about calls that one of the databases 8 to 15 would have run, if there were any.
     func warning(now: UInt64) -> String? {

@@ -9,6 +9,8 @@ package final class LoopAccess {
     package private(set) var tokens: TokenTable?
     /// Whether the cluster may have tokens that this node has never heard of, as on a server that was replaced.
     package var mayLackTokens = false
+    /// Hears the digest of each token that is used although it is not valid.
+    package var onInvalidToken: (SHA256Digest) -> Void = { _ in }
     private let failures: FailedLogins
 
     package init(tokens: TokenTable?, failures: FailedLogins) {
@@ -44,6 +46,7 @@ package final class LoopAccess {
     /// Authenticates a token. Requires a tokens file.
     package func login(_ presented: Span<UInt8>, from address: @autoclosure () -> SocketAddress?) -> Login {
         if let token = tokens?.token(presented: presented), !token.isRevoked { return .token(token) }
+        if presented.count <= TokenTable.lengthMax { onInvalidToken(SHA256Digest(of: presented)) }
         let failure = failed(from: address())
         return mayLackTokens ? .unsure : failure
     }
