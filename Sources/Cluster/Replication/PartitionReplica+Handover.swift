@@ -4,7 +4,7 @@ import Cluster
 /// partition it is always `fit`.
 package enum HomeFitness: Sendable {
     case fit
-    /// The log has not answered yet, or the standby is still loading.
+    /// The log has not answered the latest call, or the standby is still loading.
     case cold
     /// Calls to the log keep failing.
     case logless

@@ -200,7 +200,7 @@ package struct DurableCore<Waiter> {
         report.keysElsewhere = max(0, report.size.keys - loaded.keys)
         report.isKnownEmpty = isCurrent && !hasKeys(table)
         report.isStandby = phase == .following && load?.isDone == true
-        report.isCold = fitness(now: now) == .cold && (wantsStandby || phase == .following)
+        report.isCold = !isLogless && isCold(now: now) && (wantsStandby || phase == .following)
         report.hasRole = hasRole
         report.trouble = hasRole ? trouble(table, now: now) : isLogless ? .noLog : nil
         return report
@@ -213,7 +213,12 @@ package struct DurableCore<Waiter> {
     package func fitness(now: UInt64) -> HomeFitness {
         if isLogless { return .logless }
         if phase == .movingIn { return .movingIn }
-        return known == nil || (lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax) ? .cold : .fit
+        // If all nodes lose the log together, the primary is the first to be logless. A handover would cure nothing.
+        return failingSince != nil || isCold(now: now) ? .cold : .fit
+    }
+
+    private func isCold(now: UInt64) -> Bool {
+        known == nil || (lacksStandby && now < (coldSince ?? now) + limits.coldTimeMax)
     }
 
     private var hasRole: Bool { home.isHere || isOffering }
