@@ -119,9 +119,10 @@ import Web
             cluster.nodes[0].context.live.adopt(cluster.nodes[0].context.settings)
         }
         let client = try RESPLineClient(cluster.nodes[0])
-        for words in [["KEYS", "*"], ["DBSIZE"], ["RANDOMKEY"], ["FLUSHALL"], ["SCAN", "0", "COUNT", "10000"]] {
+        for words in [["KEYS", "*"], ["DBSIZE"], ["RANDOMKEY"], ["SCAN", "0", "COUNT", "10000"]] {
             #expect(try client.ask(words) == "-CLUSTERDOWN No node could answer for some of the keys in time")
         }
+        #expect(try client.ask("FLUSHALL") == "-ERR the request timed out, but may have taken effect")
         let answer = try http(0, "GET", "/v1/cache")
         #expect(answer.status == 503 && answer.body.contains("\"deadline\""))
         #expect(try http(0, "DELETE", "/v1/cache?prefix=x").status == 503)
