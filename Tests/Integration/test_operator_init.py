@@ -28,6 +28,8 @@ def test_a_server_that_joins_gets_the_same_private_files(tmp_path):
                 text="\ufeffhttps://hooks.example.com/x \r\n")
     assert (first / "app.env").read_text() in made.stdout and "--node n3" in made.stdout, made
     assert (first / "admin.env").read_text().split("=")[-1] not in made.stdout
+    app = dict(line.split("=", 1) for line in (first / "app.env").read_text().splitlines())
+    assert all(app[f"KV_REST_API_{end}"] == app[f"UPSTASH_REDIS_REST_{end}"] for end in ("URL", "TOKEN"))
     joined = init(second, "--join", "-", "--node", "n2", text=(first / "join.json").read_text())
     assert "-d b.example.com" in joined.stdout and "tribe@n1" not in joined.stdout
     assert {name for name, _ in files(first).items() ^ files(second).items()} == {"admin.env", "join.json"}

@@ -286,3 +286,34 @@ def test_a_preview_in_the_list_of_jobs_is_short_and_keeps_a_redacted_body_hidden
     jobs = node.get(f"/v1/jobs?tag=label:{label}&with=preview")["items"]
     assert [job["payloadStart"] for job in jobs] == ['"REDACTED"'] + ['"' + "é" * 199] * 11
     sdk.message.cancel_many(sent)
+
+
+@pytest.mark.parametrize("status, headers, seconds", [
+    (429, {"X-RateLimit-Reset-Requests": "20m5s", "X-RateLimit-Reset-Tokens": "1s"}, 1_205),
+    (429, {"X-RateLimit-Reset": "3600", "Retry-After": "1200"}, 1_200), (500, {"X-RateLimit-Reset": "3600"}, 600),
+])
+def test_a_message_waits_for_its_targets_rate_limit(sdk, node, status, headers, seconds):
+    with Receiver(lambda _: Reply(status, headers=headers)) as busy:
+        sent = sdk.message.publish(url=busy.url, retry_delay="600000").message_id
+        job_in(node, sent[4:], "retrying")
+    assert sdk.message.get(sent).not_before / 1_000 == pytest.approx(time.time() + seconds, abs=30)
+    sdk.message.cancel(sent)
+
+
+def test_run_now_delivers_a_waiting_message_once_and_unknown_routes_get_501(sdk, node, target):
+    sent = sdk.message.publish(url=target.url, delay="14d").message_id
+    assert send(node, "POST", f"/v2/messages/{sent}/retry").json() == {"messageId": sent}
+    job_in(node, sent[4:], "completed")
+    assert send(node, "POST", f"/v2/messages/{sent}/retry").status == 404 and len(target.calls) == 1
+    assert send(node, "POST", f"/v2/messages/{sent}/snooze").status == 501
+    assert "steps.md" in send(node, "GET", "/v2/workflows/logs").json()["error"]
+
+
+def test_urls_are_called_and_signed_with_percent_encoding(node, target):
+    headers = {"Upstash-Callback": f"{target.url}/done?to=Zoë"}
+    batch = [{"destination": f"{target.url}/é%20?q=Köln", "headers": headers}]
+    assert send(node, "POST", "/v2/batch", batch).status == 200
+    assert [call.target for call in calls(target, 2)] == ["/%C3%A9%20?q=K%C3%B6ln", "/done?to=Zo%C3%AB"]
+    first = target.calls[0]
+    qstash.Receiver(KEY, NEXT_KEY).verify(signature=first.headers["upstash-signature"], body="",
+                                          url=target.url + first.target)

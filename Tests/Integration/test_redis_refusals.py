@@ -4,10 +4,12 @@ import re
 from collections import Counter
 
 import pytest
+import tokens
 from durable_groups import ask, durable, group
 from node_requests import request
 from node_status import condition, status
-from resp_client import Error
+from receiver import send
+from resp_client import Error, RESPConnection
 from waiting import wait_until
 
 SCRIPT = "EVAL or EVALSHA"
@@ -72,3 +74,26 @@ def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count
                        ("/multi-exec", [["SORT", "a", "BY", "weight:*"]])]:
         assert b"/db/8" in request(node, "POST", "/db/2" + path, json.dumps(body).encode()).body
     wait_for(node, {("SMOVE", 2): 5, ("SORT", 2): 1})
+
+
+def test_a_subscriber_that_its_token_has_moved_is_warned_of_without_a_condition(start_node, tmp_path):
+    entries = [tokens.entry("redis", database=8), tokens.entry("app")]
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries), loops=2)
+
+    def subscribe(token, *commands):
+        with RESPConnection(node.resp_port) as redis:
+            redis.pipeline([("AUTH", tokens.text(token)), *commands])
+
+    def get(path):
+        return send(node, "GET", path, **tokens.bearer("app"))
+
+    def named():
+        return set(re.findall(r"subscriber to (\S+)", " ".join(get("/v1/cluster/status").json().get("warnings", []))))
+
+    subscribe("app", ("SELECT", 8), ("SUBSCRIBE", "__keyevent@0__:del"))
+    subscribe("redis", ("SELECT", 0), ("SUBSCRIBE", "__keyevent@0__:set"))
+    subscribe("redis", ("SUBSCRIBE", "__keyevent@8__:expired"))
+    subscribe("redis", ("SUBSCRIBE", "__keyevent@0__:expired"), ("PSUBSCRIBE", "__keyspace@0__:*"))
+    wait_until(lambda: len(named()) >= 2, "the warnings")
+    assert named() == {"__keyevent@0__:expired", "__keyspace@0__:*"}
+    assert b'tribe_condition{name="commands_refused"} 0' in get("/metrics").body

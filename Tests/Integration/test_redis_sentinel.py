@@ -126,3 +126,13 @@ def test_any_token_may_ask(start_node, tmp_path):
     assert sentinel(node, "MASTERS").text.startswith(b"NOAUTH")
     with redis.Redis(port=node.resp_port, password=tokens.text("app")) as client:
         assert [master["port"] for master in client.sentinel_masters().values()] == [node.resp_port]
+
+
+@pytest.mark.parametrize("roles, role", [(["read"], b"sentinel"), (["read", "write"], b"master")])
+def test_role_says_sentinel_only_to_a_token_of_that_name_that_only_reads(start_node, tmp_path, roles, role):
+    entries = [tokens.entry("sentinel", roles), tokens.entry("viewer", ["read"])]
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries))
+    _, own, masters, _, other = ask(node, ("AUTH", tokens.text("sentinel")), ("ROLE",), ("SENTINEL", "MASTERS"),
+                                    ("AUTH", tokens.text("viewer")), ("ROLE",))
+    assert other == [b"master", 0, []]
+    assert own == ([role, [masters[0][1]]] if role == b"sentinel" else other)

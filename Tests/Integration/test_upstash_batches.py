@@ -44,11 +44,20 @@ def test_half_an_emoji_becomes_a_replacement_character(client, key, path):
 @pytest.mark.parametrize("body, text", [
     (b"[]", "ERR empty pipeline request"), (b"", "ERR empty pipeline request"), (b"[[]]", "ERR empty command"),
     (b"{}", "ERR failed to parse pipeline request"), (b'["GET","k"]', "ERR failed to parse pipeline request"),
-    (b'[["GET",null]]', "ERR failed to parse pipeline request"), (b"[[", "ERR failed to parse pipeline request"),
+    (b"[null]", "ERR failed to parse pipeline request"), (b"[[", "ERR failed to parse pipeline request"),
     (b"[" + b"[1]," * 100_000 + b"[1]]", "ERR max pipeline size exceeded: a request has at most 100000 commands"),
 ])
 def test_what_is_no_pipeline_is_400(client, path, body, text):
     assert error(post(client, path, body)) == text
+
+
+@pytest.mark.parametrize("base", ["", "/db/8"])
+def test_a_null_fails_only_its_command_of_a_pipeline_but_a_whole_transaction(client, key, base):
+    first, bad, last = results(post(client, base + "/pipeline", [["INCR", key], ["SET", key, None], ["INCR", key]]))
+    assert (first, last) == ({"result": 1}, {"result": 2}) and "null" in bad["error"]
+    refusal = post(client, base + "/multi-exec", [["INCR", key], ["SET", key, None]])
+    assert error(refusal) == "ERR failed to parse pipeline request"
+    assert results(post(client, base + "/pipeline", [["GET", key]])) == [{"result": "2"}]
 
 
 @pytest.mark.alone("its commands go to other nodes one by one")

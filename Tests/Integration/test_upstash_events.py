@@ -133,10 +133,12 @@ def test_a_monitor_is_shown_the_commands_of_both_fronts(node, client, key):
         f'"SET" "{key}" "a\\"b"', f'"get" "{key}"', f'"GET" "{key}"']
 
 
-def test_a_drain_ends_streams(start_node, key):
+def test_a_drain_ends_streams_and_says_so(start_node):
     node = start_node(loops=2)
-    with Events(node.port, f"/subscribe/{key}") as events:
-        events.next()
+    with Events(node.port, "/subscribe/a/b") as channels, Events(node.port, "/psubscribe/c%2A") as pattern:
+        for events in channels, channels, pattern:
+            events.next()
         assert node.stop() == 0
-        assert events.is_ended()
+        assert [channels.next(), channels.next()] == [b"unsubscribe,a,1", b"unsubscribe,b,0"] and channels.is_ended()
+        assert pattern.next() == b"punsubscribe,c*,0" and pattern.is_ended()
     assert node.log()[-1]["message"] == "drained"

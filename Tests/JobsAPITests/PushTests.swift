@@ -49,6 +49,19 @@ struct PushTests {
     ])
     func onlyHTTPURLsAreRead(_ text: String) { #expect(HTTPURL(text) == nil) }
 
+    /// It is 08:00:00 on 15 January 2027.
+    @Test(
+        arguments: [
+            ("3600", 3_600_000), ("1.5", 1_500), ("6m5s", 365_000), ("20ms", 20), ("1800000060", 60_000),
+            ("1800000060000", 60_000), ("1700000000", 0), ("Fri, 15 Jan 2027 08:01:00 GMT", 60_000), ("2d", 86_400_000),
+            ("2027-01-15T09:01:00+01:00", 60_000),
+            ("999999999", 86_400_000), (String(repeating: "9", count: 400), 86_400_000), ("", nil), ("-1", nil),
+            ("nan", nil), ("soon", nil),
+        ] as [(String, UInt64?)])
+    func aTargetMayNameItsDelayInManyWays(text: String, delay: UInt64?) {
+        #expect(PushCall.delay(of: text, at: 1_800_000_000_000) == delay)
+    }
+
     /// The vector that the libraries of Standard Webhooks share.
     @Test func signaturesFollowStandardWebhooks() throws {
         let keys = try PushKeys(Array(" whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\r\n\r\n".utf8), path: "keys")

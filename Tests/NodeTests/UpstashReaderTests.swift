@@ -84,7 +84,13 @@ import Testing
     ])
     func aMalformedBatchGetsTheUpstashErrorText(body: String, text: String) {
         var reader = Self.makeReader()
-        #expect(throws: CommandError(text)) { try reader.readBatch(body.utf8.span) }
+        #expect(throws: CommandError(text)) { try reader.readTransaction(body.utf8.span) }
+    }
+
+    @Test(arguments: ["null", "[]", "{}"]) func aBadArgumentEmptiesOnlyItsCommand(argument: String) throws {
+        var reader = Self.makeReader()
+        let batch = try reader.readBatch(#"[["SET","a",\#(argument)],["GET","a"]]"#.utf8.span)
+        #expect((0..<batch.count).map { Self.texts(of: batch[$0]) } == [[], ["GET", "a"]])
     }
 
     @Test func aBatchHasALimit() {

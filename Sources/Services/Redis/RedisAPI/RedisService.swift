@@ -25,6 +25,7 @@ package actor RedisService: NodeService {
 
     var recentRefusals = RecentRefusals()
     var endedScripts = RecentRefusals()
+    var deafSubscriptions = DeafSubscriptions()
 
     /// The value last sent to the loops. Nil while they still have their initial one.
     private var hasMajority: Bool?
@@ -107,6 +108,7 @@ package actor RedisService: NodeService {
     package var warnings: [String] {
         let now = loop.monotonicNow
         return [recentRefusals.warning(now: now), endedScripts.scriptWarning(now: now)].compactMap(\.self)
+            + deafSubscriptions.warnings(now: now)
     }
 
     package func gatherMetrics() -> [MetricFamily] {

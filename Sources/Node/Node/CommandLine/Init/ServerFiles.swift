@@ -67,6 +67,8 @@ struct ServerFiles {
             TRIBE_SIGNING_KEY=\(key)
             UPSTASH_REDIS_REST_URL=\(urls[0])/db/8
             UPSTASH_REDIS_REST_TOKEN=\(app)
+            KV_REST_API_URL=\(urls[0])/db/8
+            KV_REST_API_TOKEN=\(app)
             REDIS_URL=rediss://default:\(app)@\(names[0]):\(Self.respPort)/8
             REDIS_HOST=\(hosts[0])
             REDIS_PORT=\(Self.respPort)

@@ -26,7 +26,7 @@ struct PushCall: Sendable {
         case .queue(let queue):
             var json = JSONWriter(capacity: 256 + job.payload.count)
             job.write(to: &json, withExpiry: false)
-            request = HTTPTransfer.Request("POST", queue.url)
+            request = HTTPTransfer.Request("POST", queue.calledURL)
             target = queue
             request.body = json.bytes
             request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)
@@ -78,11 +78,39 @@ struct PushCall: Sendable {
 extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
 
-    /// The `Retry-After` delay in milliseconds. The header holds either seconds or a date.
-    func retryAfter(at now: UInt64) -> UInt64? {
-        guard let text = header("Retry-After") else { return nil }
-        if let seconds = UInt64(text) { return min(seconds, PushCall.delayMax / 1_000) * 1_000 }
-        return HTTPTransfer.time(ofDate: text).map { min($0 - min($0, now), PushCall.delayMax) }
+    /// The `Retry-After` delay in milliseconds.
+    func retryAfter(at now: UInt64) -> UInt64? { header("Retry-After").flatMap { PushCall.delay(of: $0, at: now) } }
+}
+
+extension PushCall {
+    /// Reads a response header that says when to come back: seconds, a Unix time, a duration such as `6m5s`, or a date.
+    /// Returns the delay in milliseconds, up to `delayMax`.
+    static func delay(of text: String, at now: UInt64) -> UInt64? {
+        var delay: Double?
+        if text.allSatisfy("0123456789.".contains), let number = Double(text) {
+            let milliseconds = number > 1e12 ? number : number * 1_000
+            delay = number > 1e9 ? milliseconds - Double(now) : milliseconds
+        } else if let duration = DurationText.milliseconds(ofSum: text) {
+            delay = Double(duration)
+        } else if let time = try? Timestamp(rfc3339: text.utf8.span) {
+            delay = Double(time.milliseconds) - Double(now)
+        } else if let time = HTTPTransfer.time(ofDate: text) {
+            delay = Double(time) - Double(now)
+        }
+        return delay.map { UInt64(min(max($0, 0), Double(delayMax))) }
+    }
+}
+
+extension PushTarget {
+    /// The URL with its bytes beyond ASCII percent-encoded, because servers refuse them in a request line. The host
+    /// name stays as it is.
+    var calledURL: String {
+        let afterScheme = url.utf8.firstRange(of: "://".utf8)?.upperBound ?? url.startIndex
+        let pathStart = url.utf8[afterScheme...].firstIndex(where: "/?#".utf8.contains) ?? url.endIndex
+        return url.unicodeScalars[pathStart...].reduce(into: String(url.unicodeScalars[..<pathStart])) { text, scalar in
+            let character = String(scalar)
+            text += scalar.isASCII ? character : PercentCoding.encode(character.utf8.span)
+        }
     }
 }
 

@@ -22,7 +22,7 @@ extension PushCall {
 
     func request(of message: PushMessage, _ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request {
         let id = QStashName.text(of: job.id)
-        let url = message.target.url
+        let url = message.target.calledURL
         let body =
             message.isCallback ? report(isFailure: message.kind == .failureCallback) : message.body(of: job.payload)
         var request = HTTPTransfer.Request(message.method, url)
@@ -51,10 +51,19 @@ extension PushCall {
             let kept = KeptResponse.json(of: response, bytesMax: JobLimits.errorBytesMax)
             return .fail(
                 JobError(response, detail: String(decoding: kept, as: UTF8.self)),
-                retryIn: response.retryAfter(at: now).map { max($0, delay ?? order.backoff) } ?? delay,
+                retryIn: Self.askedDelay(of: response, at: now).map { max($0, delay ?? order.backoff) } ?? delay,
                 isFinal: response.status == 489 && response.header("Upstash-NonRetryable-Error")?.lowercased() == "true"
             )
         }
+    }
+
+    /// Many services send these with every answer, so they count only with status 429.
+    private static let resetHeaders = ["X-RateLimit-Reset", "X-RateLimit-Reset-Requests", "X-RateLimit-Reset-Tokens"]
+
+    /// `Retry-After`, or else the time until the last of the target's rate limits resets.
+    private static func askedDelay(of response: HTTPTransfer.Response, at now: UInt64) -> UInt64? {
+        let resets = response.status == 429 ? resetHeaders.compactMap(response.header) : []
+        return response.retryAfter(at: now) ?? resets.compactMap { delay(of: $0, at: now) }.max()
     }
 
     /// The body of a callback. Times are numbers and `sourceBody` is always there: applications reject anything else.

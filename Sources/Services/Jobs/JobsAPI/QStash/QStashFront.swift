@@ -74,6 +74,9 @@ final class QStashFront: HTTPFallback {
 extension Problem {
     static func invalid(_ detail: String) -> Problem { Problem(.badRequest, detail) }
 
+    static let noWorkflows = Problem(
+        .notImplemented, "Tribe does not have workflows, but its own jobs can have steps: see docs/steps.md.")
+
     static func notBuilt(_ feature: String) -> Problem {
         Problem(.notImplemented, "Tribe does not have \(feature): see docs/qstash.md.")
     }

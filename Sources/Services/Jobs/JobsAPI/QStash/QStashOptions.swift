@@ -20,7 +20,7 @@ struct QStashOptions {
     }
 
     func job(to destination: String, body: [UInt8], queue: String) throws -> NewJob {
-        guard self["Workflow-RunId"] == nil else { throw Problem.notBuilt("workflows") }
+        guard self["Workflow-RunId"] == nil else { throw Problem.noWorkflows }
         try refuseOtherForms(destination)
 
         let text = String(validating: body, as: UTF8.self)

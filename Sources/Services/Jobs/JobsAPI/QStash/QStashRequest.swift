@@ -56,6 +56,7 @@ struct QStashRequest: Sendable {
         case (.get, "messages", 2): return Self.object(try await message(id).write)
         case (.delete, "messages", 1): return try await cancelMany()
         case (.delete, "messages", 2): return try await cancel(id)
+        case (.post, "messages", 3) where action == "retry": return try await runNow(id)
         case (.post, "queues", 1): return try await putQueue()
         case (.post, "queues", 3) where isSwitch: return try await setQueue(id, isPaused: action == "pause")
         case (.get, "queues", 1): return try await listQueues()
@@ -80,8 +81,9 @@ struct QStashRequest: Sendable {
         case (_, "keys", _): throw Problem.notBuilt("rotation by request (edit jobs.push.keysFile)")
         case (_, "topics", _): throw Problem.notBuilt("URL groups")
         case (_, "workflows", _), (_, "wait", _), (_, "notify", _), (_, "waiters", _):
-            throw Problem.notBuilt("workflows")
-        default: throw Problem(.noSuchRoute, "There is no such route.")
+            throw Problem.noWorkflows
+        // The SDK takes 404 to mean that a message has been delivered.
+        default: throw Problem.notBuilt("this route")
         }
     }
 

@@ -18,6 +18,8 @@ final class PubSubHub: @unchecked Sendable {
     private var subscriptions = Subscriptions()
     private var subscribers: [SubscriberID: any Subscriber] = [:]
     private var outputs: [SubscriberID: PushOutput] = [:]
+    /// The subscriptions that this loop has reported to `DeafSubscriptions`.
+    private var deaf: Set<Subscription> = []
     var monitors: [any CommandMonitor] = []
     /// Lines for monitors on other loops, to be sent in the next turn.
     var linesToSend: [[UInt8]] = []
@@ -25,6 +27,12 @@ final class PubSubHub: @unchecked Sendable {
     private(set) var statistics = PubSubStatistics()
     /// The bytes held by clients dropped in this turn. Some are freed only in the next turn, when the sockets close.
     private var leaving = 0
+
+    private struct Subscription: Hashable {
+        let id: SubscriberID
+        let name: [UInt8]
+        let kind: Subscriptions.Kind
+    }
 
     /// The backlog is checked after this many deliveries of one message.
     private static let deliveriesUnlookedMax = 64
@@ -77,11 +85,20 @@ extension PubSubHub {
         updateStatistics()
     }
 
+    /// Has `tribe status` warn of a subscription until an hour after it ends.
+    func noteDeaf(_ id: SubscriberID, to name: [UInt8], as kind: Subscriptions.Kind, in database: DatabaseID) {
+        guard deaf.insert(Subscription(id: id, name: name, kind: kind)).inserted else { return }
+        redis.tell { $0.deafSubscriptions.began(name, in: database, now: $0.loop.monotonicNow) }
+    }
+
     /// Ends the subscription of `name`, if there is one.
     func unsubscribe(_ id: SubscriberID, from name: [UInt8], as kind: Subscriptions.Kind) {
         guard subscriptions.unsubscribe(id, from: name, as: kind) else { return }
         node.cache.account.release(Subscriptions.cost(of: name))
         redis.pubsub.addSubscriptions(-1, loop: loop.index)
+        if deaf.remove(Subscription(id: id, name: name, kind: kind)) != nil {
+            redis.tell { $0.deafSubscriptions.ended(name, now: $0.loop.monotonicNow) }
+        }
         if count(of: id) + count(of: id, .shardChannel) == 0 { subscribers[id] = nil }
         updateStatistics()
     }

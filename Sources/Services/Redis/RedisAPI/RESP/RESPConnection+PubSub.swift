@@ -1,6 +1,8 @@
 import CacheEngine
+import Cluster
 import Reactor
 import RedisCommands
+import Web
 
 // Subscribing over the Redis protocol. In RESP2 a client that has subscribed may do little else, because a message
 // looks like a reply; in RESP3 messages are pushes, and every command is allowed.
@@ -41,8 +43,17 @@ extension RESPConnection: Subscriber {
         for index in 1..<arguments.count {
             let name = arguments.bytes(index)
             try hub.subscribe(self, to: name, as: kind)
+            if isMovedByToken, DeafSubscriptions.isOfDatabaseZero(name) {
+                hub.noteDeaf(subscriberID, to: name, as: kind, in: session.database)
+            }
             confirm(kind.words.subscribe, name, kind)
         }
+    }
+
+    /// Whether the connection is in its token's database, and that is not 0.
+    private var isMovedByToken: Bool {
+        guard case .token(let token) = session.caller else { return false }
+        return token.database != .zero && token.database == session.database.shown
     }
 
     /// Without names, ends all subscriptions of this kind.

@@ -15,7 +15,7 @@ extension CommandTable {
             subcommands: sentinelSubcommands, .container),
         Command(
             "role", arity: 1, [.noScript, .loading, .stale, .fast], roles: .authenticated, .server, since: "2.8.12",
-            "Says that this node is a master.", .local(SentinelCommands.role)),
+            "Says master, or sentinel to the token of that name.", .local(SentinelCommands.role)),
     ]
 
     private static let sentinelSubcommands: [Command] = [
@@ -49,7 +49,14 @@ extension CommandTable {
 }
 
 private enum SentinelCommands {
-    static let role: LocalHandler = { _, _ in .array([.text("master"), .integer(0), .array([])]) }
+    /// The Rust client wants `sentinel` from a Sentinel and `master` from the master. Both are the same port, so only
+    /// its token can tell the two connections apart.
+    static let role: LocalHandler = { context, _ in
+        guard case .token(let token) = context.caller, token.name == "sentinel",
+            token.roles == [.open, .authenticated, .read]
+        else { return .array([.text("master"), .integer(0), .array([])]) }
+        return .array([.text("sentinel"), .array([.text(context.node.settings.cluster)])])
+    }
 
     static let masters: LocalHandler = { context, _ throws(CommandError) in .array([try Sentinel(context).master]) }
 

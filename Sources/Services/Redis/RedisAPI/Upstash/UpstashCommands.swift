@@ -91,6 +91,8 @@ extension CommandError {
     static let emptyCommand = CommandError("ERR empty command")
     static let unreadableCommand = CommandError("ERR failed to parse command")
     static let unreadablePipeline = CommandError("ERR failed to parse pipeline request")
+    static let badArgument = CommandError(
+        "ERR an argument is null, an array or an object. JavaScript sends undefined and NaN as null")
     static let emptyPipeline = CommandError("ERR empty pipeline request")
     static let bodyTooLarge = CommandError("ERR max request size exceeded")
     static let answerTooLarge = CommandError("ERR max response size exceeded")

@@ -51,8 +51,21 @@ final class UpstashEvents: Subscriber, CommandMonitor {
         if let connection = stream.connection { output = hub.openOutput(subscriberID, connection) }
     }
 
+    /// Ends the stream from the node's side. Upstash's SDK neither reports the end of a stream nor reconnects, so the
+    /// last events say that the subscriptions are over.
+    func dismiss() {
+        var count = hub.count(of: subscriberID)
+        for kind in [Subscriptions.Kind.channel, .pattern] {
+            for name in hub.names(of: subscriberID, kind) {
+                count -= 1
+                confirm(kind == .channel ? "unsubscribe" : "punsubscribe", name, count)
+            }
+        }
+        end()
+    }
+
     /// Ends the stream and its subscriptions.
-    func end() {
+    private func end() {
         guard !isEnded else { return }
         isEnded = true
         hub.leave(subscriberID)
@@ -68,7 +81,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
 
     // MARK: Events
 
-    /// `count` is the client's number of subscriptions after this one was added.
+    /// `count` is the client's number of subscriptions after this one was added or removed.
     func confirm(_ word: StaticString, _ name: [UInt8], _ count: Int) {
         var event = UpstashEvent(word)
         event.append(field: name.span)
@@ -221,7 +234,7 @@ extension UpstashFront {
 
     /// Ends all streams when the node stops, since they would otherwise hold up the drain.
     func endEvents() {
-        for events in Array(streams.values) { events.end() }
+        for events in Array(streams.values) { events.dismiss() }
     }
 
     /// Creates a stream, or throws if the caller lacks permission. Leaves the path's words in `reader`.

@@ -71,7 +71,7 @@ extension UpstashFront {
     func reviewStreams() {
         for events in Array(streams.values) {
             let renewed = access.renewed(events.caller)
-            if events.isPermitted(to: renewed) { events.caller = renewed } else { events.end() }
+            if events.isPermitted(to: renewed) { events.caller = renewed } else { events.dismiss() }
         }
     }
 }

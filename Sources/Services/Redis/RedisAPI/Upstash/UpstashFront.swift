@@ -162,7 +162,7 @@ extension UpstashFront {
                 let batch = try reader.readBatch(body)
                 UpstashPipeline(batch, exchange, format, in: database, front: self).goOn()
             case .transaction:
-                runTransaction(try reader.readBatch(body), exchange, format, in: database)
+                runTransaction(try reader.readTransaction(body), exchange, format, in: database)
             }
         } catch {
             answerError(exchange, error)

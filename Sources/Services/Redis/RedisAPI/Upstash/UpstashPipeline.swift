@@ -140,6 +140,7 @@ final class UpstashPipeline: @unchecked Sendable {
         guard weight <= front.answerMax else { return keep(.error(.answerTooLarge)) }
         mandate.renew(at: front.executor)
         if !replies.isEmpty, let refusal = front.charge(mandate.caller) { return keep(.error(refusal)) }
+        guard arguments.count > 0 else { return keep(.error(.badArgument)) }
         let requester = Requester(mandate, database: database)
         switch front.step(arguments, exchange, requester, isBehindWrites: hasWritesUnderWay) {
         case .reply(let reply, let isWrite):

@@ -27,7 +27,9 @@ extension UpstashReader {
         words.removeAll()
         guard !body.isEmpty else { throw .emptyCommand }
         defer { trim() }
-        if let fault = Self.readCommand(body, &json, &words, &scratch, budget) { throw fault }
+        if let fault = Self.readCommand(body, &json, &words, &scratch, budget) {
+            throw fault == .badArgument ? .unreadableCommand : fault
+        }
     }
 
     private static func readCommand(
@@ -42,7 +44,15 @@ extension UpstashReader {
         }
     }
 
-    /// Reads `[["SET","k",1],["GET","k"]]`.
+    /// Reads a batch that runs whole or not at all.
+    mutating func readTransaction(_ body: Span<UInt8>) throws(CommandError) -> ArgumentBatch {
+        let batch = try readBatch(body)
+        for index in 0..<batch.count where batch[index].count == 0 { throw .unreadablePipeline }
+        return batch
+    }
+
+    /// Reads `[["SET","k",1],["GET","k"]]`. A command with a bad argument is left without words, and must fail alone:
+    /// Upstash's SDK joins unrelated calls into one pipeline.
     mutating func readBatch(_ body: Span<UInt8>) throws(CommandError) -> ArgumentBatch {
         guard !body.isEmpty else { throw .emptyPipeline }
         defer { trim() }
@@ -76,7 +86,8 @@ extension UpstashReader {
             guard batch.count < UpstashLimits.commandsMax else { return .tooManyCommands }
             words.removeAll()
             if let fault = take(command, into: &words, &scratch, budget) {
-                return fault == .unreadableCommand ? .unreadablePipeline : fault
+                guard fault == .badArgument else { return fault == .unreadableCommand ? .unreadablePipeline : fault }
+                words.removeAll()
             }
             batch.append(words.arguments)
         }
@@ -98,7 +109,7 @@ extension UpstashReader {
                     return .outOfMemory
                 }
             case .null, .array, .object:
-                return .unreadableCommand
+                return .badArgument
             }
         }
         return words.count == 0 ? .emptyCommand : nil
