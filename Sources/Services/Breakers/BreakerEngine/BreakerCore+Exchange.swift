@@ -5,56 +5,60 @@ package import Cluster
 extension BreakerCore {
     /// Due every `tickTime` while `isBusy`.
     package mutating func tick(at moment: Moment, using random: inout some RandomNumberGenerator) -> [Directive] {
-        var reports: [NodeID: [BreakerReport]] = [:]
-        var verdicts: [NodeID: [String]] = [:]
+        var reports: [NodeID: [(report: BreakerReport, change: UInt64)]] = [:]
+        var verdicts: [NodeID: [(name: String, verdict: BreakerVerdict)]] = [:]
         for name in busy.sorted() {
-            entries[name]!.endWhatIsOver(at: moment.monotonic)
-            if entries[name]!.owned != nil {
-                decide(name, at: moment, using: &random)
-                for member in entries[name]!.untold { verdicts[member, default: []].append(name) }
-                entries[name]!.untold = []
-            } else if entries[name]!.hasNews, !entries[name]!.isAsking {
-                reports[owner(of: entries[name]!), default: []].append(entries[name]!.report(name))
+            withEntry(name) { core, entry in
+                entry.endWhatIsOver(at: moment.monotonic)
+                if entry.owned != nil {
+                    core.decide(&entry, at: moment, using: &random)
+                    for member in entry.untold { verdicts[member, default: []].append((name, entry.held)) }
+                    entry.untold = []
+                } else if entry.hasNews, !entry.isAsking {
+                    reports[core.owner(of: entry), default: []].append((entry.report(), entry.change))
+                    entry.isAsking = true
+                }
+                if entry.isIdle { core.busy.remove(name) }
             }
-            if entries[name]!.isIdle { busy.remove(name) }
         }
-        for owner in reports.keys.sorted() { send(reports[owner]!, to: owner, now: moment.monotonic) }
-        for member in verdicts.keys.sorted() { send(verdicts[member]!, to: member, now: moment.monotonic) }
+
+        let now = moment.monotonic
+        for (owner, reports) in reports.sorted(by: { $0.key < $1.key }) { send(reports, to: owner, now: now) }
+        for (member, verdicts) in verdicts.sorted(by: { $0.key < $1.key }) { send(verdicts, to: member, now: now) }
         return takeDirectives()
     }
 
     /// For a breaker that this node owns: counts the local calls, updates the verdict, and notes which members to tell.
     private mutating func decide(
-        _ name: String, at moment: Moment, using random: inout some RandomNumberGenerator
+        _ entry: inout BreakerEntry, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
-        if entries[name]!.hasNews {
-            let change = entries[name]!.change
-            let answer = serve(entries[name]!.report(name), of: own, now: moment.monotonic, at: moment, using: &random)
-            take(answer, change: change, at: moment.monotonic)
+        if entry.hasNews {
+            let change = entry.change
+            let answer = serve(entry.report(), of: own, now: moment.monotonic, in: &entry, at: moment, using: &random)
+            take(answer, change: change, in: &entry, at: moment.monotonic)
         }
-        update(name, at: moment, using: &random)
-        var entry = entries[name]!
+        update(&entry, at: moment, using: &random)
+
         let isNews = entry.held.epoch != entry.told?.epoch || entry.held.lacksProbes != entry.told?.lacksProbes
         guard entry.held != entry.told, isNews || moment.monotonic >= entry.toldAt + Self.countsTime else { return }
         entry.told = entry.held
         entry.toldAt = moment.monotonic
         entry.untold = Set(members.keys.filter { $0 != own.id })
-        entries[name] = entry
     }
 
-    private mutating func update(_ name: String, at moment: Moment, using random: inout some RandomNumberGenerator) {
-        let settings = entries[name]!.settings
-        let mode = entries[name]!.override?.state
-        entries[name]!.owned!.decide(settings, mode: mode, at: moment, using: &random)
-        hold(name, entries[name]!.owned!.verdict, at: moment.monotonic)
+    private mutating func update(
+        _ entry: inout BreakerEntry, at moment: Moment, using random: inout some RandomNumberGenerator
+    ) {
+        entry.owned?.decide(entry.settings, mode: entry.override?.state, at: moment, using: &random)
+        if let verdict = entry.owned?.verdict { hold(verdict, in: &entry, at: moment.monotonic) }
     }
 
     // MARK: Asking
 
-    private mutating func send(_ reports: [BreakerReport], to owner: NodeID, now: UInt64) {
+    private mutating func send(_ reports: [(report: BreakerReport, change: UInt64)], to owner: NodeID, now: UInt64) {
         var writer = BreakerMessage.reportsHead(now: now)
         var told: [(name: String, change: UInt64)] = []
-        for report in reports {
+        for (report, change) in reports {
             var record = WireWriter()
             record.append(report, now: now)
             if writer.bytes.count + record.bytes.count > BreakerMessage.pageMax, !told.isEmpty {
@@ -63,22 +67,21 @@ extension BreakerCore {
                 told = []
             }
             writer.append(raw: record.bytes)
-            told.append((report.name, entries[report.name]!.change))
-            entries[report.name]!.isAsking = true
+            told.append((report.name, change))
         }
         ask(.reports(told), of: owner, writer.bytes)
     }
 
-    private mutating func send(_ names: [String], to member: NodeID, now: UInt64) {
+    private mutating func send(_ verdicts: [(name: String, verdict: BreakerVerdict)], to member: NodeID, now: UInt64) {
         var writer = BreakerMessage.verdictsHead
         var told: [String] = []
-        for name in names {
+        for (name, verdict) in verdicts {
             if writer.bytes.count + BreakerMessage.verdictMax > BreakerMessage.pageMax {
                 ask(.verdicts(told, to: member), of: member, writer.bytes)
                 writer = BreakerMessage.verdictsHead
                 told = []
             }
-            writer.append(name, entries[name]!.held, now: now)
+            writer.append(name, verdict, now: now)
             told.append(name)
         }
         ask(.verdicts(told, to: member), of: member, writer.bytes)
@@ -98,12 +101,13 @@ extension BreakerCore {
             let changes = Dictionary(uniqueKeysWithValues: reports.map { ($0.name, $0.change) })
             for (name, _) in reports { entries[name]?.isAsking = false }
             for answer in answers {
-                if let change = changes[answer.name] { take(answer, change: change, at: moment.monotonic) }
+                guard let change = changes[answer.name] else { continue }
+                withEntry(answer.name) { $0.take(answer, change: change, in: &$1, at: moment.monotonic) }
             }
         case .verdicts(let names, let member):
             guard payload != BreakerMessage.received, members[member] != nil else { break }
             for name in names where entries[name]?.owned != nil {
-                entries[name]!.untold.insert(member)
+                entries[name]?.untold.insert(member)
                 busy.insert(name)
             }
         case nil: break
@@ -111,15 +115,14 @@ extension BreakerCore {
         return takeDirectives()
     }
 
-    private mutating func take(_ answer: BreakerAnswer, change: UInt64, at now: UInt64) {
-        guard entries[answer.name] != nil else { return }
-        if answer.needsWhole { entries[answer.name]!.tellAnew() } else { entries[answer.name]!.confirm(change) }
-        hold(answer.name, answer.verdict, at: now)
-        guard entries[answer.name]!.held.epoch == answer.verdict.epoch else { return }
+    private mutating func take(_ answer: BreakerAnswer, change: UInt64, in entry: inout BreakerEntry, at now: UInt64) {
+        if answer.needsWhole { entry.tellAnew() } else { entry.confirm(change) }
+        hold(answer.verdict, in: &entry, at: now)
+        guard entry.held.epoch == answer.verdict.epoch else { return }
         // Callers who wait need one, whenever it comes.
-        if !answer.probes.isEmpty || entries[answer.name]!.need == .ifFree { entries[answer.name]!.need = .none }
+        if !answer.probes.isEmpty || entry.need == .ifFree { entry.need = .none }
         guard !answer.probes.isEmpty else { return }
-        entries[answer.name]!.probes.formUnion(answer.probes)
+        entry.probes.formUnion(answer.probes)
         directives.append(.grant(answer.name, epoch: answer.verdict.epoch, answer.probes))
     }
 
@@ -135,16 +138,22 @@ extension BreakerCore {
             var writer = WireWriter()
             // Reports that are not answered come again.
             for report in reports where writer.bytes.count + BreakerMessage.answerMax <= BreakerMessage.pageMax {
-                let answer = serve(report, of: peer, now: theirs, at: moment, using: &random)
-                writer.append(answer, now: moment.monotonic)
+                _ = find(report.name, at: moment.monotonic)
+                let answer = withEntry(report.name) { core, entry in
+                    core.serve(report, of: peer, now: theirs, in: &entry, at: moment, using: &random)
+                }
+                // Without room for the breaker, the answer is empty.
+                writer.append(answer ?? BreakerAnswer(name: report.name), now: moment.monotonic)
             }
             return (writer.bytes, takeDirectives())
         case .verdicts(let verdicts):
             for (name, verdict) in verdicts where find(name, at: moment.monotonic) {
-                entries[name]!.usedAt = moment.monotonic
-                // An owner that has missed a newer verdict has to hear of it.
-                if verdict.epoch < entries[name]!.held.epoch { entries[name]!.tellAnew() }
-                hold(name, verdict, at: moment.monotonic)
+                withEntry(name) { core, entry in
+                    entry.usedAt = moment.monotonic
+                    // An owner that has missed a newer verdict has to hear of it.
+                    if verdict.epoch < entry.held.epoch { entry.tellAnew() }
+                    core.hold(verdict, in: &entry, at: moment.monotonic)
+                }
                 busy.insert(name)
             }
             return (BreakerMessage.received, takeDirectives())
@@ -153,36 +162,37 @@ extension BreakerCore {
 
     /// Takes in a report about a breaker that this node owns. `theirs`: the monotonic clock of `peer`.
     private mutating func serve(
-        _ report: BreakerReport, of peer: PeerIdentity, now theirs: UInt64, at moment: Moment,
-        using random: inout some RandomNumberGenerator
+        _ report: BreakerReport, of peer: PeerIdentity, now theirs: UInt64, in entry: inout BreakerEntry,
+        at moment: Moment, using random: inout some RandomNumberGenerator
     ) -> BreakerAnswer {
-        let name = report.name
-        var answer = BreakerAnswer(name: name)
-        guard find(name, at: moment.monotonic) else { return answer }
-        guard var breaker = entries[name]!.owned else {
+        var answer = BreakerAnswer(name: entry.name)
+        guard var breaker = entry.owned else {
             // The two do not agree yet who is there.
-            answer.verdict = entries[name]!.held
+            answer.verdict = entry.held
             answer.needsWhole = true
             return answer
         }
-        let settings = entries[name]!.settings
-        breaker.adopt(report.held, settings, at: moment, using: &random)
+
+        breaker.adopt(report.held, entry.settings, at: moment, using: &random)
         if report.held.epoch == breaker.verdict.epoch {
             answer.needsWhole = !breaker.count(
                 report.seconds, isWhole: report.isWhole, of: peer, now: theirs, at: moment)
             breaker.note(retryAt: report.retryAt, errorClass: report.errorClass)
             for probe in report.settled { breaker.settle(probe.number, probe.outcome) }
         }
-        entries[name]!.owned = breaker
-        entries[name]!.usedAt = moment.monotonic
-        busy.insert(name)
-        update(name, at: moment, using: &random)
+        entry.owned = breaker
+        entry.usedAt = moment.monotonic
+        busy.insert(entry.name)
+        update(&entry, at: moment, using: &random)
+
+        guard var decided = entry.owned else { return answer }
         if report.need != .none {
-            answer.probes = entries[name]!.owned!.giveProbes(
+            answer.probes = decided.giveProbes(
                 to: peer, having: report.probes, isUrgent: report.need == .urgent, now: moment.monotonic)
-            hold(name, entries[name]!.owned!.verdict, at: moment.monotonic)
+            entry.owned = decided
+            hold(decided.verdict, in: &entry, at: moment.monotonic)
         }
-        answer.verdict = entries[name]!.owned!.verdict
+        answer.verdict = decided.verdict
         return answer
     }
 }

@@ -84,9 +84,11 @@ package struct BreakerCore: Sendable {
         let before = owners
         setOwners()
         for name in entries.keys.sorted() {
-            let partition = Int(entries[name]!.partition.rawValue)
-            let hasNewOwner = owners[partition] != before[partition] || newcomers.contains(owners[partition])
-            settle(name, hasNewOwner: hasNewOwner, newcomers: newcomers, at: moment, using: &random)
+            withEntry(name) { core, entry in
+                let owner = core.owner(of: entry)
+                let hasNewOwner = owner != before[Int(entry.partition.rawValue)] || newcomers.contains(owner)
+                core.settle(&entry, hasNewOwner: hasNewOwner, newcomers: newcomers, at: moment, using: &random)
+            }
         }
         return takeDirectives()
     }
@@ -102,10 +104,9 @@ package struct BreakerCore: Sendable {
     }
 
     private mutating func settle(
-        _ name: String, hasNewOwner: Bool, newcomers: [NodeID], at moment: Moment,
+        _ entry: inout BreakerEntry, hasNewOwner: Bool, newcomers: [NodeID], at moment: Moment,
         using random: inout some RandomNumberGenerator
     ) {
-        var entry = entries[name]!
         if owner(of: entry) == own.id {
             if entry.owned == nil { entry.owned = Breaker() }
             entry.owned?.adopt(entry.held, entry.settings, at: moment, using: &random)
@@ -116,8 +117,7 @@ package struct BreakerCore: Sendable {
             entry.untold = []
         }
         if hasNewOwner { entry.tellAnew() }
-        busy.insert(name)
-        entries[name] = entry
+        busy.insert(entry.name)
     }
 
     func owner(of entry: BreakerEntry) -> NodeID { owners[Int(entry.partition.rawValue)] }
@@ -136,30 +136,31 @@ package struct BreakerCore: Sendable {
         let named = Set(rules.overrides.keys).union(rules.settings.keys.filter { !$0.hasSuffix("*") })
         for name in named.sorted() { _ = find(name, at: moment.monotonic) }
         for name in entries.keys.sorted() {
-            apply(rules, to: name, at: moment, using: &random)
+            withEntry(name) { core, entry in core.applyRules(to: &entry, at: moment, using: &random) }
         }
         return takeDirectives()
     }
 
-    private mutating func apply(
-        _ rules: BreakerRules, to name: String, at moment: Moment, using random: inout some RandomNumberGenerator
+    private mutating func applyRules(
+        to entry: inout BreakerEntry, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
-        let before = entries[name]!
-        let override = rules.overrides[name]
-        let closedAt = max(rules.resetAt, override?.state == .closed ? override!.version : 0)
-        entries[name]!.settings = rules.settings(of: name)
-        entries[name]!.override = override?.state == .closed ? nil : override
-        if entries[name]!.settings != before.settings || entries[name]!.override != before.override {
-            busy.insert(name)
-            unpublished.insert(name)
+        let settings = rules.settings(of: entry.name)
+        let order = rules.overrides[entry.name]
+        let override = order?.state == .closed ? nil : order
+        if settings != entry.settings || override != entry.override {
+            busy.insert(entry.name)
+            unpublished.insert(entry.name)
         }
-        guard closedAt > entries[name]!.held.epoch else { return }
+        entry.settings = settings
+        entry.override = override
+
+        let closedAt = max(rules.resetAt, order.flatMap { $0.state == .closed ? $0.version : nil } ?? 0)
+        guard closedAt > entry.held.epoch else { return }
         // Every node has the same word of the operator, so that all begin the same epoch without asking the owner.
         var verdict = BreakerVerdict()
         verdict.epoch = closedAt
-        hold(name, verdict, at: moment.monotonic)
-        let settings = entries[name]!.settings
-        entries[name]!.owned?.adopt(verdict, settings, at: moment, using: &random)
+        hold(verdict, in: &entry, at: moment.monotonic)
+        entry.owned?.adopt(verdict, settings, at: moment, using: &random)
     }
 
     package mutating func adopt(countMax: Int) -> [Directive] {
@@ -176,7 +177,7 @@ package struct BreakerCore: Sendable {
                 directives.append(.forget([name]))
                 continue
             }
-            entries[name]!.take(news, at: moment.monotonic)
+            entries[name]?.take(news, at: moment.monotonic)
             busy.insert(name)
         }
         return takeDirectives()
@@ -185,18 +186,27 @@ package struct BreakerCore: Sendable {
     /// Probes that no caller has taken.
     package mutating func giveBack(_ probes: [UInt32], of name: String, epoch: UInt64) {
         guard entries[name]?.held.epoch == epoch else { return }
-        for probe in probes { entries[name]!.settle(probe, .ignored) }
+        for probe in probes { entries[name]?.settle(probe, .ignored) }
         busy.insert(name)
     }
 
     // MARK: The table
+
+    /// Lends an entry to `body`, together with the core. The entry is out of the table meanwhile, so `body` must not
+    /// touch `entries`. Returns nil for an unknown name.
+    @discardableResult
+    mutating func withEntry<Value>(_ name: String, _ body: (inout BreakerCore, inout BreakerEntry) -> Value) -> Value? {
+        guard var entry = entries.removeValue(forKey: name) else { return nil }
+        defer { entries[name] = entry }
+        return body(&self, &entry)
+    }
 
     /// Makes sure that there is an entry. False: there is no room for it.
     mutating func find(_ name: String, at now: UInt64) -> Bool {
         guard entries[name] == nil else { return true }
         guard entries.count < countMax || makeRoom() else { return false }
         let partition = PartitionID(of: name.utf8.span, seed: seed)
-        var entry = BreakerEntry(partition: partition, settings: rules.settings(of: name), usedAt: now)
+        var entry = BreakerEntry(name: name, partition: partition, settings: rules.settings(of: name), usedAt: now)
         if owner(of: entry) == own.id { entry.owned = Breaker() }
         entries[name] = entry
         busy.insert(name)
@@ -223,29 +233,29 @@ package struct BreakerCore: Sendable {
     // MARK: Verdicts
 
     /// Takes a verdict if it is newer than the one that is held.
-    mutating func hold(_ name: String, _ verdict: BreakerVerdict, at now: UInt64) {
-        let before = entries[name]!.held
-        guard entries[name]!.hold(verdict) else { return }
-        unpublished.insert(name)
-        busy.insert(name)
+    mutating func hold(_ verdict: BreakerVerdict, in entry: inout BreakerEntry, at now: UInt64) {
+        let before = entry.held
+        guard entry.hold(verdict) else { return }
+        unpublished.insert(entry.name)
+        busy.insert(entry.name)
+
         guard verdict.state == .halfOpen else { return }
-        let calledAt = entries[name]!.calledAt
-        if before.state != .halfOpen, calledAt > 0, calledAt + Self.interestTime > now { entries[name]!.need = .ifFree }
-        if verdict.lacksProbes, !before.lacksProbes { directives.append(.withdraw(name)) }
+        let isOfInterest = entry.calledAt > 0 && entry.calledAt + Self.interestTime > now
+        if before.state != .halfOpen, isOfInterest { entry.need = .ifFree }
+        if verdict.lacksProbes, !before.lacksProbes { directives.append(.withdraw(entry.name)) }
     }
 
     mutating func takeDirectives() -> [Directive] {
         defer { directives = [] }
         guard !unpublished.isEmpty else { return directives }
         var statuses: [BreakerStatus] = []
-        for name in unpublished.sorted() {
-            let entry = entries[name]!
+        for entry in unpublished.sorted().compactMap({ entries[$0] }) {
             let status = BreakerStatus(
-                name: name, verdict: entry.held, settings: entry.settings, override: entry.override)
+                name: entry.name, verdict: entry.held, settings: entry.settings, override: entry.override)
             statuses.append(status)
             guard status.state != entry.announced else { continue }
             directives.append(.changed(status, from: entry.announced))
-            entries[name]!.announced = status.state
+            entries[entry.name]?.announced = status.state
         }
         unpublished = []
         // Grants belong to verdicts that the loops must know first.

@@ -23,6 +23,7 @@ package struct BreakerStatus: Hashable, Sendable {
 
 /// All that a node knows of a breaker.
 struct BreakerEntry: Sendable {
+    let name: String
     let partition: PartitionID
     /// The latest verdict that this node has heard of.
     var held = BreakerVerdict()
@@ -71,7 +72,8 @@ struct BreakerEntry: Sendable {
     /// Ends of probes that wait for the owner. More would not fit into a report, so the oldest is dropped.
     private static let settledMax = 500
 
-    init(partition: PartitionID, settings: BreakerSettings, usedAt: UInt64) {
+    init(name: String, partition: PartitionID, settings: BreakerSettings, usedAt: UInt64) {
+        self.name = name
         self.partition = partition
         self.settings = settings
         self.usedAt = usedAt
@@ -117,7 +119,7 @@ struct BreakerEntry: Sendable {
 
     mutating func endWhatIsOver(at now: UInt64) {
         window.drop(before: (now - min(settings.window, now)) / 1_000)
-        for probe in taken.keys.sorted() where taken[probe]! <= now { settle(probe, .failure) }
+        for probe in taken.filter({ $0.value <= now }).keys.sorted() { settle(probe, .failure) }
     }
 
     /// Takes a newer verdict; false: it is none, or says the same. A new epoch begins with nothing.
@@ -137,7 +139,7 @@ struct BreakerEntry: Sendable {
         return true
     }
 
-    func report(_ name: String) -> BreakerReport {
+    func report() -> BreakerReport {
         let seconds = window.seconds.filter { $0.change > confirmed }
         return BreakerReport(
             name: name, held: held, isWhole: seconds.count == window.seconds.count, seconds: seconds,
