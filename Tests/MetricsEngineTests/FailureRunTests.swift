@@ -18,6 +18,9 @@ struct FailureRunTests {
         ("50@0 21@86400 r1@86410 50@172800 50@259200", false), ("50@0 20@43200 50@86400 20@100000 50@172800", false),
         ("50@0 50@20 50@40 r0@50", true), ("e0@0 e1@20 e2@40 r0@50 r1@60 r2@70", true),
         ("50@0 50@20 50@40 r0@50 21@60 r1@70", false), ("50@0 50@20 r0@30 51@40", false),
+        ("50@0 50@30 50@86400 50@86430 -0@172000", true), ("50@0 50@200000 50@200020 50@200040", true),
+        ("50@0 51@30 50@60 50@86400 51@86430 50@86460 51@86490 -0@172000", true),
+        ("50@0 50@3600 50@7200 50@10800 50@14400 -0@36000", false),
     ])
     func threeFailuresApartWithoutASuccessAnywhereAreARun(story: String, isFailing: Bool) {
         var nodes = Array(repeating: ApplicationMetrics(seriesMax: 10), count: 3)

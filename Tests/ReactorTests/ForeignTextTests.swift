@@ -16,6 +16,14 @@ struct ForeignTextTests {
     func secretsAndControlsAreRemoved(text: String, line: String) { #expect(ForeignText.line(text) == line) }
 
     @Test(arguments: [
+        (#"{"error":"password=\"a b\" failed"}"#, #"{"error":"password=\"***\" failed"}"#),
+        (#"password='it\'s so' x"#, "password='***' x"), ("key=\u{1B}[1ma db://a:\u{1B}[1mb@c", "key=*** db://a:***@c"),
+    ])
+    func escapesAndColoursDoNotEndASecret(text: String, safe: String) {
+        #expect(ForeignText.withoutSecrets(text) == safe)
+    }
+
+    @Test(arguments: [
         "https://shop.test:8443/@ann", "http://[::1]:80/@ann", "ssh://git@host:22/x", "http://host/a:b@c", "://",
         "://:",
         "http://host:80 wrote to ann@shop.test", "Grüße 👩‍👩‍👧", "Key (email)=(a) exists", "key= token=", "keys=3", "=",

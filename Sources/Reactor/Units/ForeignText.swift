@@ -17,7 +17,7 @@ package enum ForeignText {
         return withoutSecrets(String(line))
     }
 
-    /// An error as one short line. Secrets go before the final cut, because a password is recognised by the `@` after it.
+    /// An error as one short line. Secrets go before the final cut, because a password is found by the `@` after it.
     package static func error(_ kind: String, message: String) -> String {
         let whole = [kind, message].filter { !$0.isEmpty }.joined(separator: ": ")
         return String(line(String(whole.unicodeScalars.prefix(errorSearchedMax))).unicodeScalars.prefix(errorMax))
@@ -54,22 +54,29 @@ package enum ForeignText {
         secretNames.contains { name in text.suffix(name.utf8.count).lazy.map { $0 | 0x20 }.elementsEqual(name.utf8) }
     }
 
+    /// In the text of a JSON string, quotes are escaped.
+    private static let quotes = ["\"", "'", "\\\"", "\\'"].map(\.utf8)
+
     /// A quoted value ends at its closing quote. Any other ends where a query, a connection string or a word does.
     private static func value(atStartOf text: ArraySlice<UInt8>) -> Range<Int>? {
-        let quote = text.first.flatMap { "\"'".utf8.contains($0) ? $0 : nil }
-        let value =
-            quote == nil
-            ? text.prefix { $0 > UInt8(ascii: " ") && !"&;\"".utf8.contains($0) }
-            : text.dropFirst().prefix { $0 != quote }
+        var value = text.prefix { !isSpace($0) && !"&;\"".utf8.contains($0) }
+        if let quote = quotes.first(where: { text.starts(with: $0) }) {
+            let rest = text.dropFirst(quote.count)
+            let end = rest.indices.first { rest[$0...].starts(with: quote) && text[$0 - 1] != UInt8(ascii: "\\") }
+            value = rest[..<(end ?? rest.endIndex)]
+        }
         return value.isEmpty ? nil : value.indices
     }
+
+    /// A colour code does not end a secret.
+    private static func isSpace(_ byte: UInt8) -> Bool { byte <= UInt8(ascii: " ") && byte != 0x1B }
 
     /// The bytes after `://` that are searched for a password.
     private static let authorityMax = 2_048
 
     /// People do not escape their passwords, so one may contain `@` or `/`.
     private static func password(in text: ArraySlice<UInt8>) -> Range<Int>? {
-        let url = text.prefix { $0 > UInt8(ascii: " ") }
+        let url = text.prefix { !isSpace($0) }
         let authority = url.prefix { !"/?#".utf8.contains($0) }
         guard url.first != UInt8(ascii: "["), let colon = authority.firstIndex(of: UInt8(ascii: ":")) else {
             return nil

@@ -6,14 +6,14 @@ package import Cluster
 /// so that one burst is no run.
 package struct FailureRun: Hashable, Sendable {
     package private(set) var succeededAt: UInt64 = 0
-    /// The latest `length` failures, oldest first: all after `succeededAt`, and at least `gapMin` apart.
+    /// Up to `length` failures, oldest first and ending with the latest: all after `succeededAt`, and at least `gapMin` apart.
     private var failures: [UInt64] = []
 
     private static let length = 3
     private static let gapMin: UInt64 = 15_000
     /// Failures that are further apart make no run. A daily cron route may miss one day.
     private static let gapMax: UInt64 = 50 * 3_600_000
-    /// A run ends after this long without a failure, or after twice its last gap if that is longer. Otherwise a nightly
+    /// A run ends after this long without a failure, or after twice its longest gap if that is longer. Otherwise a nightly
     /// route would get an all-clear each morning.
     private static let quietTimeMin: UInt64 = 6 * 3_600_000
     /// A full table keeps a series for this long after a failure that has not made a run yet.
@@ -35,7 +35,11 @@ package struct FailureRun: Hashable, Sendable {
 
     mutating func fail(at time: UInt64) {
         guard time > succeededAt, failures.last.map({ time >= $0 + Self.gapMin }) ?? true else { return }
-        if failures.count == Self.length { failures.removeFirst() }
+        if failures.count == Self.length {
+            // The retries of a nightly route must not push out the gap that shows it to be nightly.
+            let firstGap = failures[1] - failures[0]
+            failures.remove(at: firstGap <= Self.gapMax && firstGap > time - failures[1] ? Self.length - 1 : 0)
+        }
         failures.append(time)
     }
 
@@ -47,7 +51,7 @@ package struct FailureRun: Hashable, Sendable {
     package func isFailing(at now: UInt64) -> Bool {
         guard failures.count == Self.length else { return false }
         let gaps = zip(failures, failures.dropFirst()).map { $1 - $0 }
-        let quietTime = max(Self.quietTimeMin, 2 * (gaps.last ?? 0))
+        let quietTime = max(Self.quietTimeMin, 2 * (gaps.max() ?? 0))
         return gaps.allSatisfy { $0 <= Self.gapMax } && hasFailed(within: quietTime, at: now)
     }
 
