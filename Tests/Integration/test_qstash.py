@@ -3,6 +3,7 @@ import base64
 import json
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import qstash
@@ -307,6 +308,16 @@ def test_run_now_delivers_a_waiting_message_once_and_unknown_routes_get_501(sdk,
     assert send(node, "POST", f"/v2/messages/{sent}/retry").status == 404 and len(target.calls) == 1
     assert send(node, "POST", f"/v2/messages/{sent}/snooze").status == 501
     assert "steps.md" in send(node, "GET", "/v2/workflows/logs").json()["error"]
+
+
+def test_run_now_finds_a_message_that_another_call_has_made_due(sdk, node, target):
+    queue = name()
+    sdk.queue.upsert(queue, paused=True)
+    sent = send(node, "POST", f"/v2/enqueue/{queue}/{target.url}", **{"Upstash-Delay": "1h"}).json()["messageId"]
+    with ThreadPoolExecutor(4) as pool:
+        answers = pool.map(lambda _: send(node, "POST", f"/v2/messages/{sent}/retry").status, range(4))
+    assert list(answers) == [200] * 4 and not target.calls
+    sdk.message.cancel(sent)
 
 
 def test_urls_are_called_and_signed_with_percent_encoding(node, target):

@@ -102,16 +102,17 @@ extension QStashRequest {
 
     /// Ends a message's delay or backoff. One that is due already waits only for its limits, which still apply.
     func runNow(_ text: String) async throws -> Answer {
-        let message = try await message(text)
+        var message = try await message(text)
         let state = message.summary.state
-        let isWaiting =
-            switch state {
-            case .scheduled, .retrying:
-                try await !change([message]) { .retry($0, if: SeenState(state, at: nil)) }.isEmpty
-            case .ready, .held: true
-            case .leased, .completed, .dead, .cancelled: false
-            }
-        guard isWaiting else { throw Problem(.notFound, "The message is no longer waiting.") }
+        if state == .scheduled || state == .retrying,
+            try await change([message], { .retry($0, if: SeenState(state, at: nil)) }).isEmpty
+        {
+            // Its state has changed meanwhile, perhaps through another such request.
+            message = try await self.message(text)
+        }
+        guard message.summary.state != .leased, !message.summary.state.isSettled else {
+            throw Problem(.notFound, "The message is no longer waiting.")
+        }
         return Self.object { $0.member("messageId", message.id) }
     }
 

@@ -38,7 +38,7 @@ struct DeafSubscriptions {
             let shown = ForeignText.line(String(decoding: name.prefix(Self.shownBytesMax), as: UTF8.self))
             return
                 "has had a subscriber to \(shown) in the last hour whose token starts in database \(entry.database), "
-                + "so it hears nothing of its keys: set the program's database to \(entry.database)"
+                + "so it may hear nothing of its keys: set the program's database to \(entry.database)"
         }.sorted()
     }
 
