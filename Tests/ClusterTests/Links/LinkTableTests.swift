@@ -45,17 +45,17 @@ struct LinkTableTests {
         let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 5...7), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+        for (id, number, versions) in [(b, 2, 5...9), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
                 roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 7 && table.version(of: c) == nil && table.versions == 5...10)
+        #expect(table.version(of: b) == 9 && table.version(of: c) == nil && table.versions == 5...10)
     }
 
-    @Test(arguments: [Hello.versionOldest, 8])
+    @Test(arguments: [Hello.versionOldest, 10])
     func theGateWaitsForEveryPeerAndThenRefusesOlderOnes(required: UInt16) {
         var random = SeededRandom(seed: 1)
         let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))
@@ -68,14 +68,14 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        greet(b, 2, 4...8)
-        greet(c, 4, 4...7)
-        #expect(table.version(of: c) == (required == 7 ? 7 : nil) && table.peers(below: 8) == [c])
-        table.versionRequired = 8
-        #expect(table.outdatedPeers == (required == 7 ? [c] : []))
+        greet(b, 2, 4...10)
+        greet(c, 4, 4...9)
+        #expect(table.version(of: c) == (required == 9 ? 9 : nil) && table.peers(below: 10) == [c])
+        table.versionRequired = 10
+        #expect(table.outdatedPeers == (required == 9 ? [c] : []))
         _ = table.closeLinks(to: b, at: moment)
-        greet(c, 6, 4...8)
-        #expect(table.peers(below: 8).isEmpty && table.versions == 4...10)
+        greet(c, 6, 4...10)
+        #expect(table.peers(below: 10).isEmpty && table.versions == 4...10)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -180,7 +180,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...7,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...9,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -208,14 +208,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...7, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...7, .control, nil, .wrongCluster),
+            ("x", "test", 4...9, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...9, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
             ("a", "test", 11...12, .control, nil, .version),
-            ("a", "test", 4...7, .bulk, nil, .noControl),
-            ("a", "test", 4...7, .control, "c", .wrongIdentity),
-            ("a", "test", 4...6, .control, nil, .version),
-            ("b", "test", 4...7, .control, nil, .wrongIdentity),
+            ("a", "test", 4...9, .bulk, nil, .noControl),
+            ("a", "test", 4...9, .control, "c", .wrongIdentity),
+            ("a", "test", 4...7, .control, nil, .version),
+            ("a", "test", 4...8, .control, nil, .version),
+            ("b", "test", 4...9, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
@@ -227,7 +228,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.4.0") == (versions.upperBound < 7))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.6.0") == (versions.upperBound < 9))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

@@ -26,22 +26,21 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// The versions that this program offers. Version 5 adds durable groups, version 6 is that of 0.3.0, version 7 adds
-    /// the steps of jobs, version 8 their checksums and events, and 9 and 10 are those of 0.6.0 and 0.7.0. Never raise
-    /// the lower bound: a peer takes a bound of 5 or more to mean that the cluster has switched to durable groups.
+    /// The versions that this program offers. Release 0.6.0 speaks up to version 9. Never raise the lower bound: a peer
+    /// takes a bound of 5 or more to mean that the cluster has switched to durable groups.
     package static let versionsSpoken: ClosedRange<UInt16> = 4...10
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 7
+    package static let versionOldest: UInt16 = 9
     /// From this version on, a follower reports no pressure that eviction cannot relieve.
     package static let versionWithRelief: UInt16 = 9
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2
 
-    /// The release that introduced a version from `versionOldest` on.
+    /// The release that introduced the version of a gate.
     package static func release(of version: UInt16) -> String {
-        [7: "0.4.0", 8: "0.5.0", 9: "0.6.0"][version] ?? "0.7.0"
+        [8: "0.5.0", 9: "0.6.0"][version] ?? "0.7.0"
     }
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }

@@ -55,7 +55,7 @@ extension LinkTable {
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
         guard hello.versions.upperBound >= Hello.versionOldest else {
-            return (.version, "it runs a release before 0.4.0: upgrade all nodes to 0.4.0 before any to this release")
+            return (.version, "it runs a release before 0.6.0: upgrade all nodes to 0.6.0 before any to this release")
         }
         guard hello.versions.upperBound >= versionRequired else {
             let its = Hello.release(of: hello.versions.upperBound)

@@ -26,8 +26,6 @@ package enum ProtocolGate: UInt16, CaseIterable, Sendable {
 extension RegistryView {
     /// The keys of all releases' gates begin with this.
     package static let gateKeyPrefix = "state/protocol"
-    /// Opens the gate of a peer that runs 0.4.0, which only asks whether this key exists.
-    fileprivate static let formerGateKey = gateKeyPrefix + "-7"
 
     package func isOpen(_ gate: ProtocolGate) -> Bool { self[gate.key] != nil }
 }
@@ -66,12 +64,8 @@ extension NodeCluster {
 
     /// Called when the links have changed.
     func reviewGates() {
-        guard shell != nil, registry.peers != nil else { return }
-        if !registry.view.isOpen(.eight), registry.view[RegistryView.formerGateKey] == nil, !registry.isLost {
-            registry.change(RegistryView.formerGateKey, to: Array("\(Hello.versionOldest)".utf8), by: "upgrade") { _ in
-            }
-        }
-        if !otherNodes.isEmpty { openGate(.latest) { _ in } }
+        guard shell != nil, registry.peers != nil, !otherNodes.isEmpty else { return }
+        openGate(.latest) { _ in }
     }
 
     private var otherNodes: [NodeID] { view.snapshot.roster.nodes.map(\.id).filter { $0 != view.snapshot.own.id } }
