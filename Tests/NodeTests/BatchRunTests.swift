@@ -12,7 +12,7 @@ struct BatchRunTests {
             guard run.add(reply, isRead: areReads, nanoseconds: number * 1_000) else { break }
         }
         let outcome = try ReplyCodec.decode(ReplyCodec.encode(run.outcome))
-        return try #require(BatchRun.replies(in: outcome, areTimed: true)).map(\.microseconds)
+        return try #require(BatchRun.replies(in: outcome)).map(\.microseconds)
     }
 
     @Test(arguments: [true, false]) func aPartEndsAfter256KiBOfReplies(isChange: Bool) throws {
@@ -35,7 +35,7 @@ struct BatchRunTests {
 
     @Test func anOutcomeWithoutAllItsDurationsIsMalformed() {
         for outcome in [Reply.ok, .array([]), .array([.ok]), .array([.ok, .bytes([0, 0, 0])])] {
-            #expect(BatchRun.replies(in: outcome, areTimed: true) == nil)
+            #expect(BatchRun.replies(in: outcome) == nil)
         }
     }
 

@@ -71,7 +71,7 @@ struct FuzzCommands: FuzzSubject {
         check((try? ReplyCodec.decode(written)).map(ReplyCodec.encode) == written)
         check(packed.map(ReplyCodec.encode) == written)
         check(written.count <= ReplyCodec.byteCount(of: reply))
-        check(BatchRun.replies(in: reply, areTimed: true)?.allSatisfy { $0.microseconds != nil } ?? true)
+        check(BatchRun.replies(in: reply)?.allSatisfy { $0.microseconds != nil } ?? true)
         return true
     }
 

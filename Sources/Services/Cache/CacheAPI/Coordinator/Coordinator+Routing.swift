@@ -8,9 +8,6 @@ extension Coordinator {
     /// Whether the cluster has other nodes, which hold some of the keys.
     package var hasOthers: Bool { !replicas.isAlone }
 
-    /// Whether requests may use the encodings that were added in version 9 of the peer protocol.
-    package var mayUseProtocolNine: Bool { registry.isGateNineOpen || !hasOthers }
-
     /// Whether requests have to go through the forwarder. A durable database needs it even on a single node, because
     /// only the forwarder holds an answer back until the change is in the database's log.
     package func needsForwarder(_ database: DatabaseID) -> Bool { database.isDurable || hasOthers }

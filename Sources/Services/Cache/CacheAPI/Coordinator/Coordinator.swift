@@ -21,7 +21,6 @@ package final class Coordinator: @unchecked Sendable {
     /// Decodes forwarded Redis commands. Set before the first request, and nil if the node does not serve Redis
     /// commands.
     package var commands: (any CommandDecoder)?
-    private(set) lazy var registry = LoopParts.of(loop).registry
     private let port: ForwardPort
     private var timer: LoopTimer?
     private var willCommitDrops = false
@@ -110,7 +109,7 @@ package protocol CommandDecoder: AnyObject {
 extension Coordinator: ForwarderHost {
     package var moment: Moment { Moment(monotonic: loop.monotonicNow, wall: loop.now) }
 
-    package var peersCheckOrder: Bool { mayUseProtocolNine }
+    package var peersCheckOrder: Bool { true }
 
     package func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault)
         -> any Work

@@ -22,9 +22,9 @@ struct CommandWork: CoordinatedWork {
     private enum Shape: UInt8 {
         case single = 0
         case transaction = 1
-        /// Scripts of a `DurableBatch`, for a primary that may run 0.5.0. Each meets the memory limit by itself.
+        /// Scripts that each meet the memory limit by themselves. 0.6.0 sends it while its gate 9 is shut.
         case pipeline = 2
-        /// Like `pipeline`, but it may stop early: see `BatchRun`. From version 9 of the peer protocol on.
+        /// A part of a `DurableBatch`. Like `pipeline`, but it may stop early: see `BatchRun`.
         case batch = 3
     }
 
@@ -38,8 +38,6 @@ struct CommandWork: CoordinatedWork {
     init(transaction commands: [QueuedCommand], watched: [WatchedKey]) {
         self.init(commands, watched: watched, .transaction)
     }
-
-    init(pipeline commands: [QueuedCommand]) { self.init(commands, watched: [], .pipeline) }
 
     init(batch commands: [QueuedCommand]) { self.init(commands, watched: [], .batch) }
 

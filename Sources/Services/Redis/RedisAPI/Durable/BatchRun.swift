@@ -55,10 +55,9 @@ struct BatchRun {
 
     var outcome: Reply { .array(replies + [.bytes(durations.bytes)]) }
 
-    /// Decodes an outcome. That of the shape `pipeline` has no durations. Nil if it is malformed.
-    static func replies(in outcome: Reply, areTimed: Bool) -> [TimedReply]? {
+    /// Decodes an outcome. Nil if it is malformed.
+    static func replies(in outcome: Reply) -> [TimedReply]? {
         guard case .array(let items) = outcome else { return nil }
-        guard areTimed else { return items.map { TimedReply($0) } }
         guard case .bytes(let durations)? = items.last, durations.count == 4 * (items.count - 1) else { return nil }
         var reader = WireReader(durations.span)
         var replies: [TimedReply] = []

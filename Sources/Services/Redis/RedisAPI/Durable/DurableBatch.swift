@@ -27,8 +27,6 @@ final class DurableBatch: @unchecked Sendable {
 
     private let executor: CommandExecutor
     private let partition: PartitionID
-    /// A primary of 0.5.0 cannot stop early, so beside one a batch takes only a few scripts.
-    private let takesAllCommands: Bool
     /// That of the first command.
     private var mandate: Mandate
     private var commands: [Entry] = []
@@ -41,7 +39,6 @@ final class DurableBatch: @unchecked Sendable {
     /// Bounds the commands that are sent in vain. It falls when the primary stops early.
     private var partLimit = partSizes.upperBound
 
-    private static let scriptsMaxForOlderPeers = 64
     private static let bytesMax = 1 << 20
     private static let partSizes = 16...1_024
     /// Plain commands share a sync by themselves. In a batch, each long GET between two writes would cost another.
@@ -53,7 +50,6 @@ final class DurableBatch: @unchecked Sendable {
         self.executor = executor
         self.partition = partition
         self.mandate = mandate
-        takesAllCommands = executor.coordinator.mayUseProtocolNine
     }
 
     var isDone: Bool { answeredCount == commands.count }
@@ -64,7 +60,7 @@ final class DurableBatch: @unchecked Sendable {
     func hasRoom(forBytes bytes: Int, isPlain: Bool) -> Bool {
         !isInFlight && answeredCount == 0 && byteCount + bytes <= Self.bytesMax
             && (!isPlain || plainInARow < Self.plainInARowMax)
-            && commands.count < (takesAllCommands ? executor.node.live.pipelineMax : Self.scriptsMaxForOlderPeers)
+            && commands.count < executor.node.live.pipelineMax
     }
 
     /// `sent` has the words as the client sent them, and has passed the access check.
@@ -114,12 +110,11 @@ final class DurableBatch: @unchecked Sendable {
             }
         }
 
-        let work = takesAllCommands ? CommandWork(batch: part) : CommandWork(pipeline: part)
+        let work = CommandWork(batch: part)
         executor.submit(partition, isRead: !work.isChange, work, under: mandate) { [self] ending in
             let outcome = Reply(ending, packsItems: true)
             if case .error(let error) = outcome { return refuseRest(error, completion: completion) }
-            guard let replies = BatchRun.replies(in: outcome, areTimed: takesAllCommands),
-                (1...part.count).contains(replies.count)
+            guard let replies = BatchRun.replies(in: outcome), (1...part.count).contains(replies.count)
             else { return refuseRest(.peerUnreadable, completion: completion) }
             let wanted = 2 * (replies.count < part.count ? replies.count : partLimit)
             partLimit = min(max(wanted, Self.partSizes.lowerBound), Self.partSizes.upperBound)
@@ -163,7 +158,7 @@ extension CommandExecutor {
         if command.isScript {
             return (try? ScriptRunner.keyPlaces(arguments))?.allSatisfy { CacheKey.fits(arguments[$0]) } ?? false
         }
-        guard coordinator.mayUseProtocolNine, command.isKeyed, command.target(of: arguments) == nil,
+        guard command.isKeyed, command.target(of: arguments) == nil,
             !command.readsUnnamedKeys(arguments), Self.isShort(arguments)
         else { return false }
         if command.flags.contains(.blocking) {

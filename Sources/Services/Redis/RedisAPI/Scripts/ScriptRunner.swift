@@ -251,7 +251,7 @@ extension ScriptRunner {
             return list
         }
         guard addsText, let script = try? known(arguments[1]) else { return list }
-        guard sent.insert(script.name).inserted || !executor.coordinator.mayUseProtocolNine else { return list }
+        guard sent.insert(script.name).inserted else { return list }
         var words = ArgumentList([Array(command.utf8), script.text])
         for index in 2..<arguments.count { words.append(word: index, of: arguments) }
         return words

@@ -127,10 +127,7 @@ final class UpstashPipeline: @unchecked Sendable {
         switch way {
         case .alone: false
         case .oneKey: !isBarred && underWay < UpstashLimits.commandsUnderWayMax
-        // A primary of 0.5.0 runs all scripts of a batch, however slow they are.
-        case .batch(let bytes, let isPlain):
-            durableBatch?.hasRoom(forBytes: bytes, isPlain: isPlain) == true
-                && (front.executor.coordinator.mayUseProtocolNine || underWay < window.size)
+        case .batch(let bytes, let isPlain): durableBatch?.hasRoom(forBytes: bytes, isPlain: isPlain) == true
         case .script(let tag): !scriptTags.isEmpty && !scriptTags.contains(tag) && scriptTags.count < window.size
         }
     }
@@ -172,7 +169,6 @@ final class UpstashPipeline: @unchecked Sendable {
             front.executor.run(command, list, Requester(mandate, database: database), completion: completion)
         case .batch(_, let isPlain):
             isBarred = true
-            window.began(at: EventLoop.nanoseconds, weight: weight)
             durableBatch = durableBatch ?? DurableBatch(in: database, executor: front.executor, under: mandate)
             durableBatch?.append(queued, isPlain: isPlain)
             batched.append((command, number))

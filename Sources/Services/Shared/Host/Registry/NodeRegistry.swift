@@ -202,11 +202,5 @@ package enum RegistryOutcome: Equatable, Sendable {
 package final class LoopRegistry {
     package private(set) var view = RegistryView()
 
-    /// Caches `view.isOpen(.nine)`, which pipelined writes ask.
-    package private(set) var isGateNineOpen = false
-
-    func adopt(_ view: RegistryView) {
-        self.view = view
-        isGateNineOpen = view.isOpen(.nine)
-    }
+    func adopt(_ view: RegistryView) { self.view = view }
 }
