@@ -15,8 +15,6 @@ package struct ReplicationView: Equatable, Sendable {
     /// The cluster does not accept this node, or its clock is astray. It must not serve, because writes that it took
     /// alone would replace the data that the others hold.
     package let isRefused: Bool
-    /// The protocol version of each peer that has a link.
-    package private(set) var versions: [NodeID: UInt16] = [:]
 
     package init(
         own: CopyID, order: PlacementOrder, copies: Int, peers: [ReplicaView.Peer], isLeaving: Bool,
@@ -53,7 +51,6 @@ package struct ReplicationView: Equatable, Sendable {
         self.isLeaving = isLeaving || roster.index(of: own.node) == nil
         self.isStopping = isStopping
         isRefused = snapshot.isStranger || snapshot.isAstray
-        versions = snapshot.versions
     }
 
     package func view(of partition: PartitionID) -> ReplicaView {

@@ -36,8 +36,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func countFollowed(_ change: Int) {}
     var pressure: UInt8 { 0 }
-    var evictableBytes: Int { 0 }
-    func evictShare(of partitions: [PartitionID], floor: Int) -> Int? { nil }
+    func evictShare(of partitions: [PartitionID]) -> Int? { nil }
 
     var isOverfull: Bool { false }
     func takeOverfull() -> [PartitionID] { [] }

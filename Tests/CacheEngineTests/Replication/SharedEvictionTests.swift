@@ -14,38 +14,25 @@ struct SharedEvictionTests {
         var rounds: [NodeID: [UInt64]] = [:]
         for now in 100..<125 as Range<UInt64> {
             for node in [a, b] {
-                _ = relief.note(101, of: node, bytes: 0)
-                if let round = relief.takeRound(now: now, versions: [:]) { rounds[round.node, default: []].append(now) }
+                _ = relief.note(101, of: node)
+                if let due = relief.takeRound(now: now) { rounds[due, default: []].append(now) }
             }
         }
         #expect(rounds == [a: [100, 110, 120], b: [101, 111, 121]])
         #expect(relief.nextDeadline == 130)
-        for node in [a, b] { _ = relief.note(100, of: node, bytes: 0) }
+        for node in [a, b] { _ = relief.note(100, of: node) }
         #expect(relief.nextDeadline == .max)
     }
 
-    @Test(arguments: [(8, [500, 500, nil, 300]), (9, [0, 0, nil, 0])] as [(UInt16, [Int?])])
-    func anOlderFollowerCostsAtMostHalfUntilItFits(version: UInt16, floors: [Int?]) {
-        var relief = FollowerRelief()
-        let steps: [(pressure: UInt8, bytes: Int)] = [(120, 1_000), (115, 700), (100, 600), (101, 600)]
-        let found = steps.enumerated().map { index, step in
-            _ = relief.note(step.pressure, of: a, bytes: step.bytes)
-            return relief.takeRound(now: UInt64(index) * 10, versions: [a: version])?.floor
-        }
-        #expect(found == floors)
-    }
-
-    @Test(arguments: [0, 75])
-    func roundsEvictOnlyFollowedPartitionsAndStopAtTheFloor(floorPercent: Int) throws {
+    @Test func roundsEvictOnlyFollowedPartitions() throws {
         var harness = try TableHarness()
         for number in 0..<2_000 { try harness.put(bytes("key:\(number)"), value) }
         let others = Set(harness.keys().filter { TableHarness.partition(of: $0).rawValue >= 512 })
         let followed = (0..<512).map { PartitionID(rawValue: $0) }
-        let floor = harness.table.queues.bytes * floorPercent / 100
-        let rounds = (0..<1_000).map { _ in harness.table.evictShare(of: followed, floor: floor, now: harness.now) }
+        let rounds = (0..<1_000).map { _ in harness.table.evictShare(of: followed, now: harness.now) }
         let left = Set(harness.keys())
         #expect(rounds[0] == (2_000 - others.count) / 100 && rounds[999] == nil)
-        #expect(left.isSuperset(of: others) && left.count == max(others.count, 20 * floorPercent))
+        #expect(left == others)
     }
 
     /// Of 1,024 partitions it serves 200, follows 200 and does not hold the others.

@@ -318,3 +318,10 @@ struct LinkTableTests {
         #expect(network.nodes[b]!.table.peer(a) == nil)
     }
 }
+
+extension LinkTable {
+    /// Nil if the link to `id` has no open connection.
+    fileprivate func version(of id: NodeID) -> UInt16? {
+        place(of: id).flatMap { session(peers[$0].control.current)?.version }
+    }
+}

@@ -10,8 +10,6 @@ package struct ClusterSnapshot: Sendable {
     package let placement: Placement
     /// The number of each member's control link, which changes after each break; see `ClusterCore.linkNumber`.
     package let links: [NodeID: UInt64]
-    /// The protocol version of each of these links.
-    package let versions: [NodeID: UInt16]
     /// The conditions that need attention, each with a message for the operator.
     package let conditions: [(ClusterCondition, String)]
     /// Members whose clocks disagree with most others.
@@ -23,7 +21,7 @@ package struct ClusterSnapshot: Sendable {
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
-        links: [NodeID: UInt64] = [:], versions: [NodeID: UInt16] = [:], conditions: [(ClusterCondition, String)],
+        links: [NodeID: UInt64] = [:], conditions: [(ClusterCondition, String)],
         clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
         isJoined: Bool
     ) {
@@ -33,7 +31,6 @@ package struct ClusterSnapshot: Sendable {
         self.departing = departing
         self.placement = placement
         self.links = links
-        self.versions = versions
         self.conditions = conditions
         self.clocksAstray = clocksAstray
         self.clockOrigins = clockOrigins
@@ -52,7 +49,7 @@ package struct ClusterSnapshot: Sendable {
     package func with(_ roster: Roster) -> ClusterSnapshot {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
-            versions: versions, conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
+            conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
             isJoined: isJoined)
     }
 }
@@ -60,10 +57,9 @@ package struct ClusterSnapshot: Sendable {
 extension ClusterCore {
     package var snapshot: ClusterSnapshot {
         let links = (members + departing).compactMap { member in linkNumber(of: member).map { (member.id, $0) } }
-        let versions = links.compactMap { id, _ in self.links.version(of: id).map { (id, $0) } }
         return ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement,
-            links: Dictionary(uniqueKeysWithValues: links), versions: Dictionary(uniqueKeysWithValues: versions),
+            links: Dictionary(uniqueKeysWithValues: links),
             conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
             clockOrigins: clockOrigins, isJoined: isJoined)
     }

@@ -32,8 +32,6 @@ package struct Hello: Hashable, Sendable {
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 9
-    /// From this version on, a follower reports no pressure that eviction cannot relieve.
-    package static let versionWithRelief: UInt16 = 9
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2

@@ -154,17 +154,13 @@ extension LinkTable {
         return session(peers[place][kind].current)?.peer
     }
 
-    /// The protocol version of the link to `id`, or nil if it has no open connection.
-    package func version(of id: NodeID) -> UInt16? {
-        guard let place = place(of: id) else { return nil }
-        return session(peers[place].control.current)?.version
-    }
-
     /// The nodes whose latest link spoke an older version, or that have had no link.
     package func peers(below version: UInt16) -> [NodeID] { peers.filter { $0.lastVersion < version }.map(\.node.id) }
 
     /// The nodes that were linked before `versionRequired` rose above their version.
-    var outdatedPeers: [NodeID] { peers(below: versionRequired).filter { version(of: $0) != nil } }
+    var outdatedPeers: [NodeID] {
+        peers.filter { $0.lastVersion < versionRequired && session($0.control.current) != nil }.map(\.node.id)
+    }
 
     /// The number of the connection that carries the control link to `identity`. It changes after each break or
     /// replacement: frames sent on one connection may be lost, or arrive after those sent on the next. Nil if the link

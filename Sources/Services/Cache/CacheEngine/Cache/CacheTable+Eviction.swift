@@ -90,9 +90,8 @@ extension CacheTable {
     }
 
     /// Evicts a hundredth of the entries in the partitions `followed`, on behalf of a follower that is short of memory
-    /// (Cache rule 22: only primaries evict). Stops once only `floor` evictable bytes are left. Returns the number
-    /// evicted, or nil if nothing may be evicted.
-    mutating func evictShare(of followed: [PartitionID], floor: Int, now: UInt64) -> Int? {
+    /// (Cache rule 22: only primaries evict). Returns the number evicted, or nil if nothing may be evicted.
+    mutating func evictShare(of followed: [PartitionID], now: UInt64) -> Int? {
         var wanted = [Bool](repeating: false, count: partitions.count)
         var entries = 0
         for partition in followed where isOwn(partition) {
@@ -100,13 +99,13 @@ extension CacheTable {
             wanted[place] = true
             entries += evictableEntries(at: place)
         }
-        guard policy == .evict, entries > 0, queues.bytes > floor else { return nil }
+        guard policy == .evict, entries > 0 else { return nil }
 
         let count = max(1, entries / Self.shareFraction)
         var gone = 0
         for _ in 0..<FollowerRelief.visitsMax {
             if evictNext(now: now, mustGo: false, of: wanted) == .gone { gone += 1 }
-            if gone == count || queues.bytes <= floor { break }
+            if gone == count || queues.bytes == 0 { break }
         }
         return gone
     }

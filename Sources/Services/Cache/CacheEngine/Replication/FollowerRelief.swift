@@ -13,8 +13,6 @@ struct FollowerRelief {
 
     private struct Follower {
         let node: NodeID
-        /// The loop's evictable bytes when the follower went over its budget. Nil while it is within its budget.
-        var bytesAtStart: Int?
         var isDue = false
         /// The earliest time of the next round of evictions for this follower, in monotonic milliseconds.
         var nextAt: UInt64 = 0
@@ -31,33 +29,23 @@ struct FollowerRelief {
     var nextDeadline: UInt64 { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .max) }
 
     /// Records the memory use that a follower has reported, and returns whether it calls for a round of evictions.
-    /// `bytes` is the loop's evictable size.
-    mutating func note(_ pressure: UInt8, of node: NodeID, bytes: @autoclosure () -> Int) -> Bool {
+    mutating func note(_ pressure: UInt8, of node: NodeID) -> Bool {
         let isPressed = pressure > MemoryLimits.fullPressure
         guard let index = followers.firstIndex(where: { $0.node == node }) else {
-            if isPressed { followers.append(Follower(node: node, bytesAtStart: bytes(), isDue: true)) }
+            if isPressed { followers.append(Follower(node: node, isDue: true)) }
             return isPressed
         }
         followers[index].isDue = isPressed
-        followers[index].bytesAtStart = isPressed ? followers[index].bytesAtStart ?? bytes() : nil
         return isPressed
     }
 
-    /// Returns the follower to evict for, and the evictable bytes that the loop must keep.
-    ///
-    /// - Parameters:
-    ///   - now: the loop's time, in monotonic milliseconds.
-    ///   - versions: the peers' protocol versions. A follower on an older version also reports memory use that eviction
-    ///     cannot reduce.
-    mutating func takeRound(now: UInt64, versions: [NodeID: UInt16]) -> (node: NodeID, floor: Int)? {
+    /// Returns the follower to evict for. `now` is the loop's time, in monotonic milliseconds.
+    mutating func takeRound(now: UInt64) -> NodeID? {
         guard now >= nextDeadline, let index = firstDue else { return nil }
         nextAt = now + 1
         followers[index].nextAt = now + Self.interval
         followers[index].isDue = false
-
-        let follower = followers[index]
-        let isOlder = versions[follower.node, default: 0] < Hello.versionWithRelief
-        return (follower.node, isOlder ? (follower.bytesAtStart ?? 0) / 2 : 0)
+        return followers[index].node
     }
 
     /// Schedules another round after a round that evicted nothing, since no acknowledgement will arrive to trigger it.

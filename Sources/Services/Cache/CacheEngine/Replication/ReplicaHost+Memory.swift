@@ -41,15 +41,13 @@ extension ReplicaHost {
     /// Handles the memory use that a follower has reported. If it is too high, this node evicts now or in the next
     /// round.
     func note(_ pressure: UInt8, of node: NodeID) {
-        guard relief.note(pressure, of: node, bytes: shard.evictableBytes) else { return }
+        guard relief.note(pressure, of: node) else { return }
         relieveFollower()
         setTimer(now: ranAt)
     }
 
     func relieveFollower() {
-        guard let (node, floor) = relief.takeRound(now: loop.monotonicNow, versions: view?.versions ?? [:]) else {
-            return
-        }
+        guard let node = relief.takeRound(now: loop.monotonicNow) else { return }
         func underWay(at place: Int) -> Range<UInt64> { ask(place) { $0.unacknowledged(by: node) } }
         let awaited = relief.awaited[node] ?? []
         if awaited.contains(where: { underWay(at: $0.place).contains($0.sequence) }) {
@@ -57,7 +55,7 @@ extension ReplicaHost {
         }
 
         let followed = replicas.indices.filter { reviews[$0].isServing && ask($0) { $0.isFollowed(by: node) } }
-        if shard.evictShare(of: followed.map(partition), floor: floor) == 0 { relief.repeatRound(for: node) }
+        if shard.evictShare(of: followed.map(partition)) == 0 { relief.repeatRound(for: node) }
         commitDrops()
         relief.awaited[node] = followed.compactMap { place in underWay(at: place).last.map { (place, $0) } }
     }

@@ -36,12 +36,9 @@ package protocol ReplicaShard: AnyObject {
     /// `MemoryAccount.acknowledgedPressure`.
     var pressure: UInt8 { get }
 
-    /// The size of the shard's evictable entries, whichever node is their primary.
-    var evictableBytes: Int { get }
-
     /// Evicts a hundredth of the entries in `partitions`, for a follower that is short of memory. See
     /// `CacheTable.evictShare`.
-    func evictShare(of partitions: [PartitionID], floor: Int) -> Int?
+    func evictShare(of partitions: [PartitionID]) -> Int?
 
     /// Takes the partitions whose local copies have missed an entry for lack of memory since the last call.
     func takeOverfull() -> [PartitionID]

@@ -73,11 +73,9 @@ extension ShardKeyspace: ReplicaShard {
 
     package var pressure: UInt8 { account.pressure }
 
-    package var evictableBytes: Int { box.contents.table.queues.bytes }
-
-    package func evictShare(of partitions: [PartitionID], floor: Int) -> Int? {
+    package func evictShare(of partitions: [PartitionID]) -> Int? {
         loop.assertInLoop()
-        return box.contents.table.evictShare(of: partitions, floor: floor, now: loop.now)
+        return box.contents.table.evictShare(of: partitions, now: loop.now)
     }
 
     /// Takes the partitions that had no memory at all for a replicated entry. This node's copies of them are incomplete
