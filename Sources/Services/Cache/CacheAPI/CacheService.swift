@@ -109,7 +109,7 @@ package actor CacheService: NodeService {
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {
-            // This is `.clock`, the first round of a tag invalidation. A node running 0.5.0 sends no tags with it.
+            // This is `.clock`, the first round of a tag invalidation. It may come without tags.
             let asked = (try? TagQuestion(decoding: payload.span)) ?? TagQuestion(time: 0, tags: [])
             loop.run { [node = cluster.node] in
                 completion(ClockAnswer.encode(await node.readClocks(voiding: asked.tags, until: asked.time)))

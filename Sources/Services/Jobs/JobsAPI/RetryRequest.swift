@@ -106,7 +106,7 @@ extension RetryRequest {
             guard case .answer(.refused(.upgradePending)) = reply else { return try reply.answer }
         }
 
-        // A copy of 0.5.0 cannot compare, so this leaves a short gap between the read and the retry.
+        // Behind a shut gate the log cannot compare, so this leaves a short gap between the read and the retry.
         _ = try await RetryRequest(seen: condition).read(id, call)
         return try await call.run(.retry(id), in: home)
     }

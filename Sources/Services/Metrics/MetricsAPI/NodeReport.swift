@@ -9,7 +9,7 @@ struct NodeReport: Sendable {
     var application = ApplicationFigures()
     /// Empty unless it was asked for.
     var series: [SeriesFigures] = []
-    /// The series have their `FailureRun`s, which 0.5.0 does not send.
+    /// The series came with their `FailureRun`s, which are an optional part of the report.
     var hasRuns = false
     /// The metrics of all other services. This service's metrics are derived from the properties above after merging.
     var families: [MetricFamily] = []

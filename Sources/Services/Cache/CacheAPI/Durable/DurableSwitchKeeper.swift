@@ -108,7 +108,7 @@ final class DurableSwitchKeeper {
         }
     }
 
-    /// Records a peer's mode. A node running 0.1.0 sends an empty answer.
+    /// Records a peer's mode. An answer that names none is tolerated.
     private func heard(_ bytes: [UInt8], from peer: NodeID) {
         core.peers[peer] = bytes.first.flatMap(DurableMode.init)
         review()

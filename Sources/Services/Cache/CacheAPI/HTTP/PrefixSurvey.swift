@@ -32,8 +32,7 @@ enum PrefixSurvey {
                 let findings = try await walk.step(filter, WalkLimits(rows: keysMax - groups.count))
                 for row in findings.rows {
                     let size = row.facts?.size ?? 0
-                    // A node running 0.3.0 sends only the size of the value, not the entry's memory footprint.
-                    let footprint = row.facts?.footprint ?? row.key.count + size
+                    let footprint = row.facts?.footprint ?? 0
                     groups.add(row.key, size: size, footprint: footprint)
                     bytes += footprint
                 }

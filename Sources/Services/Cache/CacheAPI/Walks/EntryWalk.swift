@@ -54,8 +54,8 @@ package struct WalkRow: Equatable, Sendable {
         let size: Int
         let version: Version
         let deadlines: Deadlines
-        /// The entry's size in bytes, as MEMORY USAGE reports it. Nil if the answering node did not send it.
-        var footprint: Int?
+        /// The entry's size in bytes, as MEMORY USAGE reports it.
+        var footprint = 0
     }
 }
 

@@ -172,10 +172,9 @@ extension WalkAnswer {
         return writer.bytes
     }
 
-    /// The rows' memory sizes, encoded to travel in the `entries` field, which is unused when rows have facts. A node
-    /// running 0.3.0 ignores the sizes in that field, but would reject an answer that had them anywhere else.
+    /// The rows' memory sizes, encoded to travel in the `entries` field, which is unused when rows have facts.
     private var footprints: [UInt8]? {
-        guard rows.first?.facts?.footprint != nil else { return nil }
+        guard rows.first?.facts != nil else { return nil }
         var writer = WireWriter()
         for row in rows { writer.append(UInt32(clamping: row.facts?.footprint ?? 0)) }
         return writer.bytes

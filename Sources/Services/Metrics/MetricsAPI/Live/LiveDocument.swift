@@ -103,8 +103,7 @@ struct LiveDocument {
             guard isDurable else { return }
             let primary = reports.first { $0.value.number > 0 }?.labels.last?.1
             json.member("primary", orNull: primary)
-            // A primary of 0.2.0 reports only the keys.
-            guard primary != nil || value(MetricName.groupKeys) > 0 else { return json.member("served", false) }
+            guard primary != nil else { return json.member("served", false) }
             json.member("served", true)
             json.member("keys", value(MetricName.groupKeys))
             json.member("bytes", value(MetricName.groupBytes))

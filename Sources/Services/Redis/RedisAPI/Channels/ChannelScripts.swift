@@ -1,4 +1,4 @@
-/// The Lua that keeps the log of all channels. It needs nothing but EVAL, so a primary of 0.4.0 can run it.
+/// The Lua that keeps the log of all channels. It needs nothing but EVAL.
 ///
 /// Both scripts get the log and the hash of its idempotency keys as KEYS. An entry has the fields of `fields`, where
 /// `total` is the size of all entries up to this one, trimmed ones included.

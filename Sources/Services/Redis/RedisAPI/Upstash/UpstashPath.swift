@@ -61,7 +61,7 @@ extension Caller {
 extension CommandError {
     private static let groupURL = "URL with /8"
 
-    /// Nodes of 0.3.0 end their advice with the same words.
+    /// Nodes of 0.6.0 give other advice, but end it with the same words.
     private static let groupPurpose = "to use one of the databases 8 to 15"
 
     /// Ends every error that a group would avoid.

@@ -19,9 +19,9 @@ package struct NodeFigures: Equatable, Sendable {
     package var warnings: [String] = []
     /// See `NodeService.nodeIssues`.
     var issues: [String] = []
-    /// A node of 0.1.0 sends none.
+    /// Optional on the wire.
     var hashes: [Compared: String] = [:]
-    /// A hash of each setting in its file, by key. A node of 0.2.0 sends none.
+    /// A hash of each setting in its file, by key. Optional on the wire.
     var settingHashes: [String: String] = [:]
     package var uptimeSeconds = 0
     package var keys = 0
