@@ -66,18 +66,19 @@ struct JobTimekeeper: Sendable {
     ) {
         self.term = term
         isUnchecked = cluster.trust == .unchecked && status.time > 0
-        clock = JobClock(isUnchecked ? 0 : cluster.wall(at: moment), last: status.time, at: moment)
+        clock = JobClock(
+            wall: isUnchecked ? 0 : cluster.wall(at: moment), monotonic: moment.monotonic, last: status.time)
         leasesFrom = moment.monotonic + settings.leaseGrace
     }
 
     /// Milliseconds since 1970.
     mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> UInt64 {
-        let wall = isUnchecked ? nil : cluster.wall(at: moment) * 1_000
-        let time = clock.now(wall: wall, monotonic: moment.monotonic * 1_000)
+        let wall = isUnchecked ? nil : cluster.wall(at: moment)
+        let time = clock.now(wall: wall, monotonic: moment.monotonic)
         // The last leader's entries may be applied only after this term began.
         let earliest = if let gap, gap.isAhead { max(status.time, gap.boundary + 1) } else { status.time }
         guard time < earliest else { return time }
-        clock = JobClock(0, last: earliest, at: moment)
+        clock = JobClock(wall: 0, monotonic: moment.monotonic, last: earliest)
         return earliest
     }
 
@@ -162,7 +163,7 @@ extension JobTimekeeper {
 
         let isOverdue = gap.map { !$0.isAhead && $0.since + Self.gapTime <= moment.monotonic } ?? false
         guard isOverdue || (isUnchecked && cluster.trust != .unchecked) else { return }
-        clock = JobClock(wall, last: time, at: moment)
+        clock = JobClock(wall: wall, monotonic: moment.monotonic, last: time)
         isUnchecked = false
         leasesFrom = moment.monotonic + settings.leaseGrace
         if !isAhead { gap = nil }
@@ -185,7 +186,7 @@ extension JobTimekeeper {
         guard let index = pending, index <= results.status.applied else { return }
         pending = nil
         if isRewinding {
-            clock = JobClock(cluster.wall(at: moment), last: results.status.time, at: moment)
+            clock = JobClock(wall: cluster.wall(at: moment), monotonic: moment.monotonic, last: results.status.time)
             isRewinding = false
             hasRewound = true
             gap = nil
@@ -199,12 +200,5 @@ extension JobTimekeeper {
     private mutating func pause(at moment: Moment) {
         pauseUntil = moment.monotonic + Self.retryTime
         deadline = pauseUntil
-    }
-}
-
-extension JobClock {
-    /// In milliseconds.
-    fileprivate init(_ wall: UInt64, last: UInt64, at moment: Moment) {
-        self.init(wall: wall * 1_000, monotonic: moment.monotonic * 1_000, last: last)
     }
 }
