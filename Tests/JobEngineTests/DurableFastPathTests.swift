@@ -12,7 +12,7 @@ struct DurableFastPathTests {
         let claim = JobCommand.group(DurableLogCall(group: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {
-            let status = JobDatabaseStatus(isUsed: true, groups: jobs.machine.groups!.rows)
+            let status = JobDatabaseStatus(isUsed: true, groups: jobs.machine.durableTables!.rows)
             let state = status.groups[8]!.state
             var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
             (append.tail, append.size) = ([1], DurableSize(keys: round, bytes: 2 * round))

@@ -40,7 +40,7 @@ struct DurableTablesTests {
         #expect(try call(append(epoch, 2, tail: [2])) == nil)
         for _ in 1...2 { #expect(try call(append(epoch, 1, tail: [1]))?.state.last == 1) }
         let reopened = try JobMachine(jobs.machine.database, JobPartitionID(rawValue: 0))
-        let page = try reopened.groups?.perform(
+        let page = try reopened.durableTables?.perform(
             DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
         #expect(page?.chunks == [DurableChunk(number: 1, epoch: epoch, bytes: [1])])
     }

@@ -27,7 +27,7 @@ struct JobStepTests {
         #expect(try jobs.machine.database.number(of: "user_version") == (claimsFirst ? 4 : 3))
         try step("a", .save(job.token, result: nil))
         #expect(try jobs.machine.database.number(of: "user_version") == 5)
-        #expect(try jobs.machine.groups?.restore(at: 1) == (claimsFirst ? 0 : nil))
+        #expect(try jobs.machine.durableTables?.restore(at: 1) == (claimsFirst ? 0 : nil))
         #expect(try jobs.apply(claim) != .refused(.conflict) && jobs.rows(in: "groups") == 1)
     }
 

@@ -14,8 +14,8 @@ final class RaisedStepTests {
 
     private func raise() throws { try jobs.transact { try jobs.machine.raiseSteps() } }
 
-    private func start(_ new: NewJob = .make(), isRaised: Bool = true) throws {
-        if isRaised { try raise() }
+    private func start(_ new: NewJob = .make(), hasChecksums: Bool = true) throws {
+        if hasChecksums { try raise() }
         try jobs.enqueue([new])
         try runNext()
     }
@@ -47,14 +47,14 @@ final class RaisedStepTests {
     // MARK: The place
 
     @Test(arguments: [true, false], [true, false])
-    func aJobThatChangesRunsKeepsItsPlaceOnlyInVersion6(isRaised: Bool, hasKey: Bool) throws {
+    func aJobThatChangesRunsKeepsItsPlaceOnlyInVersion6(hasChecksums: Bool, hasKey: Bool) throws {
         var new = hasKey ? NewJob.keyed("k", JobLimit(concurrency: 1)) : .make()
-        try start(new, isRaised: isRaised)
+        try start(new, hasChecksums: hasChecksums)
         new.priority = 9
         let rival = try jobs.enqueue([new])[0]
         try save("balance")
         try release()
-        #expect(try jobs.lease(1).map(\.id) == [isRaised ? job.id : rival])
+        #expect(try jobs.lease(1).map(\.id) == [hasChecksums ? job.id : rival])
     }
 
     @Test func aRunThatSavesNothingNewFreesThePlace() throws {
@@ -128,7 +128,7 @@ final class RaisedStepTests {
     }
 
     @Test func olderRowsAreSummedAndSurviveARewindAndAnEarlyRun() throws {
-        try start(isRaised: false)
+        try start(hasChecksums: false)
         try save("charge")
         try wait("nap")
         let before = try jobs.machine.checksum(from: .lowest)
@@ -144,7 +144,7 @@ final class RaisedStepTests {
     // MARK: Events
 
     @Test func eventsNeedVersion6() throws {
-        try start(isRaised: false)
+        try start(hasChecksums: false)
         #expect(try wait("w", on: ["a"]) == .refused(.upgradePending) && jobs.machine.steps == nil)
     }
 

@@ -169,8 +169,10 @@ extension JobService {
                 MetricName.jobsPartitionsFailed, .gauge,
                 "Job partitions of this node whose file or disk needs attention.",
                 isTroubled.count { $0 || isOutranked }),
-            groups(.noQuorum, MetricName.jobsPartitionsWithoutQuorum, "Job partitions that have lost their majority."),
-            groups(.atRisk, MetricName.jobsPartitionsAtRisk, "Job partitions with too few sound copies, or no leader."),
+            gauge(
+                of: .noQuorum, MetricName.jobsPartitionsWithoutQuorum, "Job partitions that have lost their majority."),
+            gauge(
+                of: .atRisk, MetricName.jobsPartitionsAtRisk, "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
                 "tribe_jobs_commits_total", .counter, "Transactions of job files. Syncs of redo files do not count.",
                 statistics.reduce(0) { $0 + $1.commits }),
@@ -221,21 +223,21 @@ extension JobService {
         ]
     }
 
-    private func groups(_ state: JobPartitionView.State, _ name: String, _ help: String) -> MetricFamily {
+    private func gauge(of state: JobPartitionView.State, _ name: String, _ help: String) -> MetricFamily {
         var family = MetricFamily(name, .gauge, help, merging: .highest)
-        family.add(parts?.held.groups.count { $0.state == state } ?? 0)
+        family.add(parts?.held.views.count { $0.state == state } ?? 0)
         return family
     }
 
     package var issues: [String] {
-        let groups = parts?.held.groups ?? []
+        let views = parts?.held.views ?? []
         let counts = [
-            (groups.count { $0.state == .noQuorum }, "have lost their majority"),
-            (groups.count { $0.state == .atRisk }, "have too few sound copies"),
-            (groups.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
+            (views.count { $0.state == .noQuorum }, "have lost their majority"),
+            (views.count { $0.state == .atRisk }, "have too few sound copies"),
+            (views.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
         ]
         let reports = (parts?.held.reports ?? [:]).sorted { $0.key < $1.key }
-        let outgrown = Set(groups.compactMap(\.outgrown?.id)).sorted()
+        let outgrown = Set(views.compactMap(\.outgrown?.id)).sorted()
         return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" } + reports.flatMap(Self.issues)
             + outgrown.map { "\($0): \(JobNotices.outgrown)" }
     }
@@ -250,7 +252,7 @@ extension JobService {
     /// Supplies the job partitions to `/v1/cluster/partitions`, which calls this on the first loop.
     package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         guard name == "jobPartitions", loop === self.loop else { return nil }
-        return assumeIsolated { $0.groupsJSON }
+        return assumeIsolated { $0.partitionsJSON }
     }
 
     /// The durable databases whose logs are in `partition`.
@@ -261,10 +263,10 @@ extension JobService {
         }
     }
 
-    private var groupsJSON: [UInt8] {
+    private var partitionsJSON: [UInt8] {
         var json = JSONWriter()
         json.array { json in
-            for group in parts?.held.groups ?? [] {
+            for group in parts?.held.views ?? [] {
                 json.object { json in
                     group.write(to: &json)
                     json.array("databases") { json in

@@ -51,7 +51,7 @@ extension JobService.Parts {
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
 
-        let blocked = held.groups.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
+        let blocked = held.views.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
         let others = Set(blocked.flatMap { $0.outage?.nodes ?? [] }).subtracting(nodes).sorted()
         guard !blocked.isEmpty, others.isEmpty else {
             let detail =
@@ -83,7 +83,7 @@ extension JobService.Parts {
     /// Restarts the partitions that have no intact copy, using the readable parts of this node's damaged files.
     func salvage(time: UInt64, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
-        let damaged = zip(held.all, held.groups).filter { partition, group in
+        let damaged = zip(held.all, held.views).filter { partition, group in
             guard partition.assumeIsolated({ $0.isVacant }) else { return false }
             return group.outage != nil && group.bestCopy == nil && partition.file?.damaged != nil
         }.map(\.0)
@@ -113,7 +113,7 @@ extension JobService.Parts {
 
             let behind = salvaged.filter(\.lacksLatest).map(\.partition)
             let lost = salvaged.flatMap(\.lostGroups)
-            recovery.rewoundDatabases = databases(in: held.groups.filter { behind.contains($0.id) }).filter {
+            recovery.rewoundDatabases = databases(in: held.views.filter { behind.contains($0.id) }).filter {
                 !lost.contains($0)
             }
             let founders = Dictionary(uniqueKeysWithValues: salvaged.map { ($0.partition, held.own.id) })
@@ -123,7 +123,7 @@ extension JobService.Parts {
 
     private func objection(toGivingUp nodes: [NodeID]) -> Problem? {
         let roster = cluster.view.snapshot.roster
-        let voters = Set(held.groups.flatMap(\.members.voters).map(\.id))
+        let voters = Set(held.views.flatMap(\.members.voters).map(\.id))
         let unknown = nodes.filter { roster[$0] == nil && !voters.contains($0) }
         guard unknown.isEmpty else { return Problem(.notFound, "The roster has no node \(unknown.phrase).") }
         if let hidden = nodes.first(where: { isThere($0) && !isLinked($0) }) {

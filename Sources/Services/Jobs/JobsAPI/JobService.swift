@@ -126,11 +126,11 @@ package actor JobService: NodeService {
         guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
         let own = parts.held.own
         let isStopping = parts.cluster.node.isDraining
-        return parts.held.groups.count { $0.needs(own) || (!isStopping && $0.dependsOn(own)) }
+        return parts.held.views.count { $0.needs(own) || (!isStopping && $0.dependsOn(own)) }
     }
 
     package var holdsOnlyCopies: Bool {
-        parts.map { parts in parts.held.groups.contains { $0.homes == [parts.held.own.id] } } ?? false
+        parts.map { parts in parts.held.views.contains { $0.homes == [parts.held.own.id] } } ?? false
     }
 
     /// Answers all waiting lease requests. Later requests do not wait for jobs.
@@ -185,7 +185,7 @@ extension JobService.Parts {
     fileprivate func reviewed() {
         // A node of an earlier release does not say whether it has had jobs.
         let use = held.reports.mapValues { $0.notes?.use ?? .used }
-        keeper.weigh(use, holders: Set(held.groups.flatMap(\.members.all).map(\.id)))
+        keeper.weigh(use, holders: Set(held.views.flatMap(\.members.all).map(\.id)))
         held.outrankedBy = keeper.outrankedBy
         calls.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()

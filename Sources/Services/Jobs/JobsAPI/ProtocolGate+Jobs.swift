@@ -10,9 +10,9 @@ extension ProtocolGate {
     /// The version of job tables that all nodes can read once it is open.
     var tablesVersion: Int {
         switch self {
-        case .eight: 6
-        case .nine: 7
-        case .ten: 8
+        case .stepEvents: 6
+        case .strictTurns: 7
+        case .orderedTypes: 8
         }
     }
 }

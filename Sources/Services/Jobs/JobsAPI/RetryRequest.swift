@@ -100,7 +100,7 @@ extension RetryRequest {
     private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
         let home = call.home(of: id)
         guard let condition else { return try await call.run(.retry(id), in: home) }
-        if call.isOpen(.nine) {
+        if call.isOpen(.strictTurns) {
             let reply = await call.jobs.run([(.retry(id, if: condition), home)], time: call.time)[0]
             // The leader may not have heard of the gate yet.
             guard case .answer(.refused(.upgradePending)) = reply else { return try reply.answer }

@@ -196,7 +196,7 @@ extension ReplicaHost {
         for database in DatabaseID.allDurable {
             guard let partition = database.partition, database.shown.index % loopCount == loop.index else { continue }
             let group = DurableHost(database, in: partition, self, keyspace, log, board, reportChanged: reportChanged)
-            groups[partition] = group
+            durableHosts[partition] = group
             adopt(group.fitness, of: partition.home)
             group.advanceAtEndOfTurn()
         }
@@ -215,5 +215,5 @@ extension ReplicaHost {
     }
 
     /// Makes each durable database learn its log's size and faults again, because a restore has replaced the logs.
-    package func forgetGroupLogs() { for group in groups.values { group.forgetLog() } }
+    package func forgetGroupLogs() { for group in durableHosts.values { group.forgetLog() } }
 }

@@ -16,7 +16,7 @@ extension ReplicaHost {
 
     /// Decides how to handle a request now. `hops` is the number of nodes that have forwarded it.
     package func route(_ partition: PartitionID, isRead: Bool, hops: Int = 0) -> ReplicaRoute {
-        guard !partition.isDurable else { return groups[partition]?.route(hops: hops) ?? .wait }
+        guard !partition.isDurable else { return durableHosts[partition]?.route(hops: hops) ?? .wait }
         lookForStallAfterInput()
         let place = place(of: partition)
         if isRead, reviews[place].isServing { return .execute }

@@ -49,7 +49,7 @@ extension ReplicaHost {
     package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {
         guard !partition.isDurable else {
             commitDrops()
-            groups[partition]?.hold(.effect(effect), bytes: bytes)
+            durableHosts[partition]?.hold(.effect(effect), bytes: bytes)
             return
         }
         guard Int(partition.rawValue) % loopCount == loop.index, !replicas.isEmpty,

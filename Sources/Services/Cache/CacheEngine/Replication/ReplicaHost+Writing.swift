@@ -72,7 +72,7 @@ extension ReplicaHost: ReplicaService {
 
     /// The host of a durable partition. Call it only for a request that `route` has allowed to run.
     func group(_ partition: PartitionID) -> DurableHost {
-        guard let group = groups[partition] else { preconditionFailure("\(partition) is not served here") }
+        guard let group = durableHosts[partition] else { preconditionFailure("\(partition) is not served here") }
         return group
     }
 

@@ -48,7 +48,7 @@ package final class ReplicaHost: @unchecked Sendable {
     var savedStates: [PartitionID: SavedReplicaState]
     /// The durable databases that this loop is responsible for, by partition. Empty until the cluster has switched
     /// durable databases on.
-    var groups: [PartitionID: DurableHost] = [:]
+    var durableHosts: [PartitionID: DurableHost] = [:]
     let loopCount: Int
     private var timer: LoopTimer?
     private var timerAt = UInt64.max
@@ -212,7 +212,7 @@ extension ReplicaHost {
         }
         stores = replicas.indices.map { shard.store(of: partition(at: $0)) }
         savedStates = [:]
-        for (partition, group) in groups { replicas[place(of: partition.home)].fitness = group.fitness }
+        for (partition, group) in durableHosts { replicas[place(of: partition.home)].fitness = group.fitness }
         if isTrusted { trust() }
     }
 
@@ -321,7 +321,7 @@ extension ReplicaHost {
         goOnComparing()
         relieveFollower()
         lookAtMemory()
-        for group in groups.values { group.advanceAtEndOfTurn() }
+        for group in durableHosts.values { group.advanceAtEndOfTurn() }
         tell()
         isTicking = false
         // After a full batch, wait 1 ms. libuv would run a timer without a delay before it polls any socket.
@@ -418,7 +418,9 @@ extension ReplicaHost {
                 endTurn()
             case .routeChanged:
                 rerouted.append(partition)
-                guard let durable = partition.group?.durable.partition, let group = groups[durable] else { continue }
+                guard let durable = partition.group?.durable.partition, let group = durableHosts[durable] else {
+                    continue
+                }
                 rerouted.append(durable)
                 group.advanceAtEndOfTurn()
             case .release(let token, let copies): ended.append((token, .held(copies: copies)))

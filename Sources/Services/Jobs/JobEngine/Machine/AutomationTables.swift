@@ -15,7 +15,7 @@ final class AutomationTables {
 
     /// Returns nil if the file still has version 2.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.isRaised(database) else { return nil }
+        guard try JobSchema.hasAutomation(database) else { return nil }
         self.database = database
         rules = try RuleTable(database)
         keys = try KeyTable(database)
@@ -28,7 +28,7 @@ final class AutomationTables {
 
     var status: AutomationStatus {
         AutomationStatus(
-            isRaised: true, isSuspended: isSuspended, rules: rules.byName, scheduleRevision: schedules.revision)
+            hasAutomation: true, isSuspended: isSuspended, rules: rules.byName, scheduleRevision: schedules.revision)
     }
 
     /// When a rate lets the next job through.

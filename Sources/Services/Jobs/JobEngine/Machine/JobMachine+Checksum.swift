@@ -26,8 +26,8 @@ extension JobMachine {
                 "SELECT count(*), sum(revision % 1000003), sum(last % 1000003) FROM schedules")
             _ = try sums.first { row in for column: Int32 in 0...2 { writer.append(row.uint(column)) } }
         }
-        if let groups {
-            try groups.saveRows()
+        if let durableTables {
+            try durableTables.saveRows()
             let rows = try database.prepare("SELECT * FROM groups ORDER BY id")
             _ = try rows.all { row in for column: Int32 in 0...8 { writer.append(row.uint(column)) } }
         }

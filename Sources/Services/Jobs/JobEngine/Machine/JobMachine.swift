@@ -20,7 +20,7 @@ final class JobMachine {
     /// Nil until the file is raised.
     private(set) var automation: AutomationTables?
     /// Nil until a durable database is claimed.
-    private(set) var groups: DurableTables?
+    private(set) var durableTables: DurableTables?
     /// Nil until the first step.
     private(set) var steps: StepTable?
     /// The tables have version 7 or later (Job rule 67).
@@ -57,7 +57,7 @@ final class JobMachine {
             lists = try JobLists(database)
             queues = try QueueTable(database)
             automation = try AutomationTables(database)
-            groups = try DurableTables(database)
+            durableTables = try DurableTables(database)
             steps = try StepTable(database)
             hasStrictTurns = try JobSchema.hasStrictTurns(database)
             hasStrictOrder = try JobSchema.hasStrictOrder(database)
@@ -108,7 +108,7 @@ extension JobMachine {
             try keys.forget(at: last.time)
             try requests.forget(at: last.time)
             try queues.save()
-            try groups?.saveRows()
+            try durableTables?.saveRows()
             try saveLast.bind(last.number).bind(last.time).bind(last.job.rawValue).run()
         }
         try committing.run()
@@ -130,7 +130,7 @@ extension JobMachine {
         tables.forgetDeadlines()
         queues = try QueueTable(database)
         automation = try AutomationTables(database)
-        groups = try DurableTables(database)
+        durableTables = try DurableTables(database)
         steps = try StepTable(database)
         hasStrictTurns = try JobSchema.hasStrictTurns(database)
         hasStrictOrder = try JobSchema.hasStrictOrder(database)
@@ -149,9 +149,9 @@ extension JobMachine {
     func stepsForWriting() throws(DatabaseFault) -> StepTable {
         if let steps { return steps }
         try JobSchema.addSteps(database)
-        let durable = groups == nil ? try DurableTables(database) : groups
+        let durable = durableTables == nil ? try DurableTables(database) : durableTables
         steps = try StepTable(database)
-        groups = durable
+        durableTables = durable
         guard let steps else { preconditionFailure("the table of steps was not created") }
         return steps
     }
@@ -159,7 +159,7 @@ extension JobMachine {
     /// Takes the tables to version 6. Like `raise`, it takes no entry number.
     func raiseSteps() throws(DatabaseFault) {
         try raise()
-        guard try !stepsForWriting().isRaised else { return }
+        guard try !stepsForWriting().hasChecksums else { return }
         try JobSchema.raiseSteps(database)
         steps = try StepTable(database)
         try steps?.sumAllRows()
@@ -257,12 +257,12 @@ extension JobMachine {
     /// Only appends with data take an entry number, so a partition whose durable databases never had a key still counts
     /// as unused.
     func perform(_ call: DurableLogCall) throws(DatabaseFault) -> JobAnswer {
-        if groups == nil, call.request == .claim {
+        if durableTables == nil, call.request == .claim {
             try JobSchema.addGroups(database)
-            groups = try DurableTables(database)
+            durableTables = try DurableTables(database)
         }
-        if groups == nil, call.request == .figures { return .group(DurableLogAnswer(DurableLogState())) }
-        guard let answer = try groups?.perform(call, at: last.time) else { return .refused(.conflict) }
+        if durableTables == nil, call.request == .figures { return .group(DurableLogAnswer(DurableLogState())) }
+        guard let answer = try durableTables?.perform(call, at: last.time) else { return .refused(.conflict) }
         if call.request.isChange { noteChange() }
         if call.request.byteCount > 0 { beginChange() }
         return .group(answer)

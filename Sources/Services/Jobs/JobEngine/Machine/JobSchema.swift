@@ -122,7 +122,7 @@ enum JobSchema {
         try changeVersion(of: database) { $0.tables = tables }
     }
 
-    static func isRaised(_ database: Database) throws(DatabaseFault) -> Bool {
+    static func hasAutomation(_ database: Database) throws(DatabaseFault) -> Bool {
         try version(of: database).tables > openingVersion
     }
 
@@ -154,7 +154,7 @@ enum JobSchema {
         try upgrade(database, to: stepsVersion)
     }
 
-    static func areStepsRaised(_ database: Database) throws(DatabaseFault) -> Bool {
+    static func hasStepChecksums(_ database: Database) throws(DatabaseFault) -> Bool {
         try version(of: database).tables > stepsVersion
     }
 

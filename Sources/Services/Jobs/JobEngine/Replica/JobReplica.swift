@@ -107,7 +107,7 @@ extension JobReplica {
         {
             probes[ticket] = JobEntry(command, id: id)
             read(ticket, .probe(request, id: id), at: moment)
-        } else if !status.automation.isRaised, command.needsRaise, !raise(JobEntry.raise, at: moment) {
+        } else if !status.automation.hasAutomation, command.needsRaise, !raise(JobEntry.raise, at: moment) {
             answer(ticket, nil)
         } else if case .step = command, mayRaiseSteps, !raise(JobEntry.raiseSteps, at: moment) {
             answer(ticket, nil)
@@ -182,13 +182,13 @@ extension JobReplica {
         for ticket in shortcut.reset(through: raft.log.lastIndex) { answer(ticket, nil) }
     }
 
-    private var mayRaiseSteps: Bool { settings.readableVersion >= 6 && !status.areStepsRaised }
+    private var mayRaiseSteps: Bool { settings.readableVersion >= 6 && !status.hasStepChecksums }
     private var mayRaiseTurns: Bool { settings.readableVersion >= 7 && !status.hasStrictTurns }
     private var mayRaiseOrder: Bool { settings.readableVersion >= 8 && !status.hasStrictOrder }
 
     /// Whether a copy that runs an older release would stop at the command's entry.
     private func isTooNew(_ command: JobCommand) -> Bool {
-        if case .step(let step) = command { return !step.events.isEmpty && !status.areStepsRaised && !mayRaiseSteps }
+        if case .step(let step) = command { return !step.events.isEmpty && !status.hasStepChecksums && !mayRaiseSteps }
         if case .retry(_, .some) = command { return !status.hasStrictTurns && !mayRaiseTurns }
         return false
     }
@@ -350,7 +350,7 @@ extension JobReplica {
     package mutating func takeWork(at moment: Moment) -> Work {
         noteRole(at: moment)
         proposeTick(at: moment)
-        if !status.automation.isRaised { _ = raise(JobEntry.raise, at: moment) }
+        if !status.automation.hasAutomation { _ = raise(JobEntry.raise, at: moment) }
         if status.hasSteps, mayRaiseSteps { _ = raise(JobEntry.raiseSteps, at: moment) }
         if mayRaiseTurns { _ = raise(JobEntry.raiseTurns, at: moment) }
         if mayRaiseOrder { _ = raise(JobEntry.raiseOrder, at: moment) }

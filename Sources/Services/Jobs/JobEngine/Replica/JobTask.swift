@@ -67,7 +67,7 @@ package struct JobDatabaseStatus: Sendable {
     /// The tables have version 5 or later.
     var hasSteps = false
     /// The tables have version 6 or later.
-    var areStepsRaised = false
+    var hasStepChecksums = false
     /// The tables have version 7 or later.
     var hasStrictTurns = false
     /// The tables have version 8.

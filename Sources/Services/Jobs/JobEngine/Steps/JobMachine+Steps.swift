@@ -21,7 +21,7 @@ extension JobMachine {
 
     /// Throws if there are other copies: giving the job up here alone would make them differ.
     func hasDamagedSteps(_ id: JobID) throws(DatabaseFault) -> Bool {
-        guard let steps, steps.isRaised, try steps.hasNewDamage(id) else { return false }
+        guard let steps, steps.hasChecksums, try steps.hasNewDamage(id) else { return false }
         guard !tables.hasOtherCopies else { throw JobTables.damaged(id) }
         return true
     }
@@ -29,7 +29,7 @@ extension JobMachine {
     /// Whether a job that is released without delay stays at the front of its queue. It must have saved a step in this
     /// run, or a job that is always released would block the queue.
     func keepsPlace(_ job: JobRow) throws(DatabaseFault) -> Bool {
-        guard job.extras.contains(.steps), let steps, steps.isRaised else { return false }
+        guard job.extras.contains(.steps), let steps, steps.hasChecksums else { return false }
         return try steps.hasResult(of: job.id, since: job.token)
     }
 
@@ -50,7 +50,7 @@ extension JobMachine {
 
     private func wait(_ request: StepRequest, until: UInt64, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
         let id = request.id
-        guard request.events.isEmpty || steps?.isRaised == true else { return .refused(.upgradePending) }
+        guard request.events.isEmpty || steps?.hasChecksums == true else { return .refused(.upgradePending) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
         let known = rows.first { $0.step.isNamed(request.name) }
         if let refusal = try renewLease(of: id, token) {

@@ -3,7 +3,7 @@ import Reactor
 /// The steps of jobs: the table of version 5, which a file gets with its first step.
 final class StepTable {
     /// The table has version 6, with checksums and events.
-    let isRaised: Bool
+    let hasChecksums: Bool
 
     private let database: Database
     private let upsert: Statement
@@ -25,12 +25,12 @@ final class StepTable {
     init?(_ database: Database) throws(DatabaseFault) {
         guard try JobSchema.hasSteps(database) else { return nil }
         self.database = database
-        isRaised = try JobSchema.areStepsRaised(database)
+        hasChecksums = try JobSchema.hasStepChecksums(database)
         upsert = try database.prepare(
             """
-            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?\(isRaised ? ", ?, ?, ?" : ""))
+            INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?\(hasChecksums ? ", ?, ?, ?" : ""))
             ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, result = excluded.result
-            \(isRaised ? ", checksum = excluded.checksum, event = excluded.event" : "")
+            \(hasChecksums ? ", checksum = excluded.checksum, event = excluded.event" : "")
             """)
         let select = "SELECT * FROM steps WHERE job = ?"
         selectResult = try database.prepare("\(select) AND is_wait = 0 AND name = ?")
@@ -46,7 +46,7 @@ final class StepTable {
         measure = try database.prepare(
             """
             SELECT count(*), total(length(CAST(name AS BLOB))) + total(length(result))
-            \(isRaised ? "+ total(length(CAST(events AS BLOB)))" : "") FROM steps WHERE job = ?
+            \(hasChecksums ? "+ total(length(CAST(events AS BLOB)))" : "") FROM steps WHERE job = ?
             """)
         deleteAll = try database.prepare("DELETE FROM steps WHERE job = ?")
     }
@@ -95,7 +95,9 @@ final class StepTable {
         let step = row.step
         upsert.bind(row.job.rawValue).bind(step.state == .done ? 0 : 1).bind(step.name).bind(row.number)
         upsert.bind(Int(step.state.rawValue)).bind(step.at).bind(step.until).bind(step.result)
-        if isRaised { upsert.bind(row.isSound ? row.checksum : ~row.checksum).bind(step.eventsText).bind(step.event) }
+        if hasChecksums {
+            upsert.bind(row.isSound ? row.checksum : ~row.checksum).bind(step.eventsText).bind(step.event)
+        }
         try upsert.run()
     }
 
@@ -122,8 +124,8 @@ final class StepTable {
     }
 
     private func read(_ select: Statement) throws(DatabaseFault) -> [StepRow] {
-        let rows = try select.all { StepRow($0, isRaised: isRaised) }
-        if !isRaised, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
+        let rows = try select.all { StepRow($0, hasChecksums: hasChecksums) }
+        if !hasChecksums, let row = rows.first(where: { !$0.isSound }) { throw JobTables.damaged(row.job) }
         return rows
     }
 }
@@ -138,7 +140,7 @@ extension StepTable {
         var last: Int? = 0
         while let after = last {
             let sums = try select.bind(after).bind(Self.rowsPerPage).all {
-                (checksum: StepRow($0, isRaised: false).checksum, id: $0.int(11))
+                (checksum: StepRow($0, hasChecksums: false).checksum, id: $0.int(11))
             }
             for sum in sums { try update.bind(sum.checksum).bind(sum.id).run() }
             last = sums.last?.id

@@ -34,7 +34,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         let tables = try JobTables(database)
         let withoutPayload = Set(try tables.damagedPayloads(in: database))
         var withoutStep: [JobID] = []
-        if let table = try StepTable(database), table.isRaised { withoutStep = try table.damagedJobs() }
+        if let table = try StepTable(database), table.hasChecksums { withoutStep = try table.damagedJobs() }
         for id in withoutPayload.union(withoutStep).sorted() {
             if try tables.job(id)?.state.isSettled == true {
                 finished.append(id)
@@ -91,7 +91,7 @@ struct UnreadableRows {
         queues = try QueueTable.unreadable(in: database)
         jobs = try JobTables.unreadable(in: database)
         answers = try JobKeys.unreadableAnswers(in: database)
-        guard try JobSchema.isRaised(database) else { return }
+        guard try JobSchema.hasAutomation(database) else { return }
         rules = try RuleTable.unreadable(in: database)
         schedules = try ScheduleTable.unreadable(in: database)
         plans = try AutomationTables.unreadablePlans(in: database)

@@ -135,7 +135,7 @@ extension JobSalvage {
             UPDATE meta SET entry = max(entry, (SELECT ifnull(max(number), 0) FROM steps));
             """)
         // `JobDamage` judges only steps that have checksums.
-        guard !steps.isRaised else { return }
+        guard !steps.hasChecksums else { return }
         for id in try steps.damagedJobs() {
             try machine.tables.markPayloadLost(of: id)
             partialTables.insert("steps")

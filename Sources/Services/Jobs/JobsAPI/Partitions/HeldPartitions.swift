@@ -18,7 +18,7 @@ final class HeldPartitions {
     /// By partition, as of the last review.
     private(set) var statuses: [QueuePartition.Status] = []
     /// Indexed by partition. Empty until jobs have begun.
-    private(set) var groups: [JobPartitionView] = []
+    private(set) var views: [JobPartitionView] = []
     private(set) var isStopping = false
     var settings: NodeSettings { didSet { reviewSoon() } }
     var onReady: ([ReadyJobs]) -> Void = { _ in }
@@ -102,7 +102,7 @@ final class HeldPartitions {
     subscript(id: JobPartitionID) -> QueuePartition? { Int(id.rawValue) < all.count ? all[Int(id.rawValue)] : nil }
 
     /// Whether this node's copy of a partition is catching up, as of the last review.
-    func lags(in id: JobPartitionID) -> Bool { Int(id.rawValue) < groups.count && groups[Int(id.rawValue)].lags(own) }
+    func lags(in id: JobPartitionID) -> Bool { Int(id.rawValue) < views.count && views[Int(id.rawValue)].lags(own) }
 
     /// The manifest as saved on disk. If files followed an unsaved one, a crash could leave a file with an unknown log.
     var manifest: JobManifest? { folder.keptManifest }
@@ -195,12 +195,12 @@ extension HeldPartitions {
         if let manifest {
             let settings = storeSettings
             let favourites = favourites
-            groups = all.map {
+            views = all.map {
                 JobPartitionView(
                     $0.id, manifest, homes: placement.replicas(of: $0.id), favourite: favourites[$0.id],
                     mark: marks[$0.id]?.index, peers: nodes)
             }
-            for (partition, group) in zip(all, groups) {
+            for (partition, group) in zip(all, views) {
                 if let last = group.lastIndex { marks[group.id, default: LagMark()].note(last: last) }
                 // Until a node has joined, its roster may be an old one.
                 let target = snapshot.isJoined ? group.target : nil
@@ -227,7 +227,7 @@ extension HeldPartitions {
 
     /// Returns the route for each partition's requests. Call it after each review.
     func currentRoutes() -> [JobRoute] {
-        groups.map { group in
+        views.map { group in
             guard case .blocked(var outage) = group.route else {
                 if group.leader != nil { blockedSince[group.id] = nil }
                 return group.route

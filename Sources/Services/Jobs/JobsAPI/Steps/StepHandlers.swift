@@ -74,7 +74,7 @@ enum StepHandlers {
 
         call.admit(id) {
             call.perform {
-                if !call.isOpen(.eight) { try await passGate(request, call) }
+                if !call.isOpen(.stepEvents) { try await passGate(request, call) }
                 let steps = try steps(in: try await call.run(.step(request), in: call.home(of: id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
@@ -105,10 +105,12 @@ extension JobExchange {
 }
 
 extension JobService {
-    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal(.eight) }
+    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal(.stepEvents) }
 
     fileprivate func openGate() async throws {
-        let problem = await awaitCallback { done in LoopParts.of(loop).nodeCluster.openGate(.eight, completion: done) }
+        let problem = await awaitCallback { done in
+            LoopParts.of(loop).nodeCluster.openGate(.stepEvents, completion: done)
+        }
         if let problem { throw problem }
     }
 }

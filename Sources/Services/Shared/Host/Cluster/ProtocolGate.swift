@@ -12,13 +12,13 @@ package import Web
 /// writes the keys only once a job partition is used.
 package enum ProtocolGate: UInt16, CaseIterable, Sendable {
     /// Job files of version 6, since 0.5.0.
-    case eight = 8
+    case stepEvents = 8
     /// Job files of version 7, since 0.6.0.
-    case nine = 9
+    case strictTurns = 9
     /// Job files of version 8, since 0.7.0.
-    case ten = 10
+    case orderedTypes = 10
 
-    package static let latest = ten
+    package static let latest = orderedTypes
 
     fileprivate var key: String { "\(RegistryView.gateKeyPrefix)-\(rawValue)" }
 }
