@@ -46,6 +46,18 @@ def test_a_queue_shows_its_limits_and_an_unknown_breaker_gets_a_warning(run):
     assert run("queues", "show", "missing").returncode == 1
 
 
+@pytest.mark.parametrize("name", ["bank", "mail.*"])
+def test_breaker_settings_name_the_omitted_values_that_were_reset(run, name):
+    assert "reset" not in run("breakers", "settings", name, "minimumCalls=50", "openFor=12s", "probes=3").stderr
+    assert run("breakers", "settings", name, "minimumCalls=60").stderr.endswith("reset: openFor (was 12s)\n")
+
+
+def test_a_breaker_that_was_forced_open_announces_no_probe(run):
+    shown = run("breakers", "open", "moving", "--for", "30m").stdout
+    assert "until" in shown and "next probe" not in shown
+    assert "nextProbe" not in json.loads(run("breakers", "open", "moving", "--json").stdout)
+
+
 def test_entries_are_invalidated_by_tag_and_prefix(run):
     entries = {"a": "tours", "page:1": "pages", "b": "other"}
     for key, tag in entries.items():

@@ -52,6 +52,12 @@ struct HealthTests {
         #expect(Health(Self.figures([family])).checks.first { $0.name == "jobs" }?.penalty == 40)
     }
 
+    @Test(arguments: [(1, "1 job partition has stopped"), (2, "2 job partitions have stopped")])
+    func anIssueAgreesInNumber(count: Int, text: String) {
+        let stopped = MetricFamily(MetricName.jobsPartitionsWithoutQuorum, .gauge, "", count)
+        #expect(Health(Self.figures([stopped])).issues.map { $0.hasPrefix(text) } == [true])
+    }
+
     @Test func aQueueThatCronEmptiesOrThatIsPausedCostsNothing() {
         let age = { Self.gauge("tribe_jobs_oldest_ready_seconds", $0, ("queue", "mail")) }
         #expect(Health(Self.figures([age(610)])).score == 100)

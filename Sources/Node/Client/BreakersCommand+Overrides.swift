@@ -109,6 +109,8 @@ struct BreakerReport {
     private let state: String
     private let nextProbe: String?
     private let reason: String?
+    /// The end of an operator's override.
+    private let until: String?
     private let calls: Int
     private let failures: Int
     /// With their names.
@@ -120,7 +122,9 @@ struct BreakerReport {
         nextProbe = value.member("nextProbe")?.string.map { DurationText.approximate($0) }
         if let override = value.member("override") {
             reason = override.member("reason")?.string
+            until = override.member("until")?.string
         } else {
+            until = nil
             reason = value.member("reason")?.string
         }
         if let window = value.member("window") {
@@ -130,13 +134,17 @@ struct BreakerReport {
             calls = 0
             failures = 0
         }
+        settings = Self.settings("settings", of: value)
+    }
+
+    /// The names and values in the member `name` of a breaker.
+    static func settings(_ name: String, of value: JSONValue) -> [(String, String)] {
+        guard var members = value.member(name)?.members else { return [] }
         var settings: [(String, String)] = []
-        if var members = value.member("settings")?.members {
-            while let member = members.next() {
-                settings.append((member.name.string ?? "", member.value.string ?? member.value.sourceText))
-            }
+        while let member = members.next() {
+            settings.append((member.name.string ?? "", member.value.string ?? member.value.sourceText))
         }
-        self.settings = settings
+        return settings
     }
 
     /// Fits a terminal of 80 columns. The name is last, so that a long one pushes nothing out of line.
@@ -150,6 +158,7 @@ struct BreakerReport {
     var text: String {
         var rows = [["name", name], ["state", state]]
         if let nextProbe { rows.append(["next probe", "in \(nextProbe)"]) }
+        if let until { rows.append(["until", until]) }
         if let reason, !reason.isEmpty { rows.append(["reason", Terminal.plain(reason)]) }
         rows.append(["failed", "\(failures) of \(calls) calls"])
         return Terminal.table(rows + settings.map { [$0.0, $0.1] })

@@ -142,8 +142,20 @@ extension BreakersCommand {
                 }
                 let answer = try options.client().send("PUT", BreakersCommand.path(name), json.bytes)
                 answer.warnIfNew("breaker", name)
+                reportResets(in: answer.body)
                 try BreakersCommand.show(answer.body, options)
             }
+        }
+
+        private func reportResets(in answer: [UInt8]) {
+            guard let document = try? JSONDocument(answer) else { return }
+            let present = BreakerReport.settings("settings", of: document.root)
+            let resets = BreakerReport.settings("formerSettings", of: document.root).filter { key, value in
+                !pairs.contains { $0.hasPrefix(key + "=") } && !present.contains { $0 == (key, value) }
+            }
+            guard !resets.isEmpty else { return }
+            let list = resets.map { "\($0) (was \(Terminal.plain($1)))" }.joined(separator: ", ")
+            HostProcess.writeToStandardError("tribe: left out, and therefore reset: \(list)\n")
         }
     }
 }

@@ -4,16 +4,16 @@ import Reactor
 /// A breaker as JSON.
 struct BreakerDocument {
     private let status: BreakerStatus
-    /// Milliseconds until calls go through again.
+    /// Milliseconds until calls go through again. A breaker that was forced open makes no probe.
     private let timeLeft: UInt64?
 
     init(_ breaker: LoopBreaker, _ loop: EventLoop) {
         status = breaker.status
-        timeLeft = status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now)
+        timeLeft = status.state == .forcedOpen ? nil : status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now)
     }
 
-    /// `isNew`: the breaker was unknown before this request.
-    func write(to json: inout JSONWriter, isNew: Bool = false) {
+    /// `isNew`: the breaker was unknown before this request. `former`: the settings that it has replaced.
+    func write(to json: inout JSONWriter, isNew: Bool = false, former: BreakerSettings? = nil) {
         let counts = status.verdict.counts
         json.object { json in
             json.member("name", status.name)
@@ -29,6 +29,9 @@ struct BreakerDocument {
             if let override = status.override { json.object("override") { Self.write(override, to: &$0) } }
             json.key("settings")
             Self.write(status.settings, to: &json)
+            guard let former else { return }
+            json.key("formerSettings")
+            Self.write(former, to: &json)
         }
     }
 

@@ -92,6 +92,7 @@ extension Operation {
                         .object([
                             .required("name", .string, "The prefix."),
                             .required("settings", settings, "The effective settings."),
+                            .optional("formerSettings", settings, "Those before this change. Since 0.7.0."),
                         ])
                     )
                 ])
@@ -189,7 +190,7 @@ extension Operation {
         .required("name", .string, "Its name."),
         .required("state", state, "As callers see it."),
         .optional("new", .boolean, "true: the breaker was unknown before this change."),
-        .optional("nextProbe", .component(.duration), "When calls may go through again."),
+        .optional("nextProbe", .component(.duration), "When calls may go through again, unless it is forced open."),
         .optional("reason", .string, "Why it opened."),
         .required(
             "window",

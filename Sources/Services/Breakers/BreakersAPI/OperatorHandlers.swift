@@ -16,15 +16,19 @@ enum OperatorHandlers {
         let isEmpty = text.filter { !" \t\r\n".utf8.contains($0) } == Array("{}".utf8)
         let loop = service.loop
         let isNew = LoopBreakers.of(loop)[name] == nil
+        let rules = BreakerRecords.rules(of: BreakerRecords.records(in: LoopParts.of(loop).registry.view))
+        let former = rules.settings(of: name)
         service.changeRegistry(BreakerRecords.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
             var json = JSONWriter(capacity: 1_024)
             if let breaker = LoopBreakers.of(loop)[name] {
-                BreakerDocument(breaker, loop).write(to: &json, isNew: isNew)
+                BreakerDocument(breaker, loop).write(to: &json, isNew: isNew, former: former)
             } else {
                 json.object { json in
                     json.member("name", name)
                     json.key("settings")
                     BreakerDocument.write(settings, to: &json)
+                    json.key("formerSettings")
+                    BreakerDocument.write(former, to: &json)
                 }
             }
             exchange.answer(json: json.span)

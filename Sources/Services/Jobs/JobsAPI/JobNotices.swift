@@ -15,7 +15,8 @@ enum JobNotices {
     }
 
     static func timeAhead(_ count: Int) -> String {
-        "a wrong clock has moved the time of \(count) job partitions ahead; it is set back within seconds"
+        "a wrong clock has moved the time of \(count) job partition\(count == 1 ? "" : "s") ahead; it is set back "
+            + "within seconds"
     }
 
     static func rewound(by lead: UInt64) -> String {

@@ -232,14 +232,17 @@ extension JobService {
     package var issues: [String] {
         let views = parts?.held.views ?? []
         let counts = [
-            (views.count { $0.state == .noQuorum }, "have lost their majority"),
-            (views.count { $0.state == .atRisk }, "have too few sound copies"),
-            (views.count { $0.state == .ok && $0.isMoving }, "are not yet where they belong"),
+            (views.count { $0.state == .noQuorum }, "has lost its majority", "have lost their majority"),
+            (views.count { $0.state == .atRisk }, "has too few sound copies", "have too few sound copies"),
+            (
+                views.count { $0.state == .ok && $0.isMoving }, "is not yet where it belongs",
+                "are not yet where they belong"
+            ),
         ]
         let reports = (parts?.held.reports ?? [:]).sorted { $0.key < $1.key }
         let outgrown = Set(views.compactMap(\.outgrown?.id)).sorted()
-        return counts.filter { $0.0 > 0 }.map { "\($0) job partitions \($1)" } + reports.flatMap(Self.issues)
-            + outgrown.map { "\($0): \(JobNotices.outgrown)" }
+        let states = counts.filter { $0.0 > 0 }.map { $0 == 1 ? "1 job partition \($1)" : "\($0) job partitions \($2)" }
+        return states + reports.flatMap(Self.issues) + outgrown.map { "\($0): \(JobNotices.outgrown)" }
     }
 
     /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.

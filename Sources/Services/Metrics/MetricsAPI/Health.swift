@@ -190,7 +190,9 @@ extension Health {
         }
         for sample in figures.families.samples(of: MetricName.jobsPartitionsWithoutQuorum) where sample.value.number > 0
         {
-            let text = "\(Int(sample.value.number)) job partitions have stopped: too few copies are available"
+            let count = Int(sample.value.number)
+            let subject = count == 1 ? "1 job partition has" : "\(count) job partitions have"
+            let text = "\(subject) stopped: too few copies are available"
             check.fail(40, Issue(text, rule: "jobs-no-quorum"))
         }
         return check
