@@ -163,7 +163,8 @@ def test_commands_that_need_one_partition_say_so(cluster):
         client.call("MSET", "cross-1", "1", "cross-2", "2")
         assert client.call("MSETNX", "cross-1", "1", "cross-2", "2") == Error(
             b"CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or end the "
-            b"URL with /8, or make a token with `tribe token new --database 8`, to use one of the databases 8 to 15")
+            b"URL with /8, or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
+            b"to use one of the databases 8 to 15")
         client.call("SET", "{one}a", "1")
         assert client.call("RENAME", "{one}a", "{one}b") == OK
         client.call("MULTI")

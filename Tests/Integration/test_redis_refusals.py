@@ -49,7 +49,7 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
         for words in [("LMOVE", "a", "b", "LEFT", "LEFT"), ("BLMOVE", "a", "b", "LEFT", "LEFT", 1), ("WATCH", "a", "b"),
                       ("SORT", "a", "BY", "weight:*"), ("EVAL", "return 1", 2, "a", "b"),
                       ("EVAL", "return redis.call('GET', 'b')", 1, "a"), ("EVAL", "return redis.pcall('DBSIZE')", 0)]:
-            assert b"tribe token new --database 8" in redis.call(*words).text, words
+            assert b"read,write,scripts --database 8" in redis.call(*words).text, words
         assert [other.call("EVAL", CATCHING, 1, f"key:{number}") for number in range(10)] == [1] * 10
         # Celery gives a task back in this way.
         redis.pipeline([("WATCH", "unacked"), ["MULTI"], ("RPUSH", "celery", 1), ("RPUSH", "more", 1), ["EXEC"]])
@@ -59,7 +59,7 @@ def test_each_refusal_counts_once_under_its_command_and_database(cluster):
                              ("EVAL", 0): 1, (SCRIPT, 0): 2, (SCRIPT, 3): 10})
     assert condition(node, "commands_refused") == 1
     text = status(node, "--wait", "all")
-    assert "tribe token new --database 8" in text and "all is well" not in text
+    assert "read,write,scripts --database 8" in text and "all is well" not in text
 
 
 def test_a_probe_does_not_count_two_refusals_only_warn_and_those_over_http_count_too(cluster):

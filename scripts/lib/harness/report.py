@@ -92,7 +92,7 @@ def write_result(document: str, name: str, is_good: bool, text: str):
         raise RuntimeError(f"docs/{document} has {len(rows)} rows for {name}")
     summary = "" if text.startswith("|") else " " + " ".join(text.partition("\n\n")[0].split())
     verdict = "passed" if is_good else "**failed**"
-    result = f"{verdict} at `{revision()}`.{summary}"
+    result = f"{verdict} on {version()} at `{revision()}`.{summary}"
     cells = lines[rows[0]].split(" | ")
     lines[rows[0]] = " | ".join([*cells[:-1], result]) + " |"
     file.write_text("\n".join(lines) + "\n")

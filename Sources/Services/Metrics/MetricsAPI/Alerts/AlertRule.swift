@@ -154,8 +154,8 @@ extension AlertRule {
             series: MetricName.pushFailing, threshold: 0, for: 30_000),
         AlertRule(
             "push-web-page",
-            "A push URL answers with a web page, so jobs have probably completed without running. Correct the URL, "
-                + "find them with tribe jobs list --state completed, and run tribe jobs retry on them",
+            "A push URL answers with a web page, so jobs may have completed without running. Correct the URL, then "
+                + "retry only this queue's jobs that completed since it went wrong",
             severity: .critical, series: MetricName.pushWebPage, threshold: 0),
         AlertRule(
             "slow-responses", "Applications respond slowly",

@@ -38,7 +38,8 @@ struct CommandManual {
         each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
         token needs: *any* means that every token will do, *open* that none is needed. *Words* includes the name, and an
         empty *cost* is O(1). Commands marked † are not available over HTTP. Some calls of `FLUSHDB`, `CONFIG`,
-        `CLIENT LIST`, `SUBSCRIBE` and `PSUBSCRIBE` [need less](security.md#roles).
+        `CLIENT LIST`, `SUBSCRIBE` and `PSUBSCRIBE` [need less](security.md#roles). In a durable database, changing
+        a string or its expiry takes time in proportion to its length.
         """
 
     private func byCost(_ commands: [Command]) -> [String] {

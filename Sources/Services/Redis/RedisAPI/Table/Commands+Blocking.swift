@@ -15,10 +15,11 @@ extension CommandTable {
             .keyed(BlockingCommands.popItem(fromEnd: true))),
         Command(
             "blmove", arity: 6, [.write, .denyOOM, .movesItem, .blocking], keys: .two, .list, since: "6.2.0",
-            "Moves an item between lists, and waits for one if need be.", .keyed(BlockingCommands.move)),
+            complexity: "O(log N)", "Moves an item between lists, and waits for one if need be.",
+            .keyed(BlockingCommands.move)),
         Command(
             "brpoplpush", arity: 4, [.write, .denyOOM, .movesItem, .blocking], keys: .two, .list, since: "2.2.0",
-            "Moves a list's last item to the head of another, and waits for one if need be.",
+            complexity: "O(log N)", "Moves a list's last item to the head of another, and waits for one if need be.",
             .keyed(BlockingCommands.moveEndToHead)),
         Command(
             "blmpop", arity: -5, [.write, .blocking], spread: .survey, keys: .counted(at: 2), .list, since: "7.0.0",

@@ -65,7 +65,9 @@ extension CommandError {
     private static let groupPurpose = "to use one of the databases 8 to 15"
 
     /// Ends every error that a group would avoid.
-    static let groupAdvice = "end the \(groupURL), or make a token with `tribe token new --database 8`, \(groupPurpose)"
+    static let groupAdvice =
+        "end the \(groupURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
+        + groupPurpose
 
     var hasGroupAdvice: Bool { text.hasSuffix(Self.groupPurpose) }
 
