@@ -154,6 +154,11 @@ def test_schedules_targets_and_held_jobs_are_shown(browser, axe):
         assert "3" in held and page.evaluate("document.querySelectorAll('main img').length") == 0
         judge(page, "schedules")
         assert page.evaluate("document.querySelector('main table').offsetWidth") <= 390, "the rules wrap"
+        schedule_text = "document.querySelector('[role=group][aria-label=Schedules] td').innerText"
+        assert page.evaluate(schedule_text).endswith("in mail"), "a phone shows the queue"
+        page.look(1280, 800, False)
+        assert page.evaluate("""[...document.querySelector('main table').querySelectorAll('td:first-child small')]
+            .map((line) => line.scrollWidth <= line.clientWidth)""") == [True, True], "no rule is cut off"
         click(page, f"Pause {name}")
         wait_until(lambda: node.get(path)["paused"], "the schedule is paused")
         click(page, f"Run now {name}")

@@ -21,7 +21,8 @@ ROUNDS = (10, 100)
 REPORT_SECONDS = 1.2
 HEALING_SECONDS = 15
 # A status names the trouble if it has one of these. "Not ready" alone would leave the operator guessing.
-DIAGNOSES = ("damaged", "is missing", "isn't the job file", "SQLite", "later release", "lost their majority")
+DIAGNOSES = ("damaged", "is missing", "isn't the job file", "SQLite", "later release", "lost their majority",
+             "lost its majority")
 # These have checksums of their own, so damage to SQLite's pages does not excuse their loss.
 CHECKSUMMED = {"payloads", "finished payloads", "steps", "durable keys"}
 # The kinds of loss that a partly read table explains.

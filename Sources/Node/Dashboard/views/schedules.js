@@ -5,7 +5,7 @@ import { post, query, segment } from '../api.js'
 import { ago, full, plural } from '../format.js'
 import { attempt, button, guarded, problem, section, state, table } from '../parts.js'
 
-/** Under the name of a queue: a line for where it is pushed, and one for its limits. Its page has them in full. */
+/** Under the name of a queue: where it is pushed, and its limits. */
 export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
   const target = push && `pushed${push.origin ? ` to ${push.origin}` : ''}`
   const limits = [
@@ -14,7 +14,7 @@ export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
     ordered && 'ordered',
     breaker && `breaker ${breaker}`
   ].filter(Boolean)
-  return [target, limits.join(', ')].filter(Boolean).map((text) => h.small({ class: 'brief', title: text }, text))
+  return [target, limits.join(', ')].filter(Boolean).map((text) => h.small({ class: 'rules' }, text))
 }
 
 const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago(time)) : '–')
@@ -39,7 +39,13 @@ export function scheduleTable(schedules) {
       table(
         'Schedules',
         [
-          { name: 'Schedule', cell: (row) => h.a({ href: history(row), class: 'name' }, row.id) },
+          {
+            name: 'Schedule',
+            cell: (row) => [
+              h.a({ href: history(row), class: 'name' }, row.id),
+              h.div({ class: 'phone' }, h.small({ class: 'rules' }, `in ${row.queue}`))
+            ]
+          },
           { name: 'Queue', class: 'more', cell: (row) => row.queue },
           { name: 'Job', class: 'more', cell: (row) => row.job.type },
           { name: 'When', class: 'more', cell: (row) => [h.code(row.cron), ` ${row.timeZone}`] },
