@@ -1,5 +1,6 @@
 """A clock that was ahead and has been corrected leaves no versions in the future, or the nodes say so."""
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from full_memory import Front
@@ -65,10 +66,8 @@ def test_versions_in_the_future_are_reported_and_end_with_a_restart_of_all(wrong
         cluster.wait_until_settled()
         assert "restart no node before 20" in status(first)
 
-        for node in cluster.nodes:
-            node.process.terminate()
-        for node in cluster.nodes:
-            node.stop()
+        with ThreadPoolExecutor() as pool:
+            assert list(pool.map(lambda node: node.stop(), cluster.nodes)) == [0] * 3
         cluster.start()
         assert values(first) == {None} and values(first, ["untouched"]) == {"before"}
         set_all(first, "after")
