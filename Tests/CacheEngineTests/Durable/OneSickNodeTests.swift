@@ -102,6 +102,19 @@ import Testing
         expectService(network, at: Array(0..<count), isDurable: false)
     }
 
+    @Test func aLogThatRefusesOnlyClaimsMovesNoRole() throws {
+        let network = SickNetwork(count: 3)
+        network.refusesClaims = true
+        network.run(for: 4_000)
+        let offerCount = network.offerCount
+        network.run(for: 15_000)
+        #expect(network.offerCount == offerCount && network.storedAt.isEmpty)
+
+        network.refusesClaims = false
+        network.run(for: 1_500)
+        #expect(network.storedAt.count == 3)
+    }
+
     @Test func offersToALoglessFirstOwnerBecomeRareUntilItRestarts() throws {
         let network = try settled(count: 3)
         let first = try #require(network.primary(at: 0))

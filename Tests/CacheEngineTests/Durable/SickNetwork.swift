@@ -45,6 +45,8 @@ final class SickNetwork {
     var neverLoading: Set<Int> = []
     var dropsLongFrames: (_ from: Int, _ to: Int) -> Bool = { _, _ in false }
     var cut: Set<Int> = []
+    /// The log awaits a restore.
+    var refusesClaims = false
 
     /// The first process of each node listens at its address.
     private(set) var nodes: [Process] = []
@@ -252,7 +254,8 @@ final class SickNetwork {
         guard let (ticket, request) = group.core.nextCall(&group.harness.table, now: now) else { return }
         if case .page = request, neverLoading.contains(process.node) { return }
         let hasMajority = 2 * (process.cluster.snapshot.links.count + 1) > roster.nodes.count
-        let answer = hasMajority && !logless.contains(process.node) ? log.perform(request) : nil
+        let isRefused = logless.contains(process.node) || (refusesClaims && request == .claim)
+        let answer = hasMajority && !isRefused ? log.perform(request) : nil
         due.append { group.answered(ticket, answer) }
     }
 

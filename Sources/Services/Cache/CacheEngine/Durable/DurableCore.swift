@@ -80,7 +80,8 @@ package struct DurableCore<Waiter> {
     private var needsEpoch = false
     /// The time since which this node has been waiting for its standby copy to catch up with the log.
     private var coldSince: UInt64?
-    /// When the first of the calls failed that have not been followed by an answer.
+    /// When the first of the calls failed that have not been followed by an answer. Until one is, the log is not
+    /// claimed: a log that refuses only claims, as it does before a restore, must not make this node logless.
     private var failingSince: UInt64?
     /// Whether calls have gone on failing for `limits.loglessTime`. One failure means nothing: the log also refuses an
     /// outdated epoch.
@@ -139,7 +140,8 @@ package struct DurableCore<Waiter> {
         stuckSince =
             hasRole && isNeeded(table) && [.idle, .claiming, .following].contains(phase) ? stuckSince ?? now : nil
         let mayClaim = isCurrent && (home == .here(isWhole: true) || known?.state.sealed != 0)
-        if (phase == .idle && mayClaim) || phase == .following, isDue, now >= restsUntil, !waitsForRival(now: now) {
+        let isRested = failingSince == nil && now >= restsUntil
+        if (phase == .idle && mayClaim) || phase == .following, isDue, isRested, !waitsForRival(now: now) {
             phase = .claiming
             call = nil
         } else if phase == .idle, wantsStandby, now >= restsUntil, let state = known?.state {
@@ -259,6 +261,7 @@ package struct DurableCore<Waiter> {
     /// Milliseconds between two calls that only ask for the state of the log.
     private func lookInterval(_ table: borrowing CacheTable) -> UInt64 {
         guard isCurrent || !home.isHere else { return 0 }
+        if failingSince != nil, stuckSince != nil { return limits.restTime }
         let isIdle = table.account.kept == 0 && known != nil && stuckSince == nil && failingSince == nil
         return isIdle ? limits.idleLookInterval : limits.lookInterval
     }
