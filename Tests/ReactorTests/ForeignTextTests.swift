@@ -16,6 +16,7 @@ struct ForeignTextTests {
     func secretsAndControlsAreRemoved(text: String, line: String) { #expect(ForeignText.line(text) == line) }
 
     @Test(arguments: [
+        (#"key='C:\keys\' password='a' token='Yg==' x"#, "key='***' token='***' x"),
         (#"{"error":"password=\"a b\" failed"}"#, #"{"error":"password=\"***\" failed"}"#),
         (#"password='it\'s so' x"#, "password='***' x"), ("key=\u{1B}[1ma db://a:\u{1B}[1mb@c", "key=*** db://a:***@c"),
     ])

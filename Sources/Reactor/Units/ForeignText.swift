@@ -35,7 +35,7 @@ package enum ForeignText {
             var secret: Range<Int>?
             if byte == UInt8(ascii: ":"), rest.starts(with: "//".utf8) {
                 secret = password(in: rest.dropFirst(2).prefix(authorityMax))
-            } else if byte == UInt8(ascii: "="), endsInSecretName(kept) {
+            } else if byte == UInt8(ascii: "="), endsInSecretName(kept[...]) {
                 secret = value(atStartOf: rest)
             }
             kept.append(byte)
@@ -50,7 +50,7 @@ package enum ForeignText {
     /// These count in any case and at the end of a longer name, as in `api_key`, `accessToken` or `PGPASSWORD`.
     private static let secretNames = ["key", "token", "secret", "password"]
 
-    private static func endsInSecretName(_ text: [UInt8]) -> Bool {
+    private static func endsInSecretName(_ text: ArraySlice<UInt8>) -> Bool {
         secretNames.contains { name in text.suffix(name.utf8.count).lazy.map { $0 | 0x20 }.elementsEqual(name.utf8) }
     }
 
@@ -62,10 +62,15 @@ package enum ForeignText {
         var value = text.prefix { !isSpace($0) && !"&;\"".utf8.contains($0) }
         if let quote = quotes.first(where: { text.starts(with: $0) }) {
             let rest = text.dropFirst(quote.count)
-            let end = rest.indices.first { rest[$0...].starts(with: quote) && text[$0 - 1] != UInt8(ascii: "\\") }
+            let end = rest.indices.first { rest[$0...].starts(with: quote) && mayClose(after: text[..<$0]) }
             value = rest[..<(end ?? rest.endIndex)]
         }
         return value.isEmpty ? nil : value.indices
+    }
+
+    /// A quote closes no value if it is escaped, or opens the next secret.
+    private static func mayClose(after text: ArraySlice<UInt8>) -> Bool {
+        text.last == UInt8(ascii: "=") ? !endsInSecretName(text.dropLast()) : text.last != UInt8(ascii: "\\")
     }
 
     /// A colour code does not end a secret.

@@ -172,7 +172,8 @@ extension JobService {
             gauge(
                 of: .noQuorum, MetricName.jobsPartitionsWithoutQuorum, "Job partitions that have lost their majority."),
             gauge(
-                of: .atRisk, MetricName.jobsPartitionsAtRisk, "Job partitions with too few sound copies, or no leader."),
+                of: .atRisk, MetricName.jobsPartitionsAtRisk,
+                "Job partitions with too few sound copies, or no leader."),
             MetricFamily(
                 "tribe_jobs_commits_total", .counter, "Transactions of job files. Syncs of redo files do not count.",
                 statistics.reduce(0) { $0 + $1.commits }),

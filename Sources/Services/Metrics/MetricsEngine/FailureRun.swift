@@ -6,15 +6,16 @@ package import Cluster
 /// so that one burst is no run.
 package struct FailureRun: Hashable, Sendable {
     package private(set) var succeededAt: UInt64 = 0
-    /// Up to `length` failures, oldest first and ending with the latest: all after `succeededAt`, and at least `gapMin` apart.
+    /// Up to `length` failures, oldest first and ending with the latest. All are after `succeededAt`, and at least
+    /// `gapMin` apart.
     private var failures: [UInt64] = []
 
     private static let length = 3
     private static let gapMin: UInt64 = 15_000
     /// Failures that are further apart make no run. A daily cron route may miss one day.
     private static let gapMax: UInt64 = 50 * 3_600_000
-    /// A run ends after this long without a failure, or after twice its longest gap if that is longer. Otherwise a nightly
-    /// route would get an all-clear each morning.
+    /// A run ends after this long without a failure, or after twice its longest gap if that is longer. Otherwise a
+    /// nightly route would get an all-clear each morning.
     private static let quietTimeMin: UInt64 = 6 * 3_600_000
     /// A full table keeps a series for this long after a failure that has not made a run yet.
     private static let keptTime: UInt64 = 12 * 3_600_000
