@@ -88,7 +88,8 @@ struct PartitionsReport: Equatable {
         }
         let moving = partitions.count(where: \.isMoving)
         return Terminal.table([["NODE", "PRIMARY OF", "COPY OF", "TO FILL"]] + rows)
-            + (moving == 0 ? "" : "\n\(moving) partitions are not yet where they belong\n")
+            + (moving == 1 ? "\n1 partition is not yet where it belongs\n" : "")
+            + (moving > 1 ? "\n\(moving) partitions are not yet where they belong\n" : "")
     }
 
     var lines: String { lines(partitions) }

@@ -11,13 +11,12 @@ enum OperatorHandlers {
     /// `PUT /v1/breakers/{name}`. An empty object takes the settings of its own away.
     static let set: Handler = { service, exchange, body in
         guard let name = BreakerName.read(exchange, allowsPrefix: true) else { return }
-        guard let settings = exchange.readJSON(body, BreakerSettings.read) else { return }
+        guard exchange.readJSON(body, BreakerSettings.read) != nil else { return }
         let text = [UInt8](span: body)
         let isEmpty = text.filter { !" \t\r\n".utf8.contains($0) } == Array("{}".utf8)
         let loop = service.loop
         let isNew = LoopBreakers.of(loop)[name] == nil
-        let rules = BreakerRecords.rules(of: BreakerRecords.records(in: LoopParts.of(loop).registry.view))
-        let former = rules.settings(of: name)
+        let former = settings(of: name, on: loop)
         service.changeRegistry(BreakerRecords.settingsKey(name), to: isEmpty ? nil : text, for: exchange) { _ in
             var json = JSONWriter(capacity: 1_024)
             if let breaker = LoopBreakers.of(loop)[name] {
@@ -26,13 +25,18 @@ enum OperatorHandlers {
                 json.object { json in
                     json.member("name", name)
                     json.key("settings")
-                    BreakerDocument.write(settings, to: &json)
+                    BreakerDocument.write(settings(of: name, on: loop), to: &json)
                     json.key("formerSettings")
                     BreakerDocument.write(former, to: &json)
                 }
             }
             exchange.answer(json: json.span)
         }
+    }
+
+    /// Those in force for a breaker or a prefix, which may be inherited.
+    private static func settings(of name: String, on loop: EventLoop) -> BreakerSettings {
+        BreakerRecords.rules(of: BreakerRecords.records(in: LoopParts.of(loop).registry.view)).settings(of: name)
     }
 
     static let reset = change(to: .closed)

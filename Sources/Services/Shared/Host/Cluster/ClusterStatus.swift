@@ -73,7 +73,8 @@ package struct ClusterStatus {
             }
         }
 
-        if moving > 0 { issues.append("\(moving) partitions are not yet where they belong") }
+        if moving == 1 { issues.append("1 partition is not yet where it belongs") }
+        if moving > 1 { issues.append("\(moving) partitions are not yet where they belong") }
         // Each node's figures have its missing links.
         return issues + serviceIssues + snapshot.conditions.filter { $0.0 != .unlinked }.map(\.1)
     }
