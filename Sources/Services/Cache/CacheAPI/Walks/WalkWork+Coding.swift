@@ -155,8 +155,7 @@ extension WalkAnswer {
             writer.append(key: row.key)
             writer.append(row.hash)
             writer.append(row.isDecided)
-            // Send the kind plus one, or 0 for a row without facts. Earlier releases know only strings (kind 0), and
-            // read this byte as a Boolean.
+            // Send the kind plus one, or 0 for a row without facts.
             writer.append(row.facts.map { $0.kind.rawValue + 1 } ?? 0)
             guard let facts = row.facts else { continue }
             writer.append(UInt32(clamping: facts.size))
@@ -165,8 +164,7 @@ extension WalkAnswer {
             writer.append(facts.deadlines.expiresAt)
             writer.append(facts.deadlines.staleUntil)
         }
-        // The list of entries comes last and is optional. Earlier releases stop reading here, and never ask for
-        // entries.
+        // The list of entries comes last and is optional.
         let trailer = footprints.map { [$0] } ?? entries
         if !trailer.isEmpty { writer.append(list: trailer) { $0.append(data: $1) } }
         return writer.bytes
