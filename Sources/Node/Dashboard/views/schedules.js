@@ -5,7 +5,7 @@ import { post, query, segment } from '../api.js'
 import { ago, full, plural } from '../format.js'
 import { attempt, button, guarded, problem, section, state, table } from '../parts.js'
 
-/** Under the name of a queue: where it is pushed, and its limits. */
+/** Under the name of a queue: a line for where it is pushed, and one for its limits. Its page has them in full. */
 export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
   const target = push && `pushed${push.origin ? ` to ${push.origin}` : ''}`
   const limits = [
@@ -14,7 +14,7 @@ export function rulesOf({ push, concurrency, rate, ordered, breaker }) {
     ordered && 'ordered',
     breaker && `breaker ${breaker}`
   ].filter(Boolean)
-  return [target, limits.join(', ')].filter(Boolean).map((text) => h.small({ class: 'rules' }, text))
+  return [target, limits.join(', ')].filter(Boolean).map((text) => h.small({ class: 'brief', title: text }, text))
 }
 
 const when = (time) => (time ? h.time({ datetime: time, title: full(time) }, ago(time)) : '–')
