@@ -139,8 +139,8 @@ def test_errors_of_all_nodes_are_grouped_by_class_and_route(start_cluster):
         assert groups["TypeError", "/a"]["firstSeen"] <= groups["TypeError", "/a"]["lastSeen"]
 
 
-def test_errors_keep_no_secrets_even_where_they_are_cut(start_node):
-    node = start_node()
+def test_errors_keep_no_secrets_even_where_they_are_cut(start_cluster):
+    (node,) = start_cluster(1).nodes
     padding = "x" * 970
     report(node.port, {"kind": "error", "class": "E", "route": "/pay?token=hunter2",
                        "message": f"key=hunter2 {padding} db://u:hunter2hunter2@host"})

@@ -132,7 +132,9 @@ def test_any_token_may_ask(start_node, tmp_path):
 def test_role_says_sentinel_only_to_a_token_of_that_name_that_only_reads(start_node, tmp_path, roles, role):
     entries = [tokens.entry("sentinel", roles), tokens.entry("viewer", ["read"])]
     node = start_node(tokens=tokens.write(tmp_path / "tokens.json", entries))
-    _, own, masters, _, other = ask(node, ("AUTH", tokens.text("sentinel")), ("ROLE",), ("SENTINEL", "MASTERS"),
-                                    ("AUTH", tokens.text("viewer")), ("ROLE",))
+    with RESPConnection(node.resp_port) as client:
+        _, own, masters, _, other = client.pipeline([
+            ("AUTH", tokens.text("sentinel")), ("ROLE",), ("SENTINEL", "MASTERS"), ("AUTH", tokens.text("viewer")),
+            ("ROLE",)])
     assert other == [b"master", 0, []]
     assert own == ([role, [masters[0][1]]] if role == b"sentinel" else other)

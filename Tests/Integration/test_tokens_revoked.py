@@ -15,7 +15,7 @@ def test_only_revoked_tokens_that_keep_coming_raise_an_alert_which_can_be_silenc
     node = start_node(tokens=tokens.write(tmp_path / "tokens.json", [tokens.entry(name) for name in ["root", *names]]))
 
     def run(*words):
-        return tribe(*words, "--url", node.url, TRIBE_TOKEN=tokens.text("root")).stdout
+        return tribe(*words, "--url", f"http://127.0.0.1:{node.port}", TRIBE_TOKEN=tokens.text("root")).stdout
 
     def use(name):
         assert send(node, "GET", "/v1/cache/price", **tokens.bearer(name)).status in (401, 429)
