@@ -5,14 +5,14 @@ from condensed import MIXED, condensed
 REPORT = "\n\n".join([
     "2031-02-28, `scripts/bench http`, on 2 cores of A, Linux 7.3. Revision `abc1234`.",
     report.table(["", "requests/s", "range", "cores busy", "p99 ms"], [["GET", "1,000", "900 to 1,100", "0.9", "3"]]),
-    report.verdicts([report.Target("GET", 0.85, 0.95), report.Target("PUT", 1, 1), report.Target("RSS", 3, 4, True)])])
+    report.verdicts([report.Target("GET", 0.85, 0.95), report.Target("PUT", 1.0, 1), report.Target("keys", 3000, 4)])])
 
 
 def test_figures_stay_and_targets_go():
     assert condensed(REPORT, "# Benchmarks\n\nFrom 2 cores of A,\nLinux 7.3.\n\n## HTTP\n", "1.2.3").splitlines() == [
         "2031-02-28, `scripts/bench http`, Tribe 1.2.3.", "",
         "||requests/s|range|p99 ms|", "|-|-:|-:|-:|", "|GET|1,000|±10%|3|", "",
-        "|result|measured|", "|-|-:|", "|GET|0.85|", "|PUT|1.00|", "|RSS|3.00|"]
+        "|result|measured|", "|-|-:|", "|GET|0.85|", "|PUT|1.00|", "|keys|3,000|"]
 
 
 def test_the_printed_report_names_a_missed_target():

@@ -28,7 +28,8 @@ class Target:
     def row(self) -> list[str]:
         sign = "≤" if self.is_max else "≥"
         verdict = "met" if self.is_met else "**missed**"
-        return [self.what, f"{self.value:.2f}{self.unit}", f"{sign} {self.limit:g}{self.unit}", verdict]
+        figure = f"{self.value:,}" if isinstance(self.value, int) else f"{self.value:.2f}"
+        return [self.what, f"{figure}{self.unit}", f"{sign} {self.limit:g}{self.unit}", verdict]
 
 
 def median(values) -> float:
