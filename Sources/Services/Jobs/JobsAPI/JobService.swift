@@ -143,6 +143,7 @@ package actor JobService: NodeService {
         guard let parts else { return }
         parts.keeper.close()
         parts.calls.close()
+        parts.leases.close()
         await withCheckedContinuation { waiter in parts.held.stop { waiter.resume() } }
     }
 

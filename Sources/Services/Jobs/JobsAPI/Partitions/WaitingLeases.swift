@@ -17,9 +17,11 @@ final class WaitingLeases {
         let completion: JobStore.Completion
         /// A partition is being asked for jobs.
         var isLooking = false
+        /// The asking node seems gone, so the request ends with the current look.
+        var isEnding = false
     }
 
-    private let partitions: HeldPartitions
+    private let partitions: any LeasePartitions
     /// The partitions that this node led at the last `dismissMisplaced`.
     private var led: Set<JobPartitionID> = []
     private var waiters = LeaseWaiters()
@@ -38,11 +40,16 @@ final class WaitingLeases {
     /// Milliseconds between checks of the breakers that keep workers waiting.
     private static let gateTime: UInt64 = 100
 
-    init(_ partitions: HeldPartitions, breakers: (any BreakerStates)?) {
+    init(_ partitions: any LeasePartitions, breakers: (any BreakerStates)?) {
         self.partitions = partitions
         loop = partitions.loop
         self.breakers = breakers
         gateTimer = LoopTimer(loop: loop) { [unowned self] in lookAtGate() }
+    }
+
+    func close() {
+        gateTimer?.close()
+        gateTimer = nil
     }
 
     func wake(_ ready: [ReadyJobs]) {
@@ -53,14 +60,12 @@ final class WaitingLeases {
     /// Answers "not the leader" to requests that wait on a partition that this node no longer leads (Job rule 30).
     func dismissMisplaced() {
         let before = led
-        led = Set(partitions.statuses.filter(\.isLeader).map(\.id))
+        led = partitions.led
         guard !before.isSubset(of: led) else { return }
         for (id, wait) in waits where !wait.isLooking && !leadsAll(wait.call) { remove(id)?.completion(nil) }
     }
 
-    private func leadsAll(_ call: LeaseCall) -> Bool {
-        call.parts.allSatisfy { partitions[$0.partition]?.assumeIsolated { $0.isLeader } == true }
-    }
+    private func leadsAll(_ call: LeaseCall) -> Bool { call.parts.allSatisfy { partitions.leads($0.partition) } }
 
     /// Workers that wait for jobs, by queue.
     var waitingWorkers: [(queue: String, count: Int)] { waiters.queues.map { ($0, waiters.count(of: $0)) } }
@@ -99,10 +104,15 @@ extension WaitingLeases {
         if let id = ids[asker], remove(id)?.isLooking == true { abandoned.insert(id) }
     }
 
-    /// Withdraws the requests of nodes that are gone. A broken link is not enough: that node resends its requests, and
-    /// finds them still waiting.
+    /// Ends the requests of nodes that are gone. A broken link is not enough: that node resends its requests, and finds
+    /// them still waiting.
+    ///
+    /// Jobs that a look in progress grants are sent to the node, and not released. A node that only seems gone may
+    /// resend the request, and would then give its worker the same jobs (Job rule 31).
     func keepWaiting(_ isPresent: (NodeID) -> Bool) {
-        for asker in ids.keys where !isPresent(asker.node) { withdraw(asker) }
+        for (asker, id) in ids where !isPresent(asker.node) {
+            if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { withdraw(asker) }
+        }
     }
 
     private func remove(_ id: UInt64, with taken: [LeasedJob] = []) -> Wait? {
@@ -119,14 +129,16 @@ extension WaitingLeases {
         guard let call = waits[id]?.call else { return }
         let part = call.parts[place]
         waits[id]?.isLooking = true
-        guard let partition = partitions[part.partition] else { return looked(id, place, nil) }
-        guard let rules = partition.status.copy?.automation.rules, !rules.isEmpty else {
-            return partition.run(.lease(part.request), id: call.id) { [self] in looked(id, place, $0) }
+        let rules = partitions.rules(in: part.partition)
+        guard !rules.isEmpty else {
+            return partitions.run(.lease(part.request), in: part.partition, id: call.id) { [self] in
+                looked(id, place, $0)
+            }
         }
         let waiter = call.waits ? id : nil
         let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
         watchGate()
-        partition.run(.lease(request), id: call.id) { [self] answer in
+        partitions.run(.lease(request), in: part.partition, id: call.id) { [self] answer in
             if case .leased(let jobs) = answer, !turns.isEmpty {
                 for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
             }
@@ -143,7 +155,8 @@ extension WaitingLeases {
         case .leased(let jobs) where !jobs.isEmpty:
             if isAbandoned { return giveBack(jobs) }
             remove(id, with: jobs)?.completion(answer)
-        case _ where answer == nil || call.map(leadsAll) == false: remove(id)?.completion(nil)
+        case _ where answer == nil || call.map(leadsAll) == false || waits[id]?.isEnding == true:
+            remove(id)?.completion(nil)
         case .leased where isLast && call?.waits == true:
             if waiters.wait(id) { look(id, in: 0) }
         case _ where isLast: remove(id)?.completion(answer)
@@ -154,7 +167,7 @@ extension WaitingLeases {
     /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 31).
     private func giveBack(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
-        partitions[first.id.home]?.run(.settle(jobs.map(\.givenBack)), id: nil) { _ in }
+        partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.home, id: nil) { _ in }
     }
 }
 
@@ -162,8 +175,7 @@ extension WaitingLeases {
 
 extension WaitingLeases {
     func passage(of queue: String) -> BreakerGate.Passage {
-        let partition = partitions[JobPartitionID(of: queue, count: partitions.all.count)]
-        return passage(partition?.status.copy?.automation.rules[queue])
+        passage(partitions.rules(in: partitions.home(of: queue))[queue])
     }
 
     private func passage(_ rules: QueueRules?) -> BreakerGate.Passage {
