@@ -60,6 +60,27 @@ def test_an_alert_and_its_end_arrive_once_though_the_node_that_sent_it_is_killed
     assert any(name == "/heartbeat" for name, _, _ in recorder.requests)
 
 
+def test_a_failing_route_is_still_known_after_the_only_node_that_heard_of_it_is_killed(cluster, recorder):
+    witness = cluster["n3"]
+
+    def fail():
+        event = {"kind": "request", "route": "/bookings", "status": 500, "duration": "20ms"}
+        ask(witness, "POST", "/v1/metrics/events", {"events": [event]}, status=202)
+        put_rule(witness, "errors", enabled=False)
+        return any("fails every time" in line for line in recorder.lines())
+
+    def read(path):
+        with Connection(cluster["n2"].port) as client:
+            return client.request("GET", path).body
+
+    wait_until(fail, "the alert", 90, 1)
+    # n2 neither got the failures nor checks the rules.
+    wait_until(lambda: b'route="/bookings"' in read("/metrics"), "n2 has copied the failures", 30, 0.5)
+    witness.kill()
+    cluster["n1"].kill()
+    assert b'tribe_app_failing{route="/bookings"} 1' in read("/metrics?scope=cluster")
+
+
 def told(recorder: Recorder, status: str) -> Counter:
     """How often each rule's alert was sent with that status; a message that came twice counts once."""
     messages = {message_id: body for name, message_id, body in recorder.requests if name == "/hook"}

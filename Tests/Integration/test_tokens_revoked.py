@@ -5,6 +5,7 @@ import tokens
 from cluster import tribe
 from receiver import send
 from resp_client import OK, RESPConnection
+from upstash import Events
 from waiting import wait_until
 
 ROOT = tokens.bearer("root")
@@ -48,3 +49,11 @@ def test_only_revoked_tokens_that_keep_coming_raise_an_alert_which_can_be_silenc
         return " ".join(json.loads(send(node, "GET", "/api/health", **ROOT).body)["issues"])
 
     wait_until(lambda: "shop" not in issues() and "worker" in issues(), "only the leaked token is silenced")
+
+
+def test_a_rest_subscriber_is_told_that_its_revoked_token_ends_the_subscription(start_node, tmp_path):
+    node = start_node(tokens=tokens.write(tmp_path / "tokens.json", [tokens.entry("root"), tokens.entry("shop")]))
+    with Events(node.port, f"/subscribe/news?_token={tokens.text('shop')}") as events:
+        assert events.next() == b"subscribe,news,1"
+        tribe("token", "revoke", "shop", "--url", f"http://127.0.0.1:{node.port}", TRIBE_TOKEN=tokens.text("root"))
+        assert events.next() == b"unsubscribe,news,0" and events.is_ended()
