@@ -66,6 +66,7 @@ def test_a_failing_route_is_still_known_after_the_only_node_that_heard_of_it_is_
     def fail():
         event = {"kind": "request", "route": "/bookings", "status": 500, "duration": "20ms"}
         ask(witness, "POST", "/v1/metrics/events", {"events": [event]}, status=202)
+        # A change of any rule makes the cluster check all rules at once.
         put_rule(witness, "errors", enabled=False)
         return any("fails every time" in line for line in recorder.lines())
 

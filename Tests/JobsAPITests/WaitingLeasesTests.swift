@@ -85,8 +85,9 @@ struct WaitingLeasesTests {
         #expect(outcome == Outcome(answers: [.leased([Self.job]), .leased([Self.job])]))
     }
 
-    @Test func jobsAreReleasedIfTheNodeWithdrawsItsRequest() throws {
+    @Test(arguments: [true, false]) func jobsAreReleasedIfTheNodeWithdrawsItsRequest(isPresent: Bool) throws {
         let outcome = try outcome { leader in
+            leader.leases.keepWaiting { _ in isPresent }
             leader.leases.withdraw(Self.asker)
             leader.answerLooks(with: [Self.job])
         }
@@ -106,6 +107,6 @@ struct WaitingLeasesTests {
             leader.answerLooks(with: [])
             leader.leases.keepWaiting { _ in isPresent }
         }
-        #expect(outcome == Outcome(waiting: isPresent ? 1 : 0))
+        #expect(outcome == (isPresent ? Outcome(waiting: 1) : Outcome(answers: [nil])))
     }
 }

@@ -107,11 +107,11 @@ extension WaitingLeases {
     /// Ends the requests of nodes that are gone. A broken link is not enough: that node resends its requests, and finds
     /// them still waiting.
     ///
-    /// Jobs that a look in progress grants are sent to the node, and not released. A node that only seems gone may
-    /// resend the request, and would then give its worker the same jobs (Job rule 31).
+    /// The node may only seem gone, so each request is answered, and the node can then resend it. Jobs that a look in
+    /// progress grants are not released, because a resent request gets the same jobs (Job rule 31).
     func keepWaiting(_ isPresent: (NodeID) -> Bool) {
         for (asker, id) in ids where !isPresent(asker.node) {
-            if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { withdraw(asker) }
+            if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { remove(id)?.completion(nil) }
         }
     }
 
