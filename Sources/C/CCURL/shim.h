@@ -54,6 +54,12 @@ static inline void tribe_curl_keep_connections(CURLM *multi, long count) {
     curl_multi_setopt(multi, CURLMOPT_MAXCONNECTS, count);
 }
 
+// Sets CURLMOPT_QUICK_EXIT, so that cleanup does not wait for a name lookup. It goes by number, because a package may
+// run with curl 8.20 or later though it was built with older headers. An older library ignores the unknown option.
+static inline void tribe_curl_exit_quickly(CURLM *multi) {
+    curl_multi_setopt(multi, (CURLMoption)(CURLOPTTYPE_LONG + 21), 1L);
+}
+
 typedef int (*tribe_curl_socket)(CURL *handle, curl_socket_t socket, int interest, void *context, void *state);
 typedef int (*tribe_curl_timer)(CURLM *multi, long delay, void *context);
 

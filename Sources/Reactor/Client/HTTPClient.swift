@@ -35,6 +35,7 @@ package final class HTTPClient {
         guard let multi = unsafe curl_multi_init() else { preconditionFailure("libcurl has no memory") }
         unsafe self.multi = multi
         unsafe tribe_curl_keep_connections(multi, requestsMax)
+        unsafe tribe_curl_exit_quickly(multi)
         timer = LoopTimer(loop: loop) { [unowned self] in act(on: CURL_SOCKET_BAD, events: 0) }
         unsafe tribe_curl_multi_watch(
             multi,

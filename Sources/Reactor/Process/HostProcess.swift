@@ -53,7 +53,8 @@ package enum HostProcess {
 
     /// Cores that this process may keep busy: those that it may run on, or fewer if a control group says so.
     package static let coreCount: Int = {
-        let cores = Int(uv_available_parallelism())
+        // libuv 1.50 scales its own count by `cpu.weight`, which is a share and no limit.
+        let cores = tribe_allowed_processors()
         return max(1, min(cores, controlGroup.coresMax ?? cores))
     }()
 

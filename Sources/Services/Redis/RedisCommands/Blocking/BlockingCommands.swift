@@ -67,11 +67,11 @@ extension Arguments {
         if let whole = DecimalText.parse(self[index]), (0...Int64(Int32.max)).contains(whole) {
             return Swift.min(UInt64(whole) * 1_000, Self.timeoutMax)
         }
-        guard let seconds = LongDecimal(parsing: self[index])?.value else {
+        guard let seconds = LongDecimal(parsing: self[index]) else {
             throw CommandError("ERR timeout is not a float or out of range")
         }
         // In Redis a number that overflows comes out negative.
-        guard let time = Int64(exactly: (seconds * 1_000).rounded(.up)), time >= 0 else { throw .negativeTimeout }
+        guard let time = seconds.roundedUp(times: 1_000), time >= 0 else { throw .negativeTimeout }
         return Swift.min(UInt64(time), Self.timeoutMax)
     }
 

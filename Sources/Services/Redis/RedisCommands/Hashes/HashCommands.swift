@@ -73,14 +73,14 @@ package enum HashCommands {
 
     package static let incrementByFloat: KeyedHandler = { keys, arguments throws(CommandError) in
         guard let amount = LongDecimal(parsing: arguments[3]) else { throw .notAFloat }
-        guard amount.value.isFinite else { throw CommandError("ERR value is NaN or Infinity") }
+        guard amount.isFinite else { throw CommandError("ERR value is NaN or Infinity") }
         return try keys.changeHash(arguments[1], growth: arguments.growth) { hash throws(CommandError) in
             var old: LongDecimal? = LongDecimal(0)
             let slot = hash.slot(of: arguments[2]) { old = LongDecimal(parsing: $0) }
             guard let old else { throw CommandError("ERR hash value is not a float") }
-            let sum = old.value + amount.value
+            let sum = old + amount
             guard sum.isFinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
-            let text = LongDecimal(sum).text
+            let text = sum.text
             hash.table.put(arguments[2], text.span, at: slot)
             return .bytes(text)
         }

@@ -34,9 +34,9 @@ extension StringCommands {
         var old: LongDecimal? = LongDecimal(0)
         try keys.readString(key, isCounted: false) { old = LongDecimal(parsing: $0) }
         guard let old, let amount = LongDecimal(parsing: arguments[2]) else { throw .notAFloat }
-        let sum = old.value + amount.value
+        let sum = old + amount
         guard sum.isFinite else { throw CommandError("ERR increment would produce NaN or Infinity") }
-        let text = LongDecimal(sum).text
+        let text = sum.text
         do throws(CacheFault) {
             if var entry = keys.copy(of: key, isCounted: false) {
                 entry.value = .bytes(text)
