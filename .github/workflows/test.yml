@@ -21,7 +21,7 @@ jobs:
       # Tests mount file systems, make network namespaces, and leave orphans that an init has to reap.
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Let root use the runner's checkout
