@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -32,18 +33,35 @@ PATIENCE_SECONDS = 400
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--only", choices=ROWS, action="append", help="a kind of request (all)")
+    parser.epilog = ("TRIBE_BINARY selects another program. Durable rows and BullMQ use database 8. The other Redis "
+                     "rows use database 0, where SET is replicated unless --nodes or --replicas is 1.")
+    parser.add_argument("--only", choices=ROWS, nargs="+", action="extend", metavar="ROW",
+                        help=f"any of {', '.join(map(repr, ROWS))} (all)")
+    parser.add_argument("--depth", type=positive, default=1, help="requests in each pipeline; BullMQ ignores it (1)")
+    parser.add_argument("--follower", action="store_true",
+                        help="connect the clients of database 8 to a follower instead of the primary")
     parser.add_argument("--nodes", type=int, default=3, help="their figures are added up (3)")
     parser.add_argument("--replicas", type=int, default=3, help="copies of each key, the first included (3)")
     parser.add_argument("--loops", type=int, default=1, help="of each node (1)")
-    parser.add_argument("--rounds", type=int, default=40, help=f"of {CLIENTS} requests (40)")
-    parser.add_argument("--keep", type=Path, help="a folder for the profiles")
+    parser.add_argument("--rounds", type=positive, default=40,
+                        help=f"of about {CLIENTS} requests, so deeper pipelines have fewer clients (40)")
+    parser.add_argument("--keep", type=Path, help="a folder for the callgrind profiles, named ROW.NODE")
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise argparse.ArgumentTypeError("must be at least 1")
+    return int(text)
 
 
 def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
+    if arguments.follower and min(arguments.nodes, arguments.replicas) < 2:
+        sys.exit("scripts/bench count: --follower needs at least 2 nodes and 2 replicas")
+
     rows: list[list[str]] = []
     targets: list[Target] = []
-    goals = GOALS.get((arguments.nodes, arguments.replicas), {}) if arguments.loops == 1 else {}
+    has_goals = arguments.loops == 1 and arguments.depth == 1 and not arguments.follower
+    goals = GOALS.get((arguments.nodes, arguments.replicas), {}) if has_goals else {}
     with tempfile.TemporaryDirectory(prefix="tribe-count-") as folder:
         # Debian 12's valgrind cannot read Swift's debug information.
         program = Path(folder) / "tribe"
@@ -61,9 +79,20 @@ def measure(arguments: argparse.Namespace) -> tuple[str, list[Target]]:
                 rows.append([name, f"{instructions:,.0f}", f"{allocations:.1f}", f"{system_calls:.1f}"])
                 if name in goals:
                     targets.append(Target(f"{name}, thousands of instructions", instructions / 1e3, goals[name], True))
-    heading = (f"{arguments.nodes} nodes with `replicas: {arguments.replicas}` on one core, {CLIENTS} clients spread "
-               "over them; per request, for all nodes:")
-    return f"{heading}\n\n{report.table(['', 'instructions', 'allocations', 'system calls'], rows)}", targets
+    table = report.table(["", "instructions", "allocations", "system calls"], rows)
+    return f"{heading(arguments)}\n\n{table}", targets
+
+
+def heading(arguments: argparse.Namespace) -> str:
+    depth = f", pipelines of {arguments.depth}" if arguments.depth > 1 else ""
+    route = f", database {DURABLE} through a follower" if arguments.follower else ""
+    return (f"{arguments.nodes} nodes with `replicas: {arguments.replicas}` on one core, {client_count(arguments)} "
+            f"clients spread over them{depth}{route}; per request, for all nodes:")
+
+
+def client_count(arguments: argparse.Namespace) -> int:
+    """Keeps a round about the same size at any depth, but leaves no node without a client."""
+    return int(max(CLIENTS // arguments.depth, arguments.nodes))
 
 
 def tell(nodes: CountedCluster, option: str) -> None:
@@ -75,7 +104,7 @@ def tell(nodes: CountedCluster, option: str) -> None:
 
 
 @contextlib.contextmanager
-def load(nodes: CountedCluster, name: str) -> Iterator[Callable[[int], int]]:
+def load(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> Iterator[Callable[[int], int]]:
     """Yields a function that runs so many rounds, and counts the requests."""
     def bullmq(rounds: int) -> int:
         program = [str(REPOSITORY / ".build-python/bin/python"), str(Path(__file__).with_name("bullmq_load.py"))]
@@ -84,15 +113,16 @@ def load(nodes: CountedCluster, name: str) -> Iterator[Callable[[int], int]]:
 
     if name == BULLMQ:
         # Finding the primary asks a node, which must not be counted.
-        url = f"redis://127.0.0.1:{nodes.durable_primary.resp_port}/{DURABLE}"
+        url = f"redis://127.0.0.1:{nodes.durable_node(arguments.follower).resp_port}/{DURABLE}"
         yield bullmq
         return
-    with nodes.load(name.removesuffix(LONE), 1 if name.endswith(LONE) else CLIENTS) as run:
+    clients = 1 if name.endswith(LONE) else client_count(arguments)
+    with nodes.load(name.removesuffix(LONE), clients, arguments.depth, arguments.follower) as run:
         yield (lambda rounds: run(rounds * 20)) if name.endswith(LONE) else run
 
 
 def count(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> tuple[float, float, float]:
-    with load(nodes, name) as run:
+    with load(nodes, name, arguments) as run:
         run(arguments.rounds // 2)
         # A dump resets all counters. `--zero` would keep the system calls of the warm-up.
         tell(nodes, "--dump")

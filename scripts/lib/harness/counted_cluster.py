@@ -1,5 +1,6 @@
 """Nodes whose allocations are counted while their clocks all but stand still, and the requests to count them for."""
 import contextlib
+import hashlib
 import itertools
 import mmap
 import random
@@ -15,16 +16,27 @@ from typing import Self
 from cluster import Cluster, ClusterMember
 from deployed import FETCH_HEADERS
 from http_client import Connection, render_request
-from resp_client import OK, RESPConnection, encode
+from resp_client import OK, Error, RESPConnection, encode
 from waiting import wait_until
 
 PROBE = Path(__file__).parent / "counting/probe.c"
 # `Shared` in probe.c.
 SHARED = struct.Struct("qq")
 KEYS_COUNT = 2_000
+KEYS = [f"key:{number:012}" for number in range(KEYS_COUNT)]
 DURABLE = 8
 VALUE = b"x" * 100
 JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
+# Mixes reads and writes of several types, as the scripts of queue libraries do. The data does not grow.
+SCRIPT = b"""
+local value = redis.call('GET', KEYS[1])
+redis.call('SET', KEYS[1], value)
+redis.call('HSET', KEYS[2], KEYS[1], ARGV[1])
+redis.call('INCR', KEYS[3])
+return redis.call('HGET', KEYS[2], KEYS[1])
+"""
+SCRIPT_DIGEST = hashlib.sha1(SCRIPT).hexdigest()
+FILL_HASH = encode("HSET", "hash", *(word for key in KEYS for word in (key, VALUE[:20])))
 
 
 class CountError(Exception):
@@ -37,6 +49,8 @@ class Workload:
     # An HTTP status, or a reply of the Redis protocol.
     expected: object
     database: int = 0
+    # Encoded commands that run once, before the load.
+    setup: tuple[bytes, ...] = ()
 
     @property
     def is_http(self) -> bool:
@@ -64,6 +78,9 @@ WORKLOADS = {
     "ZADD": Workload(lambda key: encode("ZADD", "ranking", random.randrange(10**6), key), 0),
     "durable GET": Workload(lambda key: encode("GET", key), VALUE, DURABLE),
     "durable SET": Workload(lambda key: encode("SET", key, VALUE), OK, DURABLE),
+    "durable HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0, DURABLE, (FILL_HASH,)),
+    "durable script": Workload(lambda key: encode("EVALSHA", SCRIPT_DIGEST, 3, key, "hash", "counter", VALUE[:20]),
+                               VALUE[:20], DURABLE, (FILL_HASH, encode("SCRIPT", "LOAD", SCRIPT))),
 }
 
 
@@ -77,7 +94,7 @@ class CountedCluster:
         self.replicas = replicas
         self.prefix = prefix
         self.patience = patience
-        self.keys = itertools.cycle(f"key:{number:012}" for number in range(KEYS_COUNT))
+        self.keys = itertools.cycle(KEYS)
         self.stack = contextlib.ExitStack()
 
     def __enter__(self) -> Self:
@@ -118,9 +135,11 @@ class CountedCluster:
             replies = connection.pipeline([["SELECT", DURABLE], ["INFO", "persistence"], ["SET", "first", 1]])
         return "aof_enabled:1" in str(replies[1]) and replies[2] == OK
 
-    @property
-    def durable_primary(self) -> ClusterMember:
-        return self.cluster[self.cluster.nodes[0].get("/v1/cluster/partitions")["partitions"][DURABLE]["primary"]]
+    def durable_node(self, is_follower: bool) -> ClusterMember:
+        """The primary of the durable database, or another node with a complete copy."""
+        partition = self.cluster.nodes[0].get("/v1/cluster/partitions")["partitions"][DURABLE]
+        followers = set(partition["complete"]) - {partition["primary"]}
+        return self.cluster[min(followers) if is_follower else partition["primary"]]
 
     def _fill(self) -> None:
         with RESPConnection(self.cluster.nodes[0].resp_port, timeout=self.patience) as connection:
@@ -137,14 +156,18 @@ class CountedCluster:
         return int(SHARED.unpack_from(self.shared)[1])
 
     @contextlib.contextmanager
-    def load(self, name: str, clients: int, depth: int = 1) -> Iterator[Callable[[int], int]]:
+    def load(self, name: str, clients: int, depth: int = 1,
+             through_follower: bool = False) -> Iterator[Callable[[int], int]]:
         """Connects clients to all nodes in turn. Yields a function that runs so many rounds, and counts the requests.
 
         In a round each client sends `depth` requests, and then all read their answers. Clients of the durable
-        database all go to its primary.
+        database all go to its primary, or all to one follower.
         """
         workload = WORKLOADS[name]
-        nodes = [self.durable_primary] if workload.database else self.cluster.nodes
+        nodes = [self.durable_node(through_follower)] if workload.database else self.cluster.nodes
+        if workload.setup:
+            self._set_up(workload, nodes[0])
+
         with contextlib.ExitStack() as stack:
             connections: list[Connection | RESPConnection] = [
                 stack.enter_context(
@@ -167,6 +190,13 @@ class CountedCluster:
                 return rounds * clients * depth
 
             yield run
+
+    def _set_up(self, workload: Workload, node: ClusterMember) -> None:
+        with RESPConnection(node.resp_port, timeout=self.patience) as connection:
+            for command in (encode("SELECT", workload.database), *workload.setup):
+                connection.send(command)
+                if isinstance(reply := connection.read(), Error):
+                    raise CountError(f"the setup is answered with {reply!r}")
 
     def run(self, name: str, clients: int, rounds: int) -> None:
         with self.load(name, clients) as run:
