@@ -29,6 +29,7 @@ from pause_probes import (
 from production_cluster import ProductionMember, production_cluster
 from report import Target, median
 from servers import TRIBE
+from timed_client import percentile
 from waiting import wait_until
 
 # Writes a second of each kind, over all nodes. A pause can be up to one interval longer than the wait that it causes.
@@ -44,6 +45,7 @@ RUSH_SECONDS = 15
 CROWD = 400
 BACKUP_KEYS = 10_000
 KILL_MEDIAN = "`kill -9`, median"
+KILL_PERCENTILE = "`kill -9`, 90th percentile"
 KILL_LONGEST = "`kill -9`, longest"
 RUSH = "a rush of jobs"
 GOALS_MS = [(KILL_MEDIAN, JobProbe.title, 120), (KILL_LONGEST, JobProbe.title, 200),
@@ -55,9 +57,10 @@ Rows = dict[str, Waits]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--previous", type=Path, help="another program to compare with")
+    parser.add_argument("--previous", type=Path, help="another program to play first; its figures appear in brackets")
     parser.add_argument("--only", nargs="+", choices=SCENES, default=list(SCENES), help="the scenes to play (all)")
-    parser.add_argument("--kills", type=int, choices=range(1, 101), default=12, metavar="N", help="1 to 100 (12)")
+    parser.add_argument("--kills", type=int, choices=range(1, 101), default=50, metavar="N",
+                        help="kills for the median, the 90th percentile and the longest wait: 1 to 100 (50)")
 
 
 def measure(arguments: argparse.Namespace) -> Part:
@@ -153,7 +156,8 @@ class Stage:
             node.wait_until_whole()
 
         medians = {kind.title: median([waits[kind.title] for waits in rounds]) for kind in KINDS}
-        return {KILL_MEDIAN: medians, KILL_LONGEST: longest(rounds)}
+        tails = {kind.title: percentile([waits[kind.title] for waits in rounds], 0.9) for kind in KINDS}
+        return {KILL_MEDIAN: medians, KILL_PERCENTILE: tails, KILL_LONGEST: longest(rounds)}
 
     def rolling(self) -> Rows:
         rounds = []
