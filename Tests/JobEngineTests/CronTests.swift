@@ -88,6 +88,18 @@ struct CronTests {
     ])
     func onlyZonesAreRead(_ name: String) { #expect(ZoneRules.read([name]).isEmpty) }
 
+    @Test func anOlderNameNeedsNoFileOfItsOwn() throws {
+        let folder = try HostFile.makeTemporaryFolder(prefix: "tribe-zones-")
+        defer { HostFile.removeFolder(folder) }
+        let rules = try HostFile.contents(of: ZoneRules.folder + "/Asia/Kolkata", bytesMax: 1 << 20)
+        try HostFile.replace(folder + "/Kolkata", with: rules)
+        let links = "L Gone Old/Asia/Calcutta\nL Kolkata Asia/Calcutta\nZ Kolkata IST\n"
+        try HostFile.replace(folder + "/tzdata.zi", with: Array(links.utf8))
+
+        let zones = ZoneRules.read(["Asia/Calcutta", "Old/Asia/Calcutta", "Calcutta", "IST"], in: folder)
+        #expect(zones == ["Asia/Calcutta": try zone("Asia/Kolkata")])
+    }
+
     @Test(.optimisedOnly) func damagedZoneFilesAreRefusedOrUsable() throws {
         let sound = try HostFile.contents(of: ZoneRules.folder + "/Australia/Lord_Howe", bytesMax: 1 << 20)
         let (cron, start) = (try Cron("30 2 * * *"), time("2040-01-01T00:00:00Z"))
