@@ -30,26 +30,18 @@ extension JobsCommand {
             try reportingFailures {
                 let client = try options.client()
                 let asks = !yes && HostProcess.isTerminal(descriptor: 0) && Terminal.isOutput
-                var declined: [String] = []
-                for id in ids {
+                try JobsCommand.forEach(ids) { id in
                     let path = "/v1/jobs/" + NodeClient.percentEncoded(id)
                     var answer = try client.ask("POST", path + (safe || asks ? "/retry?safe=true" : "/retry"))
                     if answer.hasProblem(.jobSpared) {
-                        guard !safe else {
-                            try reportSpared(id, answer)
-                            continue
-                        }
+                        guard !safe else { return try reportSpared(id, answer) }
                         guard let confirmed = try retryIfConfirmed(id, at: path, client) else {
-                            declined.append(id)
-                            continue
+                            throw CommandFailure(kind: .negative, message: "not retried")
                         }
                         answer = confirmed
                     }
                     guard answer.status == 200 else { throw NodeClient.failure(answer) }
                     if options.json { Terminal.print(json: answer.body) }
-                }
-                guard declined.isEmpty else {
-                    throw CommandFailure(kind: .negative, message: "not retried: \(declined.joined(separator: " "))")
                 }
             }
         }

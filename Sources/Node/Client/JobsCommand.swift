@@ -183,12 +183,25 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                for id in ids {
+                try JobsCommand.forEach(ids) { id in
                     let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/cancel")
                     if options.json { Terminal.print(json: answer.body) }
                 }
             }
         }
+    }
+
+    /// Goes on after a job that is refused, and names it. Stops at any other failure, such as a lost node.
+    static func forEach(_ ids: [String], _ action: (String) throws -> Void) throws {
+        var exit: ExitCode?
+        for id in ids {
+            do {
+                try action(id)
+            } catch let failure as CommandFailure where failure.kind == .negative {
+                exit = CommandFailure(kind: .negative, message: "\(failure.message) (job \(id))").report()
+            }
+        }
+        if let exit { throw exit }
     }
 
     struct Delete: ParsableCommand {
@@ -207,7 +220,7 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let client = try options.client()
-                for id in ids {
+                try JobsCommand.forEach(ids) { id in
                     _ = try client.request("DELETE", "/v1/jobs/" + NodeClient.percentEncoded(id))
                     if options.json { Terminal.print { $0.member("deleted", id) } }
                 }
