@@ -8,6 +8,8 @@ package enum HomeFitness: Sendable {
     case cold
     /// Calls to the log keep failing.
     case logless
+    /// The node has too little memory for the database, or has failed to load it.
+    case unable
     /// The primary is writing the in-memory database to its log. An offer would abort that.
     case movingIn
 }
@@ -20,8 +22,8 @@ package enum HomeFitness: Sendable {
 /// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
 ///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
 ///
-/// A primary that is leaving or logless tries all complete followers in turn. Only a fit heir accepts, except that an
-/// unfit one accepts a leaving primary's second offer, so that a drain always ends.
+/// A primary that is leaving, logless or unable tries all complete followers in turn. Only a fit heir accepts, except
+/// that an unfit one accepts a leaving primary's second offer, so that a drain always ends.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         reviewRefusal()
@@ -39,7 +41,10 @@ extension PartitionReplica {
     }
 
     /// Whether any node would be a better primary than this one.
-    private var seeksHeir: Bool { view.isLeaving || fitness == .logless }
+    private var seeksHeir: Bool { isHurried || fitness == .unable }
+
+    /// Whether offers go on without the long backoff. A primary that is only full still serves reads and deletions.
+    private var isHurried: Bool { view.isLeaving || fitness == .logless }
 
     /// The first owner, if it is complete and keeps up. With `seeksHeir`, the first such follower in placement order
     /// that is not leaving and has not been passed over.
@@ -82,29 +87,33 @@ extension PartitionReplica {
     private mutating func passOver(_ heir: CopyID) {
         keep()
         guard !seeksHeir else {
+            if !isHurried, reigning?.refusal == nil { reigning?.refusal = (heir, since: now) }
             reigning?.passedOver.insert(heir.node)
             reigning?.nextYieldAt = now
             isReviewDue = true
             return
         }
         if reigning?.refusal?.heir != heir { reigning?.refusal = (heir, since: now) }
-        if let since = reigning?.refusal?.since, now >= since + settings.refusalTime {
-            reigning?.nextYieldAt = now + settings.refusedOfferInterval
-        }
+        restAfterRefusal()
     }
 
     private mutating func restAfterAllRefused() {
         guard reigning?.passedOver.isEmpty == false else { return }
         reigning?.passedOver = []
-        reigning?.nextYieldAt = now + settings.mistrustTime
+        restAfterRefusal()
+    }
+
+    private mutating func restAfterRefusal() {
+        let isLasting = reigning?.refusal.map { now >= $0.since + settings.refusalTime } ?? false
+        reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : settings.mistrustTime)
     }
 
     /// Ends the long backoff of `passOver` once this node has to give up the role, or the heir has restarted.
     private mutating func reviewRefusal() {
-        guard let heir = reigning?.refusal?.heir, let due = reigning?.nextYieldAt, seeksHeir || !view.isAlive(heir)
+        guard let heir = reigning?.refusal?.heir, let due = reigning?.nextYieldAt, isHurried || !view.isAlive(heir)
         else { return }
         reigning?.refusal = nil
-        let soon = seeksHeir ? now : now + settings.mistrustTime
+        let soon = isHurried ? now : now + settings.mistrustTime
         reigning?.nextYieldAt = min(due, soon)
     }
 

@@ -9,6 +9,7 @@ import Testing
 @Suite(.optimisedOnly) struct OneSickNodeTests {
     enum Fault: CaseIterable {
         case noLog, noLogAfterRestart, coldDuringDrain, longFramesInLost, longFramesOutLost, cutLink, departedClone
+        case littleMemory, littleMemoryAfterRestart
     }
 
     private func settled(count: Int) throws -> SickNetwork {
@@ -16,6 +17,11 @@ import Testing
         network.run(for: 6_000)
         try #require(network.storedAt.count == count)
         return network
+    }
+
+    private func overfill(_ network: SickNetwork, _ node: Int) {
+        let account = network.nodes[node].group.harness.table.account
+        account.keepElsewhere(account.budget, entries: 0)
     }
 
     private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {
@@ -44,6 +50,10 @@ import Testing
         case .noLogAfterRestart:
             network.logless = [sick]
             network.restart(sick)
+        case .littleMemory: overfill(network, sick)
+        case .littleMemoryAfterRestart:
+            network.restart(sick)
+            overfill(network, sick)
         case .coldDuringDrain:
             network.neverLoading = [sick]
             network.restart(sick)
@@ -70,6 +80,9 @@ import Testing
         #expect(Set(unlinked) == network.cut)
         let report = network.nodes[sick].group.report
         if !network.logless.isEmpty { #expect(report.trouble == .noLog && !report.isDown) }
+        if [.littleMemory, .littleMemoryAfterRestart].contains(fault) {
+            #expect(report.trouble == .memoryShort && network.primary(at: sick) != sick)
+        }
     }
 
     @Test func aMissingLinkIsNamedUntilItIsBack() throws {
@@ -100,6 +113,20 @@ import Testing
         network.run(for: 3_000)
         #expect(network.primary(at: 0) != primary)
         expectService(network, at: Array(0..<count), isDurable: false)
+    }
+
+    @Test func whenAllNodesAreFullTheRoleRestsAndADrainEnds() throws {
+        let network = try settled(count: 3)
+        let primary = try #require(network.primary(at: 0))
+        for node in 0..<3 { overfill(network, node) }
+        network.run(for: 85_000)
+        let before = network.offerCount
+        network.run(for: 60_000)
+        #expect(network.offerCount - before == 4 && network.primary(at: 0) == primary)
+
+        network.drain(primary)
+        network.run(for: 3_000)
+        #expect(network.primary(at: 0) != primary)
     }
 
     @Test func aLogThatRefusesOnlyClaimsMovesNoRole() throws {

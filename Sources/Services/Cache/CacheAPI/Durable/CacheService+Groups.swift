@@ -104,6 +104,7 @@ extension CacheService {
         case .loading: "is still loading \(databases)"
         case .cannotMoveIn: "cannot serve \(databases) until the nodes that may have its newest keys are back"
         case .tooLarge: "cannot load \(databases), which does not fit: raise cache.memory and restart the node"
+        case .memoryShort: "has too little memory to take over \(databases): raise cache.memory"
         case .unreadable:
             "cannot load \(databases), whose log has a record that this release cannot read: run the release that "
                 + "wrote it, or restore a backup into empty data directories"

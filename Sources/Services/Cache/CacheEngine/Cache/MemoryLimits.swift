@@ -3,6 +3,7 @@
 ///
 ///     of the budget   beyond it
 ///      75 %           never-evicted entries get no additions                   `keptMax`
+///      77 %           of such entries, a node declines durable databases      `keptExcess`
 ///      90 %           copies forward some reads                                `samplingPressure`
 ///     100 %           entries are evicted, or writes refused                   `budget`
 ///     103 %           a node evicts without waiting for other primaries        `deferralMax`
@@ -43,6 +44,10 @@ package struct MemoryLimits: Sendable {
 
     /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.
     package var keptMax: Int { percent(75) }
+
+    /// Only a node with less memory than its peers is likely to have more never-evicted entries than this. The margin
+    /// keeps roles in place when equal nodes fill up together.
+    var keptExcess: Int { percent(77) }
 
     package var keptWarning: Int { keptMax / 100 * Self.keptWarningPercent }
 

@@ -16,6 +16,8 @@ package struct DurableReport: Equatable, Sendable {
         /// The last load met a record that it could not read or apply.
         case unreadable
         case diskShort
+        /// This node would refuse additions, so it leaves the database to another.
+        case memoryShort
 
         package var isUnloadable: Bool { self == .tooLarge || self == .unreadable }
     }
@@ -28,8 +30,8 @@ package struct DurableReport: Equatable, Sendable {
     package internal(set) var isCold = false
     /// Whether this node should serve the database.
     var hasRole = true
-    /// The database's current problem, if any. A node without the role reports only `noLog`. The default applies until
-    /// the first report.
+    /// The database's current problem, if any. A node without the role reports why it would decline it. The default
+    /// applies until the first report.
     package internal(set) var trouble: Trouble? = .noLog
     /// Whether the log has reported no keys, and the in-memory database has none to migrate either.
     package internal(set) var isKnownEmpty = false
