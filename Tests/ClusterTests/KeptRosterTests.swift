@@ -2,6 +2,8 @@ import Cluster
 import Testing
 
 struct KeptRosterTests {
+    private static let change = AddressChange(from: "10.0.0.1:11", to: "10.0.0.1:21")
+
     private static func roster(_ generation: Int, _ ports: [Int?]) -> Roster {
         let nodes = ports.enumerated().compactMap { place, port in
             port.map { RosterNode(id: NodeID("n\(place + 1)")!, host: "10.0.0.1", peer: $0, http: 1, resp: 2) }
@@ -11,8 +13,8 @@ struct KeptRosterTests {
 
     @Test(
         arguments: [
-            (1, [11, 12], KeptRoster.valid), (2, [11, 22], .valid), (1, [21, 22], .copied), (2, [21, 22], .copied),
-            (3, [21, 22], .void),
+            (1, [11, 12], KeptRoster.valid), (2, [11, 22], .valid), (1, [21, 22], .copied(change)),
+            (2, [21, 22], .copied(change)), (3, [21, 22], .void),
             (3, [21, 12], .void),
             (2, [21, 12], .ambiguous(formerAddress: "10.0.0.1:11")),
         ] as [(Int, [Int?], KeptRoster)])
@@ -34,5 +36,14 @@ struct KeptRosterTests {
     /// Otherwise a node that was inspected by itself would pause its whole cluster when it returns.
     @Test func aNodeThatStartsAloneIsNeverACopy() {
         #expect(KeptRoster(Self.roster(1, [11, 12]), file: Self.roster(1, [21]), own: NodeID("n1")!) == .void)
+    }
+
+    @Test(arguments: [([11, 12], true), ([21, 22], false), ([31, 32], false), ([21, 11], false)])
+    func onlyTheFormerAddressRefutesACopy(ports: [Int], isUndone: Bool) {
+        #expect(AddressChange(Self.change.text)?.isUndone(in: Self.roster(3, ports)) == isUndone)
+    }
+
+    @Test func aMarkOfTheLastReleaseHasNoAddresses() {
+        #expect(AddressChange("") == nil)
     }
 }

@@ -109,4 +109,23 @@ struct WaitingLeasesTests {
         }
         #expect(outcome == (isPresent ? Outcome(waiting: 1) : Outcome(answers: [nil])))
     }
+
+    @Test func aLateCopyOfAGrantedRequestDoesNotWait() throws {
+        let outcome = try outcome { leader in
+            leader.answerLooks(with: [Self.job])
+            leader.ask()
+            leader.answerLooks(with: [])
+        }
+        #expect(outcome == Outcome(answers: [.leased([Self.job]), .leased([])]))
+    }
+
+    @Test func aRepeatedGrantIsNeverReleased() throws {
+        let outcome = try outcome { leader in
+            leader.answerLooks(with: [Self.job])
+            leader.ask()
+            leader.leases.withdraw(Self.asker)
+            leader.answerLooks(with: [Self.job])
+        }
+        #expect(outcome == Outcome(answers: [.leased([Self.job]), .leased([Self.job])]))
+    }
 }

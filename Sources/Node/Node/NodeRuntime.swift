@@ -66,7 +66,7 @@ final class NodeRuntime: Sendable {
         self.logger = logger
         self.respAddress = respClaim.address
         let nodeCluster = NodeCluster(context, dataDirectory, logger: logger)
-        if kept?.isCopied == true { try nodeCluster.registry.noteCopied() }
+        if let change = kept?.copied { try nodeCluster.registry.noteCopied(change, logger) }
         for loop in group.loops {
             loop.wait {
                 LoopParts(node: context, loop: loop, nodeCluster: loop.index == 0 ? nodeCluster : nil).adopt(files?.tls)

@@ -147,7 +147,7 @@ final class CoreNetwork {
             let key = pipes.first { $0.value.ends.contains { $0.node == id && $0.connection == connection } }!.key
             pipes[key] = nil
             later(other.node, .link(.closed(other.connection, .ended)))
-        case .up, .down, .dialRefused, .deliver, .undelivered, .rejected: break
+        case .up, .replaced, .down, .dialRefused, .deliver, .undelivered, .rejected: break
         }
     }
 

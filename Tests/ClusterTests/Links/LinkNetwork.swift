@@ -159,7 +159,7 @@ struct LinkNetwork {
                 guard let wire = wires.removeValue(forKey: end), !isCut(id, wire.other.node), !jammed.contains(end)
                 else { continue }
                 post(.closed(wire.other.id, afterWriting ? .ended : .reset), to: wire.other, after: wire.delay)
-            case .up, .down, .dialRefused, .deliver, .undelivered, .rejected:
+            case .up, .replaced, .down, .dialRefused, .deliver, .undelivered, .rejected:
                 nodes[id]!.news.append((now, directive))
             }
         }

@@ -107,7 +107,7 @@ final class LinkedNode: @unchecked Sendable {
             case .down(let peer, .control, let evidence):
                 seen.withLock { $0.downs.append(evidence) }
                 perform(parts.requests.linkLost(peer.id), parts, loop, seen)
-            case .down(_, .bulk, _): break
+            case .down(_, .bulk, _), .replaced: break
             case .dialRefused: seen.withLock { $0.refusedDials += 1 }
             case .rejected(_, let rejection): seen.withLock { $0.rejections.append(rejection) }
             case .undelivered(let peer, _, let frame):

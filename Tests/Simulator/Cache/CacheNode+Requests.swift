@@ -73,6 +73,8 @@ extension CacheNode: ForwarderHost {
 
     func lost(_ peer: NodeID) { forwarder.lost(peer) }
 
+    func relinked(_ peer: NodeID) { forwarder.relinked(peer) }
+
     func unsent(_ payload: [UInt8], to peer: NodeID) {
         let messages = (try? ForwardCodec.decode(payload.span)) ?? []
         forwarder.unsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)

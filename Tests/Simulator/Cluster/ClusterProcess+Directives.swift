@@ -25,6 +25,7 @@ extension ClusterProcess {
             runningCache?.received(type, payload, from: peer)
         case .unsent(_, let payload, let peer): runningCache?.unsent(payload, to: peer)
         case .lost(let peer): runningCache?.lost(peer)
+        case .relinked(let peer): runningCache?.relinked(peer)
         case .asked, .answered, .withdrawn: break
         case .condition(let condition, let text):
             news.append(.condition(condition, text: text))
@@ -61,7 +62,7 @@ extension ClusterProcess {
         case .close(let connection, let isAfterWriting):
             guard !mutation.keepsReplaced || !isAfterWriting else { return }
             transport.close(connection.socket, isAfterWriting: isAfterWriting, calls: &calls)
-        case .up, .down, .dialRefused, .deliver, .undelivered, .rejected: break
+        case .up, .replaced, .down, .dialRefused, .deliver, .undelivered, .rejected: break
         }
     }
 }

@@ -109,6 +109,7 @@ package struct ClusterSimulation {
         let endings = [
             (watch.violation, world.trace), (jobWatch.violation, jobWorld.trace),
             (genesis.violation, genesis.world.trace), (mishaps.watch.violation, mishaps.world.trace),
+            LeaseRun(seed: seed, mutant: mutant, keeping: keeping).run(),
         ]
         let (violation, trace) = endings.first { $0.0 != nil } ?? endings[0]
         return Outcome(

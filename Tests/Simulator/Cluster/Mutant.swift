@@ -142,6 +142,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case repeatTerms = "repeat-terms"
     /// A leader takes the time from its own clock before it has heard any other.
     case leadByOwnClock = "lead-by-own-clock"
+    /// Requests are not sent again when a link gets a new connection.
+    case ignoreReplacedLinks = "ignore-replaced-links"
+    /// A late copy of a granted lease request waits for jobs.
+    case forgetGrants = "forget-grants"
 
     // Durable databases.
 
@@ -191,7 +195,8 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .editAnyBase, .lendLiveTree, .skipLacking, .changeInMinority, .answerAlone: .structures
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
-            .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock:
+            .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock,
+            .ignoreReplacedLinks, .forgetGrants:
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
             .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,

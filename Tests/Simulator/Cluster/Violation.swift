@@ -88,6 +88,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case soundRing = "a crash leaves a ring that can be replayed"
     case keptResults = "a saved result never changes"
     case waitsEndOnce = "a wait ends once"
+    case busyWorkers = "no worker waits beside a job that it could take"
     case leaseGrace = "a new leader ends no lease for ten seconds"
 
     // Durable databases.

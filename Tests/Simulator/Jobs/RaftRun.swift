@@ -33,6 +33,7 @@ package struct RaftRun {
         case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
             .dropParkedLeases:
             part == .jobs
+        case .ignoreReplacedLinks, .forgetGrants: false
         default: part == .raft
         }
     }

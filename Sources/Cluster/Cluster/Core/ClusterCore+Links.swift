@@ -41,6 +41,7 @@ extension ClusterCore {
             case .down(let peer, .control, let evidence): linkDown(peer, evidence, at: moment)
             case .up(_, .bulk): break
             case .down(let peer, .bulk, _): outbox.append(.lost(peer.id))
+            case .replaced(let peer, _): outbox.append(.relinked(peer.id))
             case .dialRefused(let peer): perform(membership.dialRefused(peer, at: moment), at: moment)
             case .deliver(let peer, let kind, let frame): route(frame, from: peer, over: kind, at: moment)
             case .undelivered(let peer, _, let frame): undelivered(frame, to: peer.id, at: moment)

@@ -56,6 +56,8 @@ package enum ClusterDirective: Sendable {
     case unsent(FrameType, [UInt8], to: NodeID)
     /// A link to that node, of either kind, has broken. Sent frames may have been lost.
     case lost(NodeID)
+    /// A link to that node has a new connection. The node may have seen the old one break, and lost frames with it.
+    case relinked(NodeID)
     /// A control link came up, went down or has another connection: `linkNumber` says which.
     case links
     /// `clockOrigins` has changed.

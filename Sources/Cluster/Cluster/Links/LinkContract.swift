@@ -103,9 +103,11 @@ package enum LinkDirective: Sendable {
     /// pending writes, for at most `LinkSettings.retireTime`.
     case close(ConnectionID, afterWriting: Bool)
 
-    /// Frames can be sent and received. Not repeated when a connection replaces another between the same two processes:
-    /// frames sent on either arrive, though possibly out of order.
+    /// Frames can be sent and received.
     case up(PeerIdentity, LinkKind)
+    /// The link stays up on another connection between the same two processes. Frames sent on the old one may arrive
+    /// late. They may also be lost, if the peer dialled because its end broke.
+    case replaced(PeerIdentity, LinkKind)
     case down(PeerIdentity, LinkKind, evidence: LinkEvidence)
     /// Nothing listens at that node's address.
     case dialRefused(NodeID)

@@ -42,6 +42,7 @@ extension LinkTable {
         if isAbove(id, current, peer: hello.identity) {
             open(id, greeted, place, kind, at: now)
             retire(current, place, kind, at: now)
+            if peers[place][kind].isUp { outbox.append(.replaced(hello.identity, kind)) }
         } else {
             lose(id, greeted, place, kind, at: now)
         }

@@ -77,7 +77,7 @@ package final class PeerLinks: @unchecked Sendable {
         case .dial(let id, let node, _): dial(id, node)
         case .write(let id, let frame, let frameClass): write(frame, frameClass, on: id)
         case .close(let id, let afterWriting): close(id, afterWriting: afterWriting)
-        case .up, .down, .dialRefused, .deliver, .undelivered, .rejected: break
+        case .up, .replaced, .down, .dialRefused, .deliver, .undelivered, .rejected: break
         }
     }
 

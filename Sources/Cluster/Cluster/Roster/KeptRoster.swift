@@ -9,7 +9,7 @@ package enum KeptRoster: Hashable, Sendable {
     case void
     /// Like `void`, but all nodes have new addresses without a higher generation. The cluster may be a copy, which must
     /// not repeat the pushes of its original. A single node changes its address too often to be taken for one.
-    case copied
+    case copied(AddressChange)
     /// The file moves this node but not all others, without a higher generation. The node must not start.
     case ambiguous(formerAddress: String)
 
@@ -20,7 +20,13 @@ package enum KeptRoster: Hashable, Sendable {
             self = .valid
         } else if !file.nodes.contains(where: { addresses.contains($0.peerAddress) }) {
             let hasPeers = kept.nodes.count > 1 && file.nodes.count > 1 && kept[own]?.peer != 0
-            self = hasPeers && file.generation <= kept.generation ? .copied : .void
+            if hasPeers, file.generation <= kept.generation {
+                // A removed node has no address of its own in the kept roster.
+                let new = (file[own] ?? file.nodes[0]).peerAddress
+                self = .copied(AddressChange(from: former ?? kept.nodes[0].peerAddress, to: new))
+            } else {
+                self = .void
+            }
         } else if let former {
             self = file.generation > kept.generation ? .void : .ambiguous(formerAddress: former)
         } else {

@@ -142,6 +142,11 @@ package actor CacheService: NodeService {
         groupSwitch?.lost(peer)
     }
 
+    package func relinked(_ peer: NodeID) {
+        replication.relinked(peer)
+        groupSwitch?.relinked(peer)
+    }
+
     package func stop() async {
         trimmer?.close()
         guard let snapshots else { return }

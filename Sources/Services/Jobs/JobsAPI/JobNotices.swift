@@ -37,9 +37,11 @@ enum JobNotices {
 
     static let suspended = "pushes and schedules are paused since a restore: tribe jobs resume starts them"
 
-    static let copied =
-        "pushes and schedules are paused, because all addresses are new and this cluster may be a copy: if it has only "
-        + "moved, tribe jobs resume starts them"
+    static func copied(_ mark: RegistryRecord) -> String {
+        let witness = "\(mark.version.node) has moved" + (AddressChange(mark.reason).map { " \($0.text)" } ?? "")
+        return "pushes and schedules are paused, because all addresses are new and this cluster may be a copy "
+            + "(\(witness)): if it has only moved, tribe jobs resume starts them"
+    }
 
     static let outgrown =
         "its disk is too full to catch up, even after a purge: give it more space, or purge, stop it, empty its data "

@@ -102,9 +102,10 @@ package actor JobService: NodeService {
     var defaultRetention: JobRetention { JobRetention((parts?.held.settings ?? LoopParts.of(loop).node.settings).jobs) }
 
     package func registryChanged(_ view: RegistryView) {
-        parts?.held.wasRestored = view.lastRestore != nil
-        parts?.held.isCopied = view.isCopied
-        parts?.held.gate = ProtocolGate.allCases.last(where: view.isOpen)
+        guard let parts else { return }
+        parts.held.wasRestored = view.lastRestore != nil
+        parts.held.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
+        parts.held.gate = ProtocolGate.allCases.last(where: view.isOpen)
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -168,9 +169,13 @@ package actor JobService: NodeService {
         parts.keeper.answer(payload, from: peer.id, completion: completion)
     }
 
-    package func lost(_ peer: NodeID) {
+    package func lost(_ peer: NodeID) { resend(through: peer, isReset: true) }
+
+    package func relinked(_ peer: NodeID) { resend(through: peer, isReset: false) }
+
+    private func resend(through peer: NodeID, isReset: Bool) {
         guard let parts else { return }
-        parts.lost(peer, isReset: true)
+        parts.lost(peer, isReset: isReset)
         for node in parts.held.peers.behind(peer) { parts.lost(node, isReset: false) }
     }
 }
@@ -208,10 +213,10 @@ extension JobService.Parts {
     /// The reasons why pushes or schedules are stalled in this node's partitions.
     var notices: [String] {
         let paused = held.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(held.isSuspended)
-        let isCopied = held.isCopied && paused.contains(where: \.hasPushesOrSchedules)
+        let copyMark = paused.contains(where: \.hasPushesOrSchedules) ? held.copyMark : nil
         let zones = schedules.missingZones
         return [
-            isCopied ? JobNotices.copied : nil, paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
+            copyMark.map(JobNotices.copied), paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
             pusher.stalledCount > 0 ? JobNotices.noKeys : nil,
             zones.isEmpty ? nil : JobNotices.missingZones(zones),
         ].compactMap(\.self)

@@ -108,16 +108,18 @@ package final class DataDirectory: Sendable {
     private var departuresFile: String { "\(folder)/departures" }
 
     /// Returns the stored roster, if it is still valid given the one in the settings, and the nodes that this one was
-    /// linked to when it stopped. `isCopied`: see `KeptRoster.copied`. Blocks, so call it only at startup.
-    package func keptMembers(file: Roster) throws(Fault) -> (roster: Roster?, company: [RosterNode], isCopied: Bool) {
-        guard let kept = try keptRoster() else { return (nil, [], false) }
+    /// linked to when it stopped. `copied`: see `KeptRoster.copied`. Blocks, so call it only at startup.
+    package func keptMembers(file: Roster) throws(Fault)
+        -> (roster: Roster?, company: [RosterNode], copied: AddressChange?)
+    {
+        guard let kept = try keptRoster() else { return (nil, [], nil) }
         switch KeptRoster(kept, file: file, own: identity.peer.id) {
-        case .void: return (nil, [], false)
-        case .copied: return (nil, [], true)
+        case .void: return (nil, [], nil)
+        case .copied(let change): return (nil, [], change)
         case .ambiguous(let address): throw .moved(from: address, generation: kept.generation)
         case .valid:
             let text = try? HostFile.contents(of: departuresFile, bytesMax: RosterText.bytesMax)
-            return (kept, kept.nodes + (text.flatMap { try? RosterText.read($0) }?.nodes ?? []), false)
+            return (kept, kept.nodes + (text.flatMap { try? RosterText.read($0) }?.nodes ?? []), nil)
         }
     }
 

@@ -72,6 +72,9 @@ package protocol NodeService: LoopActor {
     /// A link to `peer` has broken: what was sent last may not have arrived.
     func lost(_ peer: NodeID)
 
+    /// A link to `peer` has a new connection. The peer is alive, but may have got `lost` for this node.
+    func relinked(_ peer: NodeID)
+
     /// The node is about to stop: requests that wait for something are answered now, and nothing new is begun.
     func drain()
 
@@ -114,6 +117,7 @@ extension NodeService {
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
     package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
     package func lost(_ peer: NodeID) {}
+    package func relinked(_ peer: NodeID) {}
     package func drain() {}
     package func stop() {}
     package func gatherMetrics() -> [MetricFamily] { [] }

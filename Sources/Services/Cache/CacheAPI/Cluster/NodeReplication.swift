@@ -86,6 +86,8 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func lost(_ node: NodeID) { port.lost(node) }
 
+    func relinked(_ node: NodeID) { port.relinked(node) }
+
     /// Starts or stops draining. A draining node owns no partitions.
     func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }
 

@@ -94,6 +94,12 @@ final class ForwardPort: @unchecked Sendable {
             loop.executeHereOrThere { Self.forwarder(of: loop).lost(peer) }
         }
     }
+
+    func relinked(_ peer: NodeID) {
+        for loop in group.loops {
+            loop.executeHereOrThere { Self.forwarder(of: loop).relinked(peer) }
+        }
+    }
 }
 
 extension ForwardMessage {

@@ -75,6 +75,9 @@ final class DurableSwitchKeeper {
         told[peer] = nil
     }
 
+    /// The peer may have forgotten this node's mode.
+    func relinked(_ peer: NodeID) { told[peer] = nil }
+
     func review() {
         guard !isComplete else { return }
         // The current list of nodes is known only once the peer port is open. Until then `protocolFloor` is nil.

@@ -18,6 +18,8 @@ final class JobForwarder {
         let began: UInt64
         /// Receives nil if a lease request has to be split; see `lease`.
         let completion: (JobReply?) -> Void
+        /// The number of times that it was sent to another node.
+        var copies = 0
     }
 
     /// Commands from this turn that have not been sent yet.
@@ -166,10 +168,13 @@ extension JobForwarder {
     @discardableResult
     private func forget(_ number: UInt64) -> Call? {
         guard let call = calls.removeValue(forKey: number) else { return nil }
-        guard case .lease = call.work else { return call }
+        if case .lease = call.work { noteRecalled(number) }
+        return call
+    }
+
+    private func noteRecalled(_ number: UInt64) {
         recalled.insert(number)
         if recalled.count > Self.recalledMax { recalled = Set(recalled.sorted().suffix(Self.recalledMax / 2)) }
-        return call
     }
 
     private func recall(_ number: UInt64, from node: NodeID) {
@@ -201,6 +206,7 @@ extension JobForwarder {
     private func dispatch(_ number: UInt64, to node: NodeID) {
         guard let call = calls[number] else { return }
         if node == own { return runHere(number, call) }
+        calls[number]?.copies += 1
 
         let bytes: [UInt8]
         switch call.work {
@@ -243,9 +249,11 @@ extension JobForwarder {
     func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
         guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }
         guard table.answered(number, by: node), let call = calls.removeValue(forKey: number) else {
-            if recalled.remove(number) != nil || number <= firstNumber { giveBack(answer) }
+            if answer != .leased([]), recalled.remove(number) != nil || number <= firstNumber { giveBack(answer) }
             return
         }
+        // Another copy of the request may still find jobs.
+        if call.copies > 1, answer == .leased([]) { noteRecalled(number) }
         call.completion(.answer(answer))
     }
 

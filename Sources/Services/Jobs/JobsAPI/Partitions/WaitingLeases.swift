@@ -15,6 +15,8 @@ final class WaitingLeases {
         let call: LeaseCall
         let asker: Asker
         let completion: JobStore.Completion
+        /// The request was granted before, so a worker may be running the jobs that it finds.
+        let isRepeated: Bool
         /// A partition is being asked for jobs.
         var isLooking = false
         /// The asking node seems gone, so the request ends with the current look.
@@ -30,6 +32,7 @@ final class WaitingLeases {
     private var latestID: UInt64 = 0
     /// Requests that were withdrawn while a partition was handling them. Any jobs granted to them are released.
     private var abandoned: Set<UInt64> = []
+    private var granted = GrantedLeases()
     private let loop: EventLoop
 
     let breakers: (any BreakerStates)?
@@ -82,13 +85,13 @@ extension WaitingLeases {
 
         latestID += 1
         let id = latestID
-        let waits = call.waits && !waiters.isFull
-        var call = call
-        call.waits = waits
-        self.waits[id] = Wait(call: call, asker: asker, completion: completion)
+        let repetition = granted.repetition(of: call, at: loop.monotonicNow)
+        var call = repetition ?? call
+        call.waits = call.waits && !waiters.isFull
+        waits[id] = Wait(call: call, asker: asker, completion: completion, isRepeated: repetition != nil)
         ids[asker] = id
 
-        if waits {
+        if call.waits {
             let requests = call.parts.map(\.request)
             let waiter = LeaseWaiters.Waiter(
                 queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
@@ -99,9 +102,11 @@ extension WaitingLeases {
         look(id, in: 0)
     }
 
-    /// Cancels a request whose worker has stopped waiting.
+    /// Cancels a request whose worker has stopped waiting. A repeated grant is still answered, because only the
+    /// requesting node knows whether a worker has its jobs.
     func withdraw(_ asker: Asker) {
-        if let id = ids[asker], remove(id)?.isLooking == true { abandoned.insert(id) }
+        guard let id = ids[asker], waits[id]?.isRepeated == false else { return }
+        if remove(id)?.isLooking == true { abandoned.insert(id) }
     }
 
     /// Ends the requests of nodes that are gone. A broken link is not enough: that node resends its requests, and finds
@@ -132,7 +137,7 @@ extension WaitingLeases {
         let rules = partitions.rules(in: part.partition)
         guard !rules.isEmpty else {
             return partitions.run(.lease(part.request), in: part.partition, id: call.id) { [self] in
-                looked(id, place, $0)
+                looked(id, call.id, place, $0)
             }
         }
         let waiter = call.waits ? id : nil
@@ -142,17 +147,18 @@ extension WaitingLeases {
             if case .leased(let jobs) = answer, !turns.isEmpty {
                 for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
             }
-            looked(id, place, answer)
+            looked(id, call.id, place, answer)
         }
     }
 
-    private func looked(_ id: UInt64, _ place: Int, _ answer: JobAnswer?) {
+    private func looked(_ id: UInt64, _ request: WriteID, _ place: Int, _ answer: JobAnswer?) {
         waits[id]?.isLooking = false
         let isAbandoned = abandoned.remove(id) != nil
         let call = waits[id]?.call
         let isLast = place + 1 == call?.parts.count
         switch answer {
         case .leased(let jobs) where !jobs.isEmpty:
+            granted.note(request, in: jobs[0].id.home, at: loop.monotonicNow)
             if isAbandoned { return giveBack(jobs) }
             remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false || waits[id]?.isEnding == true:

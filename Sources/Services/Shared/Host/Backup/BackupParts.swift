@@ -37,9 +37,17 @@ extension RegistryView {
     package static let backupsExpectedKey = "state/backups-expected"
 
     /// True from the first start of a copied cluster (`KeptRoster.copied`) until `tribe jobs resume` sets it to false.
+    /// The record's reason is an `AddressChange`, or empty if 0.7.0 wrote it.
     package static let copiedKey = "state/copied"
 
     package var isCopied: Bool { self[Self.copiedKey]?.value == Array("true".utf8) }
+
+    /// The record of `copiedKey`, if it is true and the roster in force does not refute it.
+    package func copyMark(under roster: Roster) -> RegistryRecord? {
+        guard isCopied, let mark = self[Self.copiedKey] else { return nil }
+        return AddressChange(mark.reason)?.isUndone(in: roster) == true ? nil : mark
+    }
+
     package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
     /// Milliseconds since 1970.
     package var lastBackup: UInt64? { self[Self.backupKey]?.version.milliseconds }

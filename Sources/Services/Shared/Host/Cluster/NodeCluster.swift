@@ -172,6 +172,7 @@ package final class NodeCluster: @unchecked Sendable {
             loop.executeHereOrThere { LoopParts.of(loop).cluster.adopt(view, events) }
         }
         registry.peers?.clusterChanged()
+        registry.reviewCopyMark()
         node.services.enterEach { $0.clusterChanged(view) }
     }
 
@@ -318,6 +319,10 @@ extension NodeCluster: ClusterObserver {
 
     package func lost(_ peer: NodeID) {
         node.services.enterEach { $0.lost(peer) }
+    }
+
+    package func relinked(_ peer: NodeID) {
+        node.services.enterEach { $0.relinked(peer) }
     }
 
     package func rejected(_ node: NodeID?, _ rejection: LinkRejection) {

@@ -1,5 +1,5 @@
 package import Cluster
-import Logging
+package import Logging
 import Reactor
 
 /// The state that operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it
@@ -32,15 +32,32 @@ package final class NodeRegistry: @unchecked Sendable {
     }
 
     /// Saves `RegistryView.copiedKey`. Blocks, so call it only at startup, before the new roster is kept.
-    package func noteCopied() throws {
+    package func noteCopied(_ change: AddressChange, _ logger: Logger) throws {
+        // An earlier mark names the original's address, where this one would name another copy's.
+        guard !view.isCopied else { return }
+        logger.warning(
+            "all addresses are new, so this may be a copy: pushes and schedules are paused while they are in force",
+            metadata: ["moved": "\(change.text)"])
+
         // With the oldest possible version, a node that starts late cannot undo `tribe jobs resume`.
         _ = try registry.change(
-            RegistryView.copiedKey, to: Array("true".utf8), by: "start", at: node.identity.peer.id, now: 0)
+            RegistryView.copiedKey, to: Array("true".utf8), by: "start", reason: change.text,
+            at: node.identity.peer.id, now: 0)
         view = registry.view
         do throws(HostFile.Fault) {
             try file?.saveNow(registry, changes)
         } catch {
             throw DataDirectory.Fault.unusable(error)
+        }
+    }
+
+    /// Clears a mark that the roster in force refutes, so that neither a later move nor a node of 0.7.0 obeys it.
+    func reviewCopyMark() {
+        guard view.isCopied, peers != nil else { return }
+        loop.atEndOfTurn { [self] in
+            let roster = LoopParts.of(loop).nodeCluster.view.snapshot.roster
+            guard view.isCopied, view.copyMark(under: roster) == nil else { return }
+            change(RegistryView.copiedKey, to: Array("false".utf8), by: "start") { _ in }
         }
     }
 
@@ -157,6 +174,7 @@ package final class NodeRegistry: @unchecked Sendable {
         }
         LoopParts.of(loop).nodeCluster.enforceGates()
         node.services.enterEach { $0.registryChanged(view) }
+        reviewCopyMark()
         scheduleTidying()
     }
 

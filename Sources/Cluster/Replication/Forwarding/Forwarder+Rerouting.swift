@@ -1,0 +1,59 @@
+package import Cluster
+
+// Takes back requests whose link or route has changed.
+extension Forwarder {
+    /// A link to `peer` has broken, so requests sent there, or their answers, may be lost.
+    package func lost(_ peer: NodeID) {
+        call {
+            for request in slots.all(where: { $0.origin?.peer == peer }) where request.state != .finished {
+                request.work.withdraw()
+            }
+            for request in slots.all(where: { $0.state == .sent(to: peer) }) {
+                if now > request.sentAt + Limits.heavyTime, request.work.isHeavy {
+                    finish(request, .unanswered(mayStand: request.mayStand))
+                } else {
+                    settle(request, .reroute)
+                }
+            }
+        }
+    }
+
+    /// A link to `peer` has a new connection, so requests sent there may be lost. Heavy ones are left to their
+    /// deadline, because they may as well be running.
+    package func relinked(_ peer: NodeID) {
+        call {
+            for request in slots.all(where: { $0.state == .sent(to: peer) && !$0.work.isHeavy }) {
+                settle(request, .reroute)
+            }
+        }
+    }
+
+    /// Reroutes requests that could not be sent to `peer`. The failed send does not count as a try.
+    package func unsent(_ numbers: [ForwardNumber], to peer: NodeID) {
+        call {
+            for number in numbers {
+                guard let request = slots[number], request.state == .sent(to: peer) else { continue }
+                request.tries -= 1
+                settle(request, .reroute)
+            }
+        }
+    }
+
+    /// Takes back requests that were sent along an old route, before a new request can overtake them. Heavy requests
+    /// stay where they are (Cache rule 39).
+    package func routesChanged(_ partitions: [PartitionID]) {
+        guard slots.count > 0 else { return }
+        call {
+            let changed = Set(partitions)
+            for request in slots.all(where: { $0.isOwn && changed.contains($0.head.partition) }) {
+                guard case .sent(let peer) = request.state else { continue }
+                switch route(request) {
+                case .forward(let nodes) where nodes.contains(peer): break
+                case .wait, .full: break
+                case .execute, .read, .forward: if !request.work.isHeavy { park(request) }
+                }
+            }
+            for partition in partitions { retry(partition, at: now) }
+        }
+    }
+}
