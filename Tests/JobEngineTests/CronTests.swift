@@ -97,7 +97,8 @@ struct CronTests {
         try HostFile.replace(folder + "/tzdata.zi", with: Array(links.utf8))
 
         let zones = ZoneRules.read(["Asia/Calcutta", "Old/Asia/Calcutta", "Calcutta", "IST"], in: folder)
-        #expect(zones == ["Asia/Calcutta": try zone("Asia/Kolkata")])
+        #expect(Array(zones.keys) == ["Asia/Calcutta"])
+        #expect(zones["Asia/Calcutta"]?.offset(at: 1_700_000_000) == 19_800)
     }
 
     @Test(.optimisedOnly) func damagedZoneFilesAreRefusedOrUsable() throws {

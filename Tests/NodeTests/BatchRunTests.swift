@@ -5,14 +5,15 @@ import Testing
 
 struct BatchRunTests {
     /// Runs up to 100 commands with replies of this size, and returns the durations of those that are answered.
-    private func answered(isChange: Bool, areReads: Bool, bytes: Int) throws -> [UInt32?] {
+    private func answered(isChange: Bool, areReads: Bool, bytes: Int) throws -> [UInt64] {
         var run = BatchRun(isChange: isChange)
         for number: UInt64 in 1...100 {
             let reply = Reply.bytes(Array(repeating: 1, count: bytes))
             guard run.add(reply, isRead: areReads, nanoseconds: number * 1_000) else { break }
         }
-        let outcome = try ReplyCodec.decode(ReplyCodec.encode(run.outcome))
-        return try #require(BatchRun.replies(in: outcome)).map(\.microseconds)
+        let outcome = run.finish()
+        let count = try #require(BatchReplies(outcome: outcome)).decoded.count
+        return (0..<count).map { BatchReplies.microseconds(at: $0, of: count, in: outcome.span) }
     }
 
     @Test(arguments: [true, false]) func aPartEndsAfter256KiBOfReplies(isChange: Bool) throws {
@@ -35,7 +36,7 @@ struct BatchRunTests {
 
     @Test func anOutcomeWithoutAllItsDurationsIsMalformed() {
         for outcome in [Reply.ok, .array([]), .array([.ok]), .array([.ok, .bytes([0, 0, 0])])] {
-            #expect(BatchRun.replies(in: outcome) == nil)
+            #expect(BatchReplies(outcome: ReplyCodec.encode(outcome)) == nil)
         }
     }
 
@@ -43,5 +44,16 @@ struct BatchRunTests {
         var time = BatchTime()
         let hasTime = [1, 1, 1, 1, 2].map { time.spend(40_000_000, in: $0) }
         #expect(hasTime == [true, true, false, false, true])
+    }
+
+    @Test(arguments: [([true], 100), ([false], 100), ([true, false], 16)])
+    func onlyAnUnbrokenRunOfPlainCommandsIsLong(pattern: [Bool], count: Int) {
+        var mix = BatchMix()
+        let admitted = (0..<100).prefix { number in
+            let isRead = pattern[number % pattern.count]
+            defer { mix.notePlain(isRead: isRead, key: UInt64(number)) }
+            return mix.admitsPlain(isRead: isRead)
+        }
+        #expect(admitted.count == count)
     }
 }

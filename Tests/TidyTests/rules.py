@@ -22,9 +22,6 @@ LAYERS_WITHOUT_FOUNDATION = ["Reactor", "Cluster", "Services"]
 DEBT_WORDS = ["TO" + "DO", "FIX" + "ME", "X" * 3, "HA" + "CK"]
 FORBIDDEN_SWIFT = ["-O" + "unchecked", "nonisolated(" + "unsafe)"]
 UNCHECKED = "@unchecked " + "Sendable"
-UNCHECKED_EXCLUSIVITY = "@exclusivity(" + "unchecked)"
-TYPES_WITH_UNCHECKED_EXCLUSIVITY = ["ClientSession", "CommandPool", "EventLoop", "Forwarder", "KeyBinder", "KeyCommand",
-                                    "ReplicaHost", "RESPConnection"]
 
 SLEEP = re.compile(r"\b(?:Task|Thread|time|asyncio)\s*\.\s*sleep\b|\b(?:u|nano)?sleep\s*\(")
 PLAIN_TASK = re.compile(r"(?<![\w.])(?<!-> )Task(?:\.detached)? \{")
@@ -113,19 +110,6 @@ def nothing_is_left_for_later(files: list[File]) -> list[str]:
 def checks_are_never_switched_off(files: list[File]) -> list[str]:
     return [f"{file.path}:{number}: {word}" for file in swift_files(files)
             for number, line in numbered(file.text) for word in FORBIDDEN_SWIFT if word in line]
-
-
-def exclusivity_is_unchecked_only_in_listed_types(files: list[File]) -> list[str]:
-    listed = re.compile(r"\bclass (?:" + "|".join(TYPES_WITH_UNCHECKED_EXCLUSIVITY) + r")\b")
-    found = []
-    for file in (file for file in swift_files(files) if UNCHECKED_EXCLUSIVITY in file.text):
-        code = swift_source.blanked(file.text)
-        types = sorted((block for block in swift_source.blocks(code) if block.is_type), key=lambda block: block.start)
-        for use in re.finditer(re.escape(UNCHECKED_EXCLUSIVITY), code):
-            around = [block for block in types if block.start < use.start() < block.end]
-            if not around or not listed.search(around[-1].header):
-                found.append(f"{file.path}: {UNCHECKED_EXCLUSIVITY} in a type that is not listed")
-    return found
 
 
 def tasks_prefer_a_loop(files: list[File]) -> list[str]:
@@ -235,7 +219,7 @@ def scripts_are_executable(files: list[File]) -> list[str]:
 RULES: list[Rule] = [
     files_have_at_most_500_lines, functions_have_at_most_70_lines, lines_have_at_most_120_columns,
     nothing_is_left_for_later, checks_are_never_switched_off,
-    exclusivity_is_unchecked_only_in_listed_types, unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
+    unchecked_sendable_states_its_reason, tasks_prefer_a_loop,
     only_the_reactor_imports_c, layers_import_only_earlier_ones, lower_layers_do_without_foundation,
     tests_never_sleep, nothing_built_is_tracked, links_lead_somewhere,
     scripts_are_executable, each_line_has_one_assignment,

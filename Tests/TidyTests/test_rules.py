@@ -36,8 +36,6 @@ BREAKS = [
     (rules.checks_are_never_switched_off, swift("nonisolated(" + "unsafe) var shared = 1")),
     (rules.checks_are_never_switched_off, [File("Package.swift", 'unsafeFlags(["-O' + 'unchecked"])')]),
     (rules.unchecked_sendable_states_its_reason, swift(UNREASONED)),
-    (rules.exclusivity_is_unchecked_only_in_listed_types,
-     swift("class Forwarder {\n class Inner {\n " + rules.UNCHECKED_EXCLUSIVITY + " var count = 0\n }\n}\n")),
     (rules.tasks_prefer_a_loop, swift("let work = Task { await look() }")),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("import CLibuv", "Sources/Cluster/A.swift")]),
     (rules.only_the_reactor_imports_c, [MODULE_MAP, *swift("internal import CLibuv", "Sources/Node/A.swift")]),

@@ -27,7 +27,6 @@ package final class HTTPExchange: @unchecked Sendable {
     /// The loop that may use the exchange now: `loop`, or the one it was lent to.
     private(set) var holder: EventLoop
     package let head: HTTPRequestHead
-    // Mutable properties are not `package`, because those hidden from other modules need no exclusivity checks.
     var collectedBody: Blob?
     private var foundMatch: RouteMatch?
     private var knownCaller: (any AnyObject & Sendable)?

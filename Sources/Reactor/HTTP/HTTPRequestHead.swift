@@ -44,7 +44,6 @@ package final class HTTPRequestHead {
     private(set) var base: UnsafeMutablePointer<UInt8>
     private(set) var fields: UnsafeMutablePointer<Field>
     private var byteCount = 0
-    // Not `package`, because properties hidden from other modules need no exclusivity checks.
     private var count = 0
     private var line = Line()
     /// For each known name, by raw value: the position of its first field plus one, or 0 if it is absent.

@@ -96,7 +96,6 @@ extension TCPConnection {
         guard writingCount == 0, canWrite else { return nil }
         guard sending == nil else { return sending }
         if let layer {
-            // Passing the property itself would put an exclusivity check on its every use.
             var plain = gathering
             sending = layer.takeOutput(from: &plain)
             gathering = plain

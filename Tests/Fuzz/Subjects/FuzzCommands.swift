@@ -21,11 +21,14 @@ struct FuzzCommands: FuzzSubject {
         for reply in [Reply.ok, .pairs([.bytes([1]), .double(0.5)]), .map([.null, .set([])]), .error(.syntax)] {
             _ = batch.add(reply, isRead: false, nanoseconds: 7_000)
         }
+        var bound = BoundCommands()
+        for queued in commands { bound.append(queued.command, queued.list.arguments) }
         return [
             CommandWork(commands[0].command, commands[0].list).forwarded.bytes,
             CommandWork(transaction: commands, watched: [watched]).forwarded.bytes,
-            CommandWork(batch: commands).forwarded.bytes, WatchWork([[1], [2, 3]]).forwarded.bytes,
-            ReplyCodec.encode(batch.outcome), Array(Self.question.payload(as: .clock).dropFirst()),
+            BatchWork(bound, commands.indices, isChange: true, byteCount: 0).forwarded.bytes,
+            WatchWork([[1], [2, 3]]).forwarded.bytes,
+            batch.finish(), Array(Self.question.payload(as: .clock).dropFirst()),
         ]
     }
 
@@ -41,7 +44,7 @@ struct FuzzCommands: FuzzSubject {
 
     private func readsWork(_ input: [UInt8]) -> Bool {
         var reader = WireReader(input.span)
-        guard let work = try? CommandWork(&reader) else { return false }
+        guard let work = Self.work(&reader) else { return false }
         check(work.byteCount <= input.count && work.allKeys { $0.count <= input.count })
         check(!work.fitsLine || work.orderedKey != nil, "pipelined work has no key to be ordered by")
 
@@ -50,10 +53,16 @@ struct FuzzCommands: FuzzSubject {
         // The stamp of an absent key loses its node, so only the second encoding must equal the first.
         let written = work.forwarded.bytes
         var again = WireReader(written.span)
-        let rewritten = (try? CommandWork(&again))?.forwarded.bytes
+        let rewritten = Self.work(&again)?.forwarded.bytes
         let length = input.count - reader.remaining
         check(rewritten == written && written.count == length)
         return true
+    }
+
+    private static func work(_ reader: inout WireReader) -> (any CoordinatedWork)? {
+        var ahead = reader
+        if (try? ahead.number(UInt8.self)) == BatchWork.shape { return try? BatchWork(&reader) }
+        return try? CommandWork(&reader)
     }
 
     private func readsWatch(_ input: [UInt8]) -> Bool {
@@ -64,6 +73,7 @@ struct FuzzCommands: FuzzSubject {
     }
 
     private func readsReply(_ input: [UInt8]) -> Bool {
+        if let replies = BatchReplies(outcome: input) { check(replies.decoded.count == replies.count) }
         let packed = try? ReplyCodec.decode(input, packsItems: true)
         guard let reply = try? ReplyCodec.decode(input) else { return false }
         // Invalid UTF-8 is repaired, so only the second encoding must equal the first.
@@ -71,7 +81,6 @@ struct FuzzCommands: FuzzSubject {
         check((try? ReplyCodec.decode(written)).map(ReplyCodec.encode) == written)
         check(packed.map(ReplyCodec.encode) == written)
         check(written.count <= ReplyCodec.byteCount(of: reply))
-        check(BatchRun.replies(in: reply)?.allSatisfy { $0.microseconds != nil } ?? true)
         return true
     }
 

@@ -79,7 +79,7 @@ struct LeaseProcess: SimulatedProcess {
 
     private mutating func obey(_ order: Order) {
         switch order {
-        case .enqueue: leader?.enqueue(at: now)
+        case .enqueue: leader?.enqueue(at: moment.monotonic)
         case .breakLink:
             guard let socket = links.peer(peer).flatMap(links.number).map(SocketID.init) else { return }
             broken.insert(socket)
@@ -152,9 +152,9 @@ struct LeaseProcess: SimulatedProcess {
         if leader == nil {
             if requests.answered(request, by: peer) { begin(job: job) }
         } else if job == 0 {
-            leader?.lease(request, at: now)
+            leader?.lease(request, at: moment.monotonic)
         } else {
-            leader?.complete(job, request: request, at: now)
+            leader?.complete(job, request: request, at: moment.monotonic)
         }
     }
 }

@@ -35,7 +35,7 @@ final class ClientSession: @unchecked Sendable {
     /// its commands are refused until a SELECT succeeds.
     var databaseFault: CommandError?
     var transaction: OpenTransaction?
-    @safe @exclusivity(unchecked) var watched = WatchedKeys()
+    var watched = WatchedKeys()
     var replyMode = ReplyMode.on
     var confirmation = WriteConfirmation(hasOthers: false)
     /// The numbers of subscribed channels and patterns.

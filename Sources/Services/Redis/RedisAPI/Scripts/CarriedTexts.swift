@@ -8,8 +8,8 @@ struct CarriedTexts {
     private var unhashed: [ArgumentList] = []
     private var calls: [ScriptName: ArgumentList] = [:]
 
-    mutating func note(_ call: QueuedCommand) {
-        if !ScriptRunner.isByName(call.command) { unhashed.append(call.list) }
+    mutating func note(_ command: Command, _ arguments: Arguments) {
+        if command.isScript, !command.namesScript { unhashed.append(ArgumentList(arguments)) }
     }
 
     /// The words of a call whose second word is this script's text.

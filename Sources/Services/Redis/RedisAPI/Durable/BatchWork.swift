@@ -1,0 +1,165 @@
+import CacheAPI
+import CacheEngine
+import Cluster
+import Host
+import Reactor
+import RedisCommands
+import Replication
+
+/// Commands with their bound words, in a few buffers for all of them.
+struct BoundCommands: Sendable {
+    private(set) var commands: [Command] = []
+    private(set) var words = ArgumentBatch()
+
+    mutating func reserveCapacity(_ count: Int, bytes: Int) {
+        commands.reserveCapacity(count)
+        words.reserveCapacity(commands: count, bytes: bytes)
+    }
+
+    mutating func append(_ command: Command, _ bound: Arguments) {
+        commands.append(command)
+        words.append(bound)
+    }
+
+    /// Binds a command whose first argument is its only key.
+    mutating func append(_ command: Command, withOneKey sent: Arguments, in database: DatabaseID) {
+        commands.append(command)
+        words.append { database.append(0..<sent.count, of: sent, names: 1..<2, to: &$0) }
+    }
+}
+
+/// A part of a `DurableBatch`. Its commands each meet the memory limit by themselves, and their changes form one
+/// record. The primary may stop early: `BatchRun` decides that, and defines the outcome.
+///
+/// Between nodes it has the encoding of a `CommandWork` without watched keys.
+struct BatchWork: CoordinatedWork {
+    private let all: BoundCommands
+    private let places: Range<Int>
+    let isChange: Bool
+    let byteCount: Int
+
+    static let shape: UInt8 = 3
+    /// The clock is read at least once for this many commands.
+    private static let untimedMax = 16
+
+    init(_ all: BoundCommands, _ places: Range<Int>, isChange: Bool, byteCount: Int) {
+        self.all = all
+        self.places = places
+        self.isChange = isChange
+        self.byteCount = byteCount
+    }
+
+    var isHeavy: Bool { all.commands[places].contains(where: \.isHeavy) }
+
+    func allKeys(satisfy isMet: (Span<UInt8>) -> Bool) -> Bool {
+        let words = all.words
+        return places.allSatisfy { place in
+            let arguments = words[place]
+            return all.commands[place].keys.places(in: arguments).allSatisfy { isMet(arguments[$0]) }
+        }
+    }
+
+    func run(on shard: isolated CacheShard, _ node: NodeContext) -> [UInt8] { outcome(of: shard.keyspace) }
+
+    /// Durable databases need no `StructureGate`.
+    func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
+        defer { coordinator.loop.refreshTime() }
+        guard partition.isDurable else {
+            return coordinator.forwarder.ran(number, CommandWork.bounded(.error(.peerUnreadable)))
+        }
+        coordinator.forwarder.ran(number, outcome(of: coordinator.keyspace))
+    }
+
+    private func outcome(of keyspace: ShardKeyspace) -> [UInt8] {
+        let scripts = ScriptRunner.current
+        defer { scripts.carried = CarriedTexts() }
+        let executor = scripts.executor
+        let measuresAll = executor.node.live.measuresAll
+        let words = all.words
+        var run = BatchRun(isChange: isChange)
+        var record = RecordEstimate(in: keyspace)
+        var watch = BatchWatch(executor)
+
+        for place in places {
+            let command = all.commands[place]
+            let isRead = command.flags.contains(.readonly)
+            let isTimed = command.isMeasured || measuresAll
+            if watch.untimed >= (isTimed ? 1 : Self.untimedMax) { watch.lap() }
+            guard watch.hasTime else { break }
+
+            if command.isScript { scripts.carried.note(command, words[place]) }
+            let reply = command.reply(on: keyspace, words[place])
+            if !isRead {
+                record.update(from: keyspace)
+                run.bytesToLog = record.bytes
+            }
+            watch.untimed += 1
+            guard run.add(reply, isRead: isRead, nanoseconds: isTimed ? watch.lap() : 0) else { break }
+        }
+        if watch.untimed > 0 { watch.lap() }
+        return run.finish()
+    }
+}
+
+/// Charges the time of a part's commands to their loop's `BatchTime`.
+private struct BatchWatch {
+    private let executor: CommandExecutor
+    private var startedAt = EventLoop.nanoseconds
+    /// The commands that have run since the last lap.
+    var untimed = 0
+    private(set) var hasTime = true
+
+    init(_ executor: CommandExecutor) { self.executor = executor }
+
+    /// Returns the nanoseconds since the last lap.
+    @discardableResult
+    mutating func lap() -> UInt64 {
+        let nanoseconds = EventLoop.nanoseconds - startedAt
+        startedAt += nanoseconds
+        untimed = 0
+        hasTime = executor.batchTime.spend(nanoseconds, in: executor.loop.turn)
+        executor.loop.refreshTime()
+        return nanoseconds
+    }
+}
+
+// MARK: - Between nodes
+
+extension BatchWork {
+    var forwarded: ForwardedWork {
+        var writer = WireWriter(capacity: byteCount + 20 * places.count + 64)
+        writer.append(Self.shape)
+        writer.append(UInt32(0))
+        writer.append(UInt32(places.count))
+
+        let words = all.words
+        var sent: Set<ScriptName> = []
+        for place in places {
+            if all.commands[place].isScript {
+                let list = ScriptRunner.current.wordsForPeer(ArgumentList(words[place]), addsText: true, sent: &sent)
+                writer.append(words: list.arguments)
+            } else {
+                writer.append(words: words[place])
+            }
+        }
+        return ForwardedWork(kind: .commands, bytes: writer.bytes)
+    }
+
+    /// Throws for a command that this version does not know, or that does not operate on keys.
+    init(_ reader: inout WireReader) throws(WireFault) {
+        guard try reader.number(UInt8.self) == Self.shape, try reader.number(UInt32.self) == 0 else { throw .invalid }
+        let count = try reader.count(max: CommandWork.countMax)
+        let byteCount = reader.remaining
+        var all = BoundCommands()
+        all.reserveCapacity(min(count, DurableBatch.partSizes.upperBound), bytes: byteCount)
+
+        var list = ArgumentList()
+        for _ in 0..<count {
+            list.removeAll()
+            try reader.words(into: &list)
+            all.append(try CommandWork.command(list.arguments), list.arguments)
+        }
+        let isChange = all.commands.contains { !$0.flags.contains(.readonly) }
+        self.init(all, 0..<count, isChange: isChange, byteCount: byteCount)
+    }
+}
