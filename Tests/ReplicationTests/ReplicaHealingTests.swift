@@ -352,4 +352,14 @@ struct ReplicaHealingTests {
         #expect(waited <= 50)
         #expect(network[0].store.entryCount == 40)
     }
+
+    @Test func partitionsTakeTurnsAndServeUntilTheirs() throws {
+        let turns = Dictionary(grouping: PartitionID.all, by: PartitionReplica.turnDelay)
+        #expect(turns.values.allSatisfy { $0.count <= 32 })
+
+        let network = try ReplicaNetwork.settled()
+        network[0].isLeaving = true
+        #expect(!network.run(atMost: 40) { network[0].replica.route(isRead: false) != .execute })
+        #expect(network.run(atMost: 500) { network[1].replica.route(isRead: false) == .execute })
+    }
 }

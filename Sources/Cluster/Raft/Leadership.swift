@@ -16,6 +16,8 @@ struct Leadership: Hashable, Sendable {
     /// Counts only this leader's own entries.
     var uncommittedBytes = 0
     var reads = ReadRounds()
+    /// Nil while there is something to replicate.
+    var calm: RaftCalm?
     var transfer: Transfer?
     /// When the preferred leader may be asked to lead again.
     var transferAgainAt: UInt64 = 0

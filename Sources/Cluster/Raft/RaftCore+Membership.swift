@@ -7,6 +7,7 @@ extension RaftCore {
     package mutating func adopt(_ target: RaftTarget?, at now: UInt64) {
         self.now = now
         if target?.leader != self.target?.leader { leadership.transferAgainAt = 0 }
+        if target != self.target { stir() }
         self.target = target
     }
 

@@ -29,7 +29,7 @@ extension PartitionReplica {
         reviewRefusal()
         switch reigning?.phase {
         case .serving:
-            guard !hasUnawareCopies, now >= (reigning?.nextYieldAt ?? 0) else { return }
+            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? 0, leaveTurnAt) else { return }
             guard let heir = heirToBe else { return restAfterAllRefused() }
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
@@ -39,6 +39,10 @@ extension PartitionReplica {
         case .fetching, nil: break
         }
     }
+
+    /// The milliseconds that a partition waits after a node has begun to leave. If all were handed over at once, each
+    /// would be paused for the work of all.
+    package static func turnDelay(of partition: PartitionID) -> UInt64 { 50 + 6 * UInt64(partition.rawValue % 64) }
 
     /// Whether any node would be a better primary than this one.
     private var seeksHeir: Bool { isHurried || fitness == .unable }

@@ -209,4 +209,20 @@ struct LinkTableTimingTests {
             }
         }
     }
+
+    @Test func aPortThatAcceptsOnceAndResetsIsDialledAgainAtOnce() throws {
+        var random = SeededRandom(seed: 1)
+        var table = LinkTable(own: LinkNetwork.identity(b), roster: LinkNetwork.roster(["a", "b"]))
+        func step(_ input: LinkInput, at now: UInt64) {
+            _ = table.step(input, at: Moment(monotonic: now, wall: now), using: &random)
+        }
+        _ = table.dialNow(a, at: Moment(monotonic: 100, wall: 100))
+        let first = try #require(table.peers[0].control.dialled)
+        step(.connected(first), at: 100)
+        step(.closed(first, .reset), at: 100)
+
+        step(.tick, at: 102)
+        step(.dialFailed(try #require(table.peers[0].control.dialled), .refused), at: 102)
+        #expect(try #require(table.peers[0].control.dialAt) >= 102 + settings.redialMin / 2)
+    }
 }

@@ -61,7 +61,7 @@ struct FuzzCommands: FuzzSubject {
 
     private static func work(_ reader: inout WireReader) -> (any CoordinatedWork)? {
         var ahead = reader
-        if (try? ahead.number(UInt8.self)) == BatchWork.shape { return try? BatchWork(&reader) }
+        if (try? ahead.number(UInt8.self)) == BatchWork.shape { return try? BatchWork(&reader) as BatchWork }
         return try? CommandWork(&reader)
     }
 

@@ -10,8 +10,14 @@ extension ClusterProcess {
         case .ruling(let ruling): news.append(.ruling(ruling, of: fileRead))
         case .event(let event):
             news.append(.member(event))
+            hold.note(event, at: moment.monotonic)
             hasNewSnapshot = true
-        case .roster, .links: hasNewSnapshot = true
+        case .roster:
+            hold.noteRoster()
+            hasNewSnapshot = true
+        case .links:
+            hold.noteLinkChange()
+            hasNewSnapshot = true
         case .clocks, .departuresEnded: break
         case .placement(let placement):
             let epoch = mutation.epoch(of: placement, roster: core.roster)
@@ -21,10 +27,12 @@ extension ClusterProcess {
         case .joined: news.append(.joined)
         case .message(let peer, _, let type, let payload):
             // Publish the snapshot first, so that the receiver knows the link that the message arrived on.
-            tellSnapshot()
+            tellSnapshot(at: moment.monotonic)
             runningCache?.received(type, payload, from: peer)
         case .unsent(_, let payload, let peer): runningCache?.unsent(payload, to: peer)
-        case .lost(let peer): runningCache?.lost(peer)
+        case .lost(let peer):
+            hold.noteLoss(of: peer)
+            runningCache?.lost(peer)
         case .relinked(let peer): runningCache?.relinked(peer)
         case .asked, .answered, .withdrawn: break
         case .condition(let condition, let text):
@@ -34,8 +42,9 @@ extension ClusterProcess {
         }
     }
 
-    mutating func tellSnapshot() {
-        guard hasNewSnapshot else { return }
+    mutating func tellSnapshot(at now: UInt64) {
+        guard hasNewSnapshot, now >= hold.until ?? 0 else { return }
+        hold = SnapshotHold()
         hasNewSnapshot = false
         runningCache?.adopt(core.snapshot)
     }

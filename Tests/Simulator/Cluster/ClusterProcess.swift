@@ -40,6 +40,7 @@ package struct ClusterProcess: SimulatedProcess {
 
     var inbox: [Input] = []
     var transport = ClusterTransport()
+    var hold = SnapshotHold()
     /// Writes under way and what they keep.
     var rosterVersions: [UInt64: RosterVersion] = [:]
     var lastWrite: UInt64 = 0
@@ -191,13 +192,16 @@ package struct ClusterProcess: SimulatedProcess {
     /// Sends the replicas' messages in a batch.
     private mutating func endTurn(at moment: Moment, calls: inout [SystemCall]) {
         while let cache = runningCache {
-            tellSnapshot()
+            tellSnapshot(at: moment.monotonic)
             let messages = cache.endTurn()
             guard !messages.isEmpty else { break }
             inbox.append(.cluster(.send(messages)))
             work(at: moment, calls: &calls)
         }
-        let wakes = [coreWake, leavesBy, exitAt, mutation.nextDial, runningCache?.nextWake]
+        let wakes = [
+            coreWake, leavesBy, exitAt, mutation.nextDial, runningCache?.nextWake,
+            runningCache == nil ? nil : hold.until,
+        ]
         guard let wake = wakes.compactMap({ $0 }).min() else { return }
         // Deadlines of replicas move with every input: a timer that comes too early costs less than one set anew.
         if cache != nil, wake >= timerAt, timerAt > moment.monotonic { return }

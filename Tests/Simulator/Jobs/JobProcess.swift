@@ -49,6 +49,7 @@ struct JobProcess: SimulatedProcess {
     private var clock: ClusterClock
     private var clockOrigins: [NodeID: Int64] = [:]
     private var tellTimeAt: UInt64 = 0
+    private var pulseAt: UInt64 = 0
     private var backUpAt: UInt64 = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
@@ -78,12 +79,13 @@ struct JobProcess: SimulatedProcess {
         do {
             try take(event, at: moment, calls: &calls)
             compareClocks(at: moment, calls: &calls)
+            pulse(at: moment.monotonic, calls: &calls)
             try work(at: moment, calls: &calls)
         } catch {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        wakeAt = min(links.nextWake, deadline, tellTimeAt, disks?.commitAt ?? .max)
+        wakeAt = min(links.nextWake, deadline, tellTimeAt, pulseAt, disks?.commitAt ?? .max)
         calls.append(.wake(at: wakeAt))
     }
 
@@ -202,6 +204,19 @@ struct JobProcess: SimulatedProcess {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
 
+    /// One node in eight knows no pulses, as one of 0.7.0.
+    private var knowsPulses: Bool { own.uid.low % 8 != 0 }
+
+    /// Loses some of them.
+    private mutating func pulse(at now: UInt64, calls: inout [SystemCall]) {
+        guard pulseAt <= now else { return }
+        pulseAt = now + RaftPulse.interval
+        guard knowsPulses, let (pulse, members) = replica?.raft.pulse(at: now) else { return }
+        for member in members where !random.happens(permille: 20) {
+            links.send(.pulse(pulse), to: member, calls: &calls)
+        }
+    }
+
     private mutating func compareClocks(at moment: Moment, calls: inout [SystemCall]) {
         if tellTimeAt <= moment.monotonic {
             tellTimeAt = moment.monotonic + 1_000
@@ -236,6 +251,7 @@ struct JobProcess: SimulatedProcess {
             links.send(.clock(moment.wall), to: peer, calls: &calls)
             adoptTarget(at: now)
         case .message(.clock(let wall), let peer): clockOrigins[peer.id] = Int64(wall) - Int64(now)
+        case .message(.pulse(let pulse), let peer): if knowsPulses { replica?.raft.receive(pulse, from: peer, at: now) }
         case .down(let peer, let isReset):
             clockOrigins[peer.id] = nil
             replica?.raft.linkLost(to: peer, isReset: isReset, at: now)

@@ -13,6 +13,7 @@ struct RaftLinks {
         case installed(LogIndex?)
         /// Sent by a `JobProcess`.
         case copy(CopyMessage)
+        case pulse(RaftPulse)
         /// Its wall clock, as a heartbeat has it.
         case clock(UInt64)
         /// Sent by a `BootstrapProcess`.
@@ -167,6 +168,10 @@ struct RaftLinks {
                 writer.append(UInt8(5))
                 writer.append { $0.append(raw: question.bytes) }
                 writer.append(raw: answer.bytes)
+            case .pulse(let pulse):
+                writer.append(UInt8(9))
+                writer.append(pulse.logID)
+                writer.append(pulse.term.rawValue)
             case .clock(let wall):
                 writer.append(UInt8(6))
                 writer.append(wall)
@@ -203,6 +208,7 @@ struct RaftLinks {
             let number: UInt64 = try reader.number()
             return .reply(
                 number, reader.remaining == 0 ? nil : try JobAnswer(reading: try reader.span(reader.remaining)))
+        case 9: return .pulse(RaftPulse(logID: try reader.number(), term: try reader.term()))
         default: throw .invalid
         }
     }

@@ -70,7 +70,9 @@ extension NodeReport {
         append(.application) { application.write(to: &$0, withUsers: parts.contains(.users)) }
         if parts.contains(.series) { append(.series) { SeriesFigures.write(series, to: &$0) } }
         if hasRuns { append(.runs) { writer in for figures in series { figures.run.write(to: &writer) } } }
-        append(.families) { writer in for family in families { family.write(to: &writer) } }
+        // Only a page of metrics shows help texts, and it asks for all of the application's.
+        let hasHelp = parts.contains(.application)
+        append(.families) { writer in for family in families { family.write(to: &writer, withHelp: hasHelp) } }
         if let disk = vitals.disk {
             append(.disk) { writer in for number in [disk.free, disk.total] { writer.append(UInt64(number)) } }
         }
@@ -110,8 +112,8 @@ extension WireReader {
 }
 
 extension MetricFamily {
-    fileprivate func write(to writer: inout WireWriter) {
-        for text in [name, kind.rawValue, help] { writer.append(short: text) }
+    fileprivate func write(to writer: inout WireWriter, withHelp: Bool) {
+        for text in [name, kind.rawValue, withHelp ? help : ""] { writer.append(short: text) }
         writer.append(merging == .highest)
         writer.append(UInt32(samples.count))
         for sample in samples {

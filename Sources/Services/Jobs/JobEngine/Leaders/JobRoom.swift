@@ -13,6 +13,11 @@ package struct JobRoom: Hashable, Sendable {
         self.headroom = max(0, headroom)
     }
 
+    /// Whether the two agree on all that decides who leads, and whether jobs are accepted.
+    package func isLike(_ other: JobRoom) -> Bool {
+        hasFault == other.hasFault && (headroom == 0) == (other.headroom == 0)
+    }
+
     /// Writes the body of a `room` message: for each copy, `partition 2 | fileBytes 8 | headroom 8 | hasFault 1`.
     package static func write(_ rooms: [JobPartitionID: JobRoom], to writer: inout WireWriter) {
         for (id, room) in rooms.sorted(by: { $0.key < $1.key }) {

@@ -48,7 +48,7 @@ final class TimelineKeeper {
 
     func record(_ figures: ClusterFigures, _ health: Health) {
         guard isRestored else { return }
-        let readings = readings.take(figures, health, at: loop.monotonicNow)
+        let readings = readings.take(figures, health, at: loop.now)
         if let minute = timeline.record(readings, at: loop.now) { file?.keep(minute) }
     }
 

@@ -2,7 +2,7 @@ import Cluster
 import MetricsEngine
 import Web
 
-/// Selects the values that the timeline records every second.
+/// Selects the values that the timeline records at each look.
 ///
 /// Nodes, queues and breakers have lines of their own, such as `memory:n1`, `queue:mail` and `breaker:stripe`. Each
 /// kind is limited, so that none of them crowds out the others.
@@ -18,15 +18,15 @@ struct TimelineReadings {
         let nodes: [NodeID]
         /// Job partitions that are counted.
         let partitions: Int
-        /// Monotonic milliseconds.
-        let time: UInt64
+        /// The wall clock, in steps of `LookPace.idleInterval`.
+        let slot: UInt64
         let enqueued: Double
         let completed: Double
         let failed: Double
     }
 
-    mutating func take(_ figures: ClusterFigures, _ health: Health, at monotonic: UInt64) -> [Timeline.Reading] {
-        Self.ofApplication(figures) + Self.ofServices(figures) + jobRates(figures, at: monotonic)
+    mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: UInt64) -> [Timeline.Reading] {
+        Self.ofApplication(figures) + Self.ofServices(figures) + jobRates(figures, at: wall)
             + [Timeline.Reading("score", Double(health.score))]
     }
 
@@ -85,21 +85,27 @@ struct TimelineReadings {
         }
     }
 
-    /// Per minute. Totals jump when a node or a leader comes or goes, so that second is skipped.
-    private mutating func jobRates(_ figures: ClusterFigures, at monotonic: UInt64) -> [Timeline.Reading] {
+    /// Per minute. Rates cover equal steps however often the node looks, so that their averages add up to the counts.
+    /// Totals jump when a node or a leader comes or goes, so that step is skipped.
+    private mutating func jobRates(_ figures: ClusterFigures, at wall: UInt64) -> [Timeline.Reading] {
         func total(_ name: String) -> Double {
             figures.families.samples(of: name).reduce(0) { $0 + $1.value.number }
         }
         let totals = Totals(
-            nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported, time: monotonic,
+            nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported,
+            slot: wall / LookPace.idleInterval,
             enqueued: total(MetricName.jobsEnqueued),
             completed: total(MetricName.jobsCompleted), failed: total(MetricName.jobsFailed))
-        defer { former = totals }
-        guard figures.hasAllQueues else { return [] }
-        guard let former, former.nodes == totals.nodes, former.partitions == totals.partitions,
-            totals.time > former.time
-        else { return [] }
-        let minutes = Double(totals.time - former.time) / 60_000
+        guard figures.hasAllQueues, let former, former.nodes == totals.nodes, former.partitions == totals.partitions,
+            totals.slot >= former.slot
+        else {
+            former = totals
+            return []
+        }
+        guard totals.slot > former.slot else { return [] }
+
+        self.former = totals
+        let minutes = Double((totals.slot - former.slot) * LookPace.idleInterval) / 60_000
         return [
             Timeline.Reading("jobsEnqueued", max(0, totals.enqueued - former.enqueued) / minutes),
             Timeline.Reading("jobsCompleted", max(0, totals.completed - former.completed) / minutes),
