@@ -98,6 +98,30 @@ def test_the_callers_own_mistakes_count_as_no_call(shared, application, name, me
     assert (window["calls"], window["failures"]) == (1, 1)
 
 
+def routes_with_errors(node, prefix: str) -> list[str]:
+    routes = [error.get("route") or "" for error in node.get("/v1/metrics/errors")["items"]]
+    return [route for route in routes if route.startswith(prefix)]
+
+
+def test_a_zod_error_is_reported_only_behind_a_fallback(shared, application, name):
+    application.run("""
+        const parse = () => { throw Object.assign(new Error('expected a number'), { name: 'ZodError' }) }
+        await tribe.breaker(`${name}-thrown`).call(parse).catch(() => {})
+        await tribe.breaker(`${name}-excused`).call(parse, null, { isCallerError: () => true })
+        await tribe.breaker(`${name}-hidden`).call(parse, null)""", name=name)
+    assert wait_until(lambda: routes_with_errors(shared, name), "an error is reported") == [f"{name}-hidden"]
+
+
+def test_a_stray_post_to_a_form_is_no_error_but_a_second_read_is(shared, application, name):
+    application.run("""
+        const post = (route, body, handler) =>
+          tribe.withMetrics(handler, route)(new Request('http://shop/', { method: 'POST', body })).catch(() => {})
+        const readTwice = request => request.text().then(() => request.formData())
+        await post(`${name}-stray`, '{}', request => request.formData())
+        await post(`${name}-twice`, new URLSearchParams('a=1'), readTwice)""", name=name)
+    assert wait_until(lambda: routes_with_errors(shared, name), "an error is reported") == [f"{name}-twice"]
+
+
 def test_calls_that_hang_open_a_breaker_and_count_once(shared, application, name):
     ask(shared, "PUT", f"/v1/breakers/{name}", {"slowCallDuration": "100ms"})
     application.run(SLOW + "await tribe.breaker(name).call(() => slowWork(600).then(() => { throw 1 }), null)",

@@ -63,13 +63,13 @@ const isDisguisedOutage=e=>statusOf(e)===424||statusOf(e)===400&&isRateLimit(e);
 isDisguisedOutage(e)||hasCode(e,accountLimitCodes))return"service";const t=statusOf(e)??0;if(t===402||hasVisitorLeft(e)
 )return"visitor";if(hasCode(e,applicationCodes))return"application";if(hasCode(e,requestCodes)||[404,409,410,422
 ].includes(t))return"request";return t>=400&&t<500&&![408,425,429].includes(t)?"application":"service"}
-const isCallerError=e=>blameOf(e)!=="service";const isNotFound=e=>causes(e).some(
-e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(e?.digest))||hasCode(e,missingRowCodes)||statusOf(e)===404&&blameOf(
-e)==="request";const isAccessDenied=e=>[401,403].includes(statusOf(e)??0);function outcomeOf({error:e,isMistake:t}){if(
-t!==false&&isUnanswered(e))return{outcome:"ignored"};if(t??isBadQuery(e))return{outcome:"ignored",status:400};return{
-outcome:"failure",status:t===false||isDisguisedOutage(e)?undefined:statusOf(e)}}function retryAfterOf(e){
-const t=e?.headers??e?.response?.headers;const n=Number(typeof t?.get==="function"?t.get("retry-after"):t?.[
-"retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}
+const isCallerError=e=>blameOf(e)!=="service";const isSchemaMismatch=e=>hasCode(e,invalidFormCodes)&&blameOf(e
+)==="request";const isNotFound=e=>causes(e).some(e=>/^NEXT_(NOT_FOUND|HTTP_ERROR_FALLBACK;404)/.test(e?.digest)
+)||hasCode(e,missingRowCodes)||statusOf(e)===404&&blameOf(e)==="request";const isAccessDenied=e=>[401,403].includes(
+statusOf(e)??0);function outcomeOf({error:e,isMistake:t}){if(t!==false&&isUnanswered(e))return{outcome:"ignored"};if(
+t??isBadQuery(e))return{outcome:"ignored",status:400};return{outcome:"failure",status:t===false||isDisguisedOutage(e
+)?undefined:statusOf(e)}}function retryAfterOf(e){const t=e?.headers??e?.response?.headers;const n=Number(
+typeof t?.get==="function"?t.get("retry-after"):t?.["retry-after"]);return n>0?Math.min(n,86400)*1e3:undefined}
 const looksLikeResponse=e=>typeof e?.ok==="boolean"&&typeof e.status==="number"&&"headers"in e;const answerMembers=[
 "data","error","headers","success","count","status","statusText"];
 const isFailedAnswer=e=>typeof e?.error?.message==="string"&&("headers"in e||"statusText"in e)&&Object.keys(e).every(
@@ -490,10 +490,10 @@ const n=new Set;let s=false;return{letCallsPass:()=>s&&[...n].some(e=>clock()<e.
 };n.add(t);return e=>{n.delete(t);s||=e}},reset(){n.clear();s=false}}}function refusalCounter(t,{tryToAsk:n,batched:e,
 onReset:s}){let r=0;let a=0;s(()=>{r=0});const o=e(refusalsInterval,async()=>{if(!r)return;const e={
 "X-Tribe-Refused":`${r}`};r=0;await n("POST",`${t}/report`,{body:'{"reports":[]}',headers:e})});return()=>{r++;if(
-r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(p,r,f,h){const{tryToAsk:a,batched:e,
-checkOptions:m,inBackground:t,warn:n,warnOfError:w}=r;const o=`/v1/breakers/${segment(p)}`;let y=ownBreaker();
+r>1&&clock()<a+refusalsInterval)return;a=clock();o({})}}function makeBreaker(m,r,f,h){const{tryToAsk:a,batched:e,
+checkOptions:w,inBackground:t,warn:n,warnOfError:y}=r;const o=`/v1/breakers/${segment(m)}`;let p=ownBreaker();
 const g=ownProbes();const s=refusalCounter(o,r);let i={state:"",heardAt:0,deniedUntil:0};let b;let k=0;r.onReset(()=>{
-y=ownBreaker();g.reset();i={state:"",heardAt:0,deniedUntil:0};b=undefined;k=0});function hear(e){if(
+p=ownBreaker();g.reset();i={state:"",heardAt:0,deniedUntil:0};b=undefined;k=0});function hear(e){if(
 e?.status!==200||!e.headers.get("Content-Type")?.includes("json"))return undefined;const t=JSON.parse(e.text);const{
 state:n,retryAfter:s="5s"}=t;const r=clock();const a=n==="open"||n==="forced_open"||t.allow===false;i={state:n,
 heardAt:r,deniedUntil:a?r+inMilliseconds(s,"retryAfter"):0};b=t.slowAfter&&inMilliseconds(t.slowAfter,"slowAfter");if(
@@ -502,34 +502,42 @@ body:`{"reports":${e}}`}))});const c=e=>t(e.then(async e=>{const{state:t,token:n
 );if(t!=="half_open"||!n)return;const s=JSON.stringify({reports:[{token:n,outcome:"ignored",duration:spanText(0)}]});
 await a("POST",`${o}/report`,{body:s,insist:true})}));function decideLocally(e){if(!e.allow)s();return e}
 async function askDuringBuild(){const e=hear(await a("POST",`${o}/report`,{body:'{"reports":[]}'}));return e?{
-allow:!i.deniedUntil}:y.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
+allow:!i.deniedUntil}:p.acquire()}async function askPermission(){if(isBuilding())return askDuringBuild();const e=clock()
 const t=r.standIn()?Infinity:e-i.heardAt;const n=t<verdictTime&&e<i.deniedUntil;if(g.letCallsPass()&&(
 !n||i.state==="half_open"))return{allow:true};if(n)return decideLocally({allow:false});const s=t<(
 i.heardAt<k+1e3?doubtTime:verdictTime);if(s&&["closed","disabled","observe"].includes(i.state))return{allow:true};
-return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(y.acquire())}function watch({token:r,isProbe:i}
+return hear(await a("POST",`${o}/acquire`,{onGivenUp:c}))??decideLocally(p.acquire())}function watch({token:r,isProbe:i}
 ){const c=performance.now();const u=i?g.begin(b||ownRule.openFor):undefined;let l=false;function report(e,t){if(
 e==="failure"||e==="running")k=clock();const n=spanText(Math.min(performance.now()-c,864e5));const s=r?{token:r}:{
 local:true};O({outcome:e,duration:n,...t,...s,...l&&{wasRunning:l}})}function reportSlow(){report("running");l=true}
 const d=b?after(b,reportSlow):undefined;return(e,t,n=false)=>{stopTimer(d);const s=isBreakerOpen(e?.error);u?.(s);if(
-s||isSignal(e?.error)){if(i||l)report("ignored");return}f.operation(p,!e&&!n,performance.now()-c);if(t
-)h.maybeReportError(p,t);if(!e){y.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
-r==="failure"||a)y.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(
+s||isSignal(e?.error)){if(i||l)report("ignored");return}f.operation(m,!e&&!n,performance.now()-c);if(t
+)h.maybeReportError(m,t);if(!e){p.note(false);return report("success")}const{outcome:r,status:a}=outcomeOf(e);if(
+r==="failure"||a)p.note(!(e.isMistake??isCallerError(e.error)));const o=retryAfterOf(e.error);report(r,{class:describe(
 e.error).name,status:a,retryAfter:o&&spanText(o)})}}function classify(e,t){try{return t?.isCallerError?.(e)}catch(e){n(
 `isCallerError threw: ${describe(e).message}`,"isCallerError");return undefined}}const v=(e,t)=>t&&blameOf(e
 )==="application"||statusOf(e)===401;function warnOfReturned(e){if(!["service","application"].includes(blameOf(e))
-)return;const t=`a call through the breaker '${p}' returned a failure`;n(
+)return;const t=`a call through the breaker '${m}' returned a failure`;n(
 `${t} (${e.name}: ${e.message}); a job completes unless the caller checks, returns or throws it`,t)}async function call(
-e,t,n){m("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
+e,t,n){w("a breaker",n??{},"timeout throwCallerErrors throwIfTried isCallerError isFailure");const s=inMilliseconds(
 n?.timeout??Infinity,"timeout");const r=await askPermission();if(!r.allow){if(t!==undefined)return t;
-throw new TribeError(`The circuit breaker '${p}' is open`,503,"breaker_open")}const a=watch(r);try{
+throw new TribeError(`The circuit breaker '${m}' is open`,503,"breaker_open")}const a=watch(r);try{
 const o=new AbortController;const i=await limited(s,o,()=>n?e(o.signal):e());const c=returnedError(i,n?.isFailure);
 const u=c??deniedResponse(i);const l=v(u,c!==undefined)&&!classify(u,n);const d=c&&{error:c,...n?.isFailure&&{
 isMistake:false}};a(d,l?u:undefined,u!==undefined);if(c&&t===undefined&&!n?.isFailure)warnOfReturned(c);return i}catch(c
 ){const f=classify(c,n);const h=t===undefined||isSignal(c)||n?.throwIfTried||n?.throwCallerErrors&&(f??isCallerError(c))
-a({error:c,isMistake:f},!f&&v(c,!h)?c:undefined);if(h)throw c;w(`the breaker '${p}' gave its fallback`,c);return t}}
-return{call:call}}function breakersOver(n,s,r){const a=new Map;function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r
-);a.set(e,t);return t}return{breaker:breaker,safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,
-safeDatabaseCall:breaker("database").call}}const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;
+const p=v(c,!h)||!h&&isSchemaMismatch(c);a({error:c,isMistake:f},p&&!f?c:undefined);if(h)throw c;y(
+`the breaker '${m}' gave its fallback`,c);return t}}return{call:call}}function breakersOver(n,s,r){const a=new Map;
+function breaker(e){const t=a.get(e)??makeBreaker(e,n,s,r);a.set(e,t);return t}return{breaker:breaker,
+safeStripeCall:breaker("stripe").call,safeEmailCall:breaker("email").call,safeDatabaseCall:breaker("database").call}}
+const bodyReaders=["json","formData","parseBody","text","arrayBuffer","blob","bytes"];const bodyErrors=new WeakSet;
+const isBrokenBody=e=>bodyErrors.has(Object(e));function watchBody(e){if(!["POST","PUT","PATCH","DELETE"].includes(
+e?.method))return;for(const t of bodyReaders)watchReader(e,t);watchClones(e)}function watchReader(r,e){const a=r[e];if(
+typeof a!=="function")return;Reflect.set(r,e,async(...e)=>{const t=r.raw??r;const n=t.bodyUsed===false;try{
+return await a.apply(r,e)}catch(e){const s=!t.bodyUsed&&t.body?.locked;if(n&&!s||e?.name==="SyntaxError")bodyErrors.add(
+Object(e));throw e}})}function watchClones(e){const t=Object.getPrototypeOf(e)?.clone;if(
+typeof t!=="function"||Object.getOwnPropertyDescriptor(e,"clone"))return;Reflect.set(e,"clone",function(){
+const e=t.call(this);watchBody(e);return e})}const labelsMax=10;const labelName=/^(?!__|metric$)[a-zA-Z_]\w{0,63}$/;
 const figureMax=1e15;const hangTime=5e3;const abandonedStatus=e=>e>=hangTime?504:499;function finalStatus(e,t,n,s){
 const r=t.headersSent===false;if(e.complete===false&&(r||e.aborted))return 499;if(n&&!t.headersSent)return 500;if(r
 )return abandonedStatus(s);return t.statusCode}const outgoingOf=e=>[e,e?.raw].find(
@@ -537,39 +545,38 @@ e=>typeof e?.statusCode==="number"&&typeof e.once==="function");const honoContex
 const isThrownAnswer=e=>(statusOf(e)??500)<500&&!e.headers&&!e.response;
 const returnedStatus=e=>typeof e?.status==="number"&&e.status>=100?e.status:200;function thrownStatus(e,t){const[,n,s
 ]=/^NEXT_(REDIRECT|NOT_FOUND|HTTP)[^]*?(?:;(\d{3});?)?$/.exec(e?.digest)??[];if(n)return Number(s??(
-n==="REDIRECT"?307:404));if(isSignal(e))return undefined;if(hasVisitorLeft(e))return abandonedStatus(t);
-return typeof e?.getResponse==="function"?statusOf(e)??500:500}function watchBody(e,t){const n=["POST","PUT","PATCH",
-"DELETE"].includes(e?.method)&&e.json;if(typeof n!=="function")return;Reflect.set(e,"json",()=>Promise.resolve(n.call(e)
-).catch(e=>{if(e?.name==="SyntaxError")t.add(e);throw e}))}function metricsOver({tryToAsk:t,batched:e,inBackground:d,
-warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));const l=e=>shortened(e,
-80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;const r=e=>e>=100&&e<600?Math.floor(Number(e)
-):500;function reportOwn(e,t,n,s){const r=`the ${e} '${l(t)}'`;if(!(Math.abs(n)<=figureMax)||e==="counter"&&n<0){
-return c(`${r} ignores the value ${n}`,`${r} value`)}const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);
-const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax);for(const[i]of a.filter(e=>!o.includes(e))){c(
+n==="REDIRECT"?307:404));if(isSignal(e))return undefined;if(hasVisitorLeft(e))return abandonedStatus(t);if(isBrokenBody(
+e))return 400;return typeof e?.getResponse==="function"?statusOf(e)??500:500}function metricsOver({tryToAsk:t,batched:e,
+inBackground:l,warn:c}){const u=e(1e3,e=>t("POST","/v1/metrics/events",{body:`{"events":${e}}`,patience:1e3}));
+const d=e=>shortened(e,80)||"unknown";const s=e=>Math.min(Math.max(Number(e),0),864e5)/1e3||0;
+const r=e=>e>=100&&e<600?Math.floor(Number(e)):500;function reportOwn(e,t,n,s){const r=`the ${e} '${d(t)}'`;if(!(
+Math.abs(n)<=figureMax)||e==="counter"&&n<0){return c(`${r} ignores the value ${n}`,`${r} value`)}
+const a=Object.entries(s??{}).filter(([,e])=>e!==undefined);const o=a.filter(([e])=>labelName.test(e)).slice(0,labelsMax
+);for(const[i]of a.filter(e=>!o.includes(e))){c(
 `${r} ignores the label '${i}': it takes ${labelsMax} names of letters, digits and _, except 'metric'`)}u({kind:e,
-name:l(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,l(t)]))})}const f={request:(e,t,n)=>u({kind:"request",
-route:l(e),status:r(t),duration:s(n)}),query:e=>u({kind:"query",duration:s(e)}),user:e=>u({kind:"user",id:l(e)}),error(e
-,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);u({kind:"error",class:l(n),message:s,...t&&{route:l(t)
-}})},operation:(e,t,n)=>u({kind:"operation",name:l(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
+name:d(t),value:n,labels:Object.fromEntries(o.map(([e,t])=>[e,d(t)]))})}const f={request:(e,t,n)=>u({kind:"request",
+route:d(e),status:r(t),duration:s(n)}),query:e=>u({kind:"query",duration:s(e)}),user:e=>u({kind:"user",id:d(e)}),error(e
+,t){if(isSignal(e))return;const{name:n,message:s}=describe(e,500);u({kind:"error",class:d(n),message:s,...t&&{route:d(t)
+}})},operation:(e,t,n)=>u({kind:"operation",name:d(e),outcome:t?"success":"failure",duration:s(n)}),count:(e,t=1,n
 )=>reportOwn("counter",e,Number(t),n),gauge:(e,t,n)=>reportOwn("gauge",e,Number(t),n),timing:(e,t,n)=>reportOwn("timing"
 ,e,s(t),n)};const o=new WeakMap;function reportOnce(e,t,n){if(!e.isErrorReported)f.error(t,n);e.isErrorReported=true}
 function maybeReportPassed(e){if(e.passedError&&(e.status??0)>=500)reportOnce(e,e.passedError,e.route)}function watch(t,
 n,e){const s=performance.now();const r={route:e,isErrorReported:false};o.set(n,r);const a=new Promise(e=>n.closed?e(
-):n.once("close",e));d(a.then(()=>{const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(
+):n.once("close",e));l(a.then(()=>{const e=performance.now()-s;r.status=finalStatus(t,n,r.isErrorReported||Boolean(
 r.passedError),e);maybeReportPassed(r);f.request(r.route,r.status,e)}));return r}const i=(n,s)=>(...e)=>{const[t]=e;if(
 t&&t!=="route"&&t!=="router"&&!isSignal(t)){n.passedError=t;maybeReportPassed(n)}return s(...e)};function countAtClose(e
 ,t,n,s){const r=o.get(t)??watch(Object(e[0]?.raw??e[0]),t,n);r.route=n;function rethrow(e){if(isThrownAnswer(e
 )&&!r.status)r.passedError=e;else if(!isSignal(e))reportOnce(r,e,n);throw e}try{const a=s(e.map((e,t
 )=>t===2&&typeof e==="function"?i(r,e):e));return a instanceof Promise?a.catch(rethrow):a}catch(e){return rethrow(e)}}
-async function countAtReturn([a,o],i,e){const c=performance.now();const u=honoContextOf(a);const t=new Set;for(
-const n of u?[u.req,u.req.raw]:[a])watchBody(n,t);function count(n,s){const r=performance.now()-c;const e=e=>{
-const t=i??routeOf(String(Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);
-f.request(t,n,r)};const t=i===undefined&&Object(o).params;d((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{
-const s=await e();const r=u&&(!s||s===u)?u.res:s;count(t.has(u?.error)?400:returnedStatus(r),u?.error?{error:u.error
-}:undefined);return s}catch(e){const l=t.has(e)?400:thrownStatus(e,performance.now()-c);if(l)count(l,{error:e});throw e}
-}function withMetrics(a,o){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n
-)return countAtReturn(t,o,e);const{originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,o??routeOf(String(s??r),{})
-,e)}}return{track:f,withMetrics:withMetrics}}
+async function countAtReturn([a,o],i,e){const c=performance.now();const u=honoContextOf(a);for(const t of u?[u.req,
+u.req.raw]:[a])watchBody(t);function count(n,s){const r=performance.now()-c;const e=e=>{const t=i??routeOf(String(
+Object(u?.req??a).url),Object(e));if(s&&n>=500&&!hasVisitorLeft(s.error))f.error(s.error,t);f.request(t,n,r)};
+const t=i===undefined&&Object(o).params;l((async()=>e(t?.then?await within(100,t,()=>({})):t))())}try{const n=await e();
+const s=u&&(!n||n===u)?u.res:n;count(isBrokenBody(u?.error)?400:returnedStatus(s),u?.error?{error:u.error}:undefined);
+return n}catch(e){const r=thrownStatus(e,performance.now()-c);if(r)count(r,{error:e});throw e}}function withMetrics(a,o
+){return function(...t){const e=(e=t)=>a.apply(this,e);const n=outgoingOf(t[1]);if(!n)return countAtReturn(t,o,e);const{
+originalUrl:s,url:r}=Object(t[0]);return countAtClose(t,n,o??routeOf(String(s??r),{}),e)}}return{track:f,
+withMetrics:withMetrics}}
 const idLike=/^(\d+|[\da-f]{8}-[\da-f-]{27}|[\da-f]{24,}|(?=.*\d)([a-z\d]{20,}|[a-z]+_[a-z\d]{14,}))$/i;
 function routeOf(e,t){const s=e.replace(/^\w+:\/\/[^/]+|[?#].*/g,"").split("/");let r=s.length;for(const[a,o
 ]of Object.entries(t).reverse()){const i=[o].flat().map(e=>unescaped(String(e)));let n=i.length?r-i.length:-1;while(

@@ -763,6 +763,7 @@ const isDisguisedOutage = (error: unknown) =>
  *
  * - `visitor`: a declined card, or one who has left. No breaker or step reports it.
  * - `request`: one row, address or form. A breaker does not report it, as one job's retries would raise the alert.
+ *   The exception is a schema mismatch behind a fallback.
  * - `application`: its key, schema or code. It is reported wherever it is hidden, and opens no breaker.
  * - `service`: everything else. It counts towards the breaker.
  */
@@ -777,6 +778,10 @@ function blameOf(error: unknown): 'visitor' | 'request' | 'application' | 'servi
 
 /** A declined card or a duplicate row says nothing about the service. */
 const isCallerError = (error: unknown): boolean => blameOf(error) !== 'service'
+
+/** Zod rejects a bad form and the error page of a service that is down with the same error. */
+const isSchemaMismatch = (error: unknown): boolean =>
+  hasCode(error, invalidFormCodes) && blameOf(error) === 'request'
 
 /** `notFound()` of Next.js, a missing row, or a 404 that is not about a missing table. */
 const isNotFound = (error: unknown): boolean =>
@@ -3351,7 +3356,7 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
     }
     const timer = slowAfter ? after(slowAfter, reportSlow) : undefined
 
-    // `ownError`: the application is to blame. That opens no breaker, so it is reported as an error.
+    // `ownError`: the application is or may be to blame. That opens no breaker, so it is reported as an error.
     // `isDenied`: the call has returned a 401 or 403, which must not end an alert.
     return (failure: Failure | undefined, ownError: unknown, isDenied = false) => {
       stopTimer(timer)
@@ -3420,7 +3425,9 @@ function makeBreaker(name: string, connection: Connection, track: Tracker, hidde
       const isMistake = classify(error, options)
       const isThrown = fallback === undefined || isSignal(error) || options?.throwIfTried
         || options?.throwCallerErrors && (isMistake ?? isCallerError(error))
-      finish({ error, isMistake }, !isMistake && isReported(error, !isThrown) ? error : undefined)
+      // A schema mismatch that reaches the caller is usually a bad form. Behind a fallback, it may be an outage.
+      const needsReport = isReported(error, !isThrown) || !isThrown && isSchemaMismatch(error)
+      finish({ error, isMistake }, needsReport && !isMistake ? error : undefined)
 
       if (isThrown) throw error
       warnOfError(`the breaker '${name}' gave its fallback`, error)
@@ -3446,6 +3453,57 @@ function breakersOver(connection: Connection, track: Tracker, hidden: HiddenWork
     safeEmailCall: breaker('email').call,
     safeDatabaseCall: breaker('database').call,
   }
+}
+
+// ---- Broken request bodies ----
+//
+// A visitor's broken body throws the same errors as another service's broken answer or a bug, and each runtime words
+// them differently. So the request's own methods are wrapped, and an error is judged by where it came from.
+
+/** `parseBody` is Hono's. Readers that parse nothing still fail when an upload breaks off. */
+const bodyReaders = ['json', 'formData', 'parseBody', 'text', 'arrayBuffer', 'blob', 'bytes']
+
+const bodyErrors = new WeakSet<object>()
+
+/** Whether a watched request threw this error because of what the visitor sent. */
+const isBrokenBody = (error: unknown): boolean => bodyErrors.has(Object(error))
+
+/** Takes a `Request`, or Hono's wrapper around one. */
+function watchBody(request: any): void {
+  // Next.js ends the prerender of a GET whose readers are touched.
+  if (!['POST', 'PUT', 'PATCH', 'DELETE'].includes(request?.method)) return
+  for (const name of bodyReaders) watchReader(request, name)
+  watchClones(request)
+}
+
+function watchReader(request: any, name: string): void {
+  const read = request[name]
+  if (typeof read !== 'function') return
+
+  Reflect.set(request, name, async (...all: unknown[]) => {
+    const raw = request.raw ?? request
+    const wasUnread = raw.bodyUsed === false
+    try {
+      return await read.apply(request, all)
+    } catch (error: any) {
+      // A body that the handler has already read or locked is its own bug. Hono can parse its copy of one as JSON.
+      const wasLocked = !raw.bodyUsed && raw.body?.locked
+      if (wasUnread && !wasLocked || error?.name === 'SyntaxError') bodyErrors.add(Object(error))
+      throw error
+    }
+  })
+}
+
+function watchClones(request: any): void {
+  // Next.js passes a proxy whose `clone` calls that of its target, so wrapping `request.clone` would recurse forever.
+  const clone = Object.getPrototypeOf(request)?.clone
+  if (typeof clone !== 'function' || Object.getOwnPropertyDescriptor(request, 'clone')) return
+
+  Reflect.set(request, 'clone', function (this: unknown) {
+    const copy = clone.call(this)
+    watchBody(copy)
+    return copy
+  })
 }
 
 // ---- Metrics ----
@@ -3520,19 +3578,9 @@ function thrownStatus(error: any, milliseconds: number): number | undefined {
   if (kind) return Number(status ?? (kind === 'REDIRECT' ? 307 : 404))
   if (isSignal(error)) return undefined
   if (hasVisitorLeft(error)) return abandonedStatus(milliseconds)
-  // So does Hono, with an `HTTPException`.
+  if (isBrokenBody(error)) return 400
+  // Hono answers by throwing an `HTTPException`.
   return typeof error?.getResponse === 'function' ? statusOf(error) ?? 500 : 500
-}
-
-/** Collects the errors of `request.json()`, which look just like those of another service's broken answer. */
-function watchBody(request: any, errors: Set<unknown>): void {
-  // Next.js ends the prerender of a GET whose `json` is touched.
-  const read = ['POST', 'PUT', 'PATCH', 'DELETE'].includes(request?.method) && request.json
-  if (typeof read !== 'function') return
-  Reflect.set(request, 'json', () => Promise.resolve(read.call(request)).catch(error => {
-    if (error?.name === 'SyntaxError') errors.add(error)
-    throw error
-  }))
 }
 
 function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
@@ -3641,8 +3689,7 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
   async function countAtReturn([request, context]: unknown[], route: string | undefined, run: () => unknown) {
     const began = performance.now()
     const hono = honoContextOf(request)
-    const bodyErrors = new Set<unknown>()
-    for (const each of hono ? [hono.req, hono.req.raw] : [request]) watchBody(each, bodyErrors)
+    for (const each of hono ? [hono.req, hono.req.raw] : [request]) watchBody(each)
 
     function count(status: number, failure?: { error: unknown }) {
       const took = performance.now() - began
@@ -3660,10 +3707,10 @@ function metricsOver({ tryToAsk, batched, inBackground, warn }: Connection) {
       const response = await run()
       // A middleware of Hono returns nothing, or the context that it gets from `next`.
       const answer = hono && (!response || response === hono) ? hono.res : response
-      count(bodyErrors.has(hono?.error) ? 400 : returnedStatus(answer), hono?.error ? { error: hono.error } : undefined)
+      count(isBrokenBody(hono?.error) ? 400 : returnedStatus(answer), hono?.error ? { error: hono.error } : undefined)
       return response
     } catch (error) {
-      const status = bodyErrors.has(error) ? 400 : thrownStatus(error, performance.now() - began)
+      const status = thrownStatus(error, performance.now() - began)
       if (status) count(status, { error })
       throw error
     }

@@ -38,6 +38,19 @@ test('a breaker reports a 401, and a 403 that its fallback hides', async test =>
   assert.deepEqual(await call(() => ({ status: 401 }), null), ['bank: success'])
 })
 
+test('a breaker reports a Zod error only if its fallback hides it', async test => {
+  warnings(test)
+  const call = (...all) => eventsOf(tribe => tribe.breaker('rates').call(...all))
+  for (const work of [{ name: 'ZodError' }, { name: '$ZodError' }, { cause: { name: 'ZodError' } }].map(throws)) {
+    assert.deepEqual(await call(work, null), failed('rates'))
+    assert.deepEqual(await call(work), ['rates: failure'])
+    for (const options of [{ throwIfTried: true }, { throwCallerErrors: true }, { isCallerError: () => true }]) {
+      assert.deepEqual(await call(work, null, options), ['rates: failure'])
+    }
+  }
+  assert.deepEqual(await call(() => ({ data: null, error: { name: 'ZodError' } }), null), ['rates: failure'])
+})
+
 test('a refresh reports how it ends, and a load after a miss only its success', async test => {
   warnings(test)
   const read = (key, load) => eventsOf(tribe => tribe.cacheWithRefresh(key, load))

@@ -104,6 +104,59 @@ test("a broken request body counts as 400, but another service's broken answer a
   assert.deepEqual(await post(() => new Response('<html>').json()), ['/book error', '/book 500'])
 })
 
+const postOf = (body, headers) => new Request('http://shop/book', { method: 'POST', body, headers, duplex: 'half' })
+const countsOfRejected = (handler, request) => countsOf(wrap => assert.rejects(wrap(handler)(request)))
+
+test('a post that is no form counts as 400, also when a clone reads it', async () => {
+  for (const handler of [request => request.formData(), request => request.clone().formData()]) {
+    for (const request of [postOf(), postOf('{}'), postOf('--', { 'Content-Type': 'multipart/form-data; boundary=x' })]) {
+      assert.deepEqual(await countsOfRejected(handler, request), ['/book 400'])
+    }
+  }
+})
+
+test('an upload that breaks off is no error, whichever method reads it', async () => {
+  for (const reader of ['json', 'formData', 'text', 'arrayBuffer', 'blob']) {
+    for (const [members, expected] of [[{ code: 'ECONNRESET' }, '/book 400'], [{ name: 'ResponseAborted' }, '/book 499']]) {
+      const body = new ReadableStream({ pull: rejects(members) })
+      const request = postOf(body, { 'Content-Type': 'application/x-www-form-urlencoded' })
+      assert.deepEqual(await countsOfRejected(request => request[reader](), request), [expected])
+    }
+  }
+})
+
+test("a body that is read twice or locked is the handler's error, like any other TypeError", async () => {
+  for (const handler of [
+    request => request.text().then(() => request.formData()),
+    request => request.formData().then(() => request.json()),
+    request => Promise.all([request.formData(), request.formData()]),
+    request => request.body.getReader() && request.formData(),
+    request => request.formData().then(form => form.get('missing').trim()),
+    () => new Response('<html>').formData(),
+  ]) {
+    assert.deepEqual(await countsOfRejected(handler, postOf(new URLSearchParams('a=1'))), ['/book error', '/book 500'])
+  }
+})
+
+test('a request can be cloned through a proxy like that of Next.js', async () => {
+  const proxied = request => new Proxy(request, {
+    get: (target, name) => name === 'clone' ? () => proxied(target.clone()) : target[name]?.bind?.(target) ?? target[name],
+  })
+  assert.deepEqual(await countsOfRejected(request => request.clone().json(), proxied(postOf('{'))), ['/book 400'])
+})
+
+test("Hono's parseBody keeps its options, and a broken form counts as 400", async () => {
+  const raw = postOf('{}')
+  const given = []
+  async function parseBody(options) {
+    given.push(options)
+    return new Response(await raw.arrayBuffer()).formData()
+  }
+  const context = { req: { url: raw.url, method: raw.method, raw, parseBody } }
+  assert.deepEqual(await countsOfRejected(({ req }) => req.parseBody({ all: true }), context), ['/book 400'])
+  assert.deepEqual(given, [{ all: true }])
+})
+
 test('the body of a GET is not touched, which would end a prerender', async () => {
   const request = { method: 'GET', url: 'http://shop/tours', get json() { assert.fail('touched') } }
   assert.deepEqual(await countsOf(wrap => wrap(() => new Response(''))(request)), ['/tours 200'])

@@ -8,6 +8,7 @@ const verdicts = {
   visitor: { opensBreaker: false, breakerReports: false, stepReports: false, deletesStale: false },
   request: { opensBreaker: false, breakerReports: false, stepReports: true, deletesStale: false },
   gone: { opensBreaker: false, breakerReports: false, stepReports: true, deletesStale: true },
+  mismatch: { opensBreaker: false, breakerReports: true, stepReports: true, deletesStale: false },
   application: { opensBreaker: false, breakerReports: true, stepReports: true, deletesStale: false },
   service: { opensBreaker: true, breakerReports: false, stepReports: true, deletesStale: false },
 }
