@@ -26,7 +26,7 @@ struct FuzzCommands: FuzzSubject {
         return [
             CommandWork(commands[0].command, commands[0].list).forwarded.bytes,
             CommandWork(transaction: commands, watched: [watched]).forwarded.bytes,
-            BatchWork(bound, commands.indices, isChange: true, byteCount: 0).forwarded.bytes,
+            BatchPart(bound, commands.indices, isChange: true, byteCount: 0).forwarded.bytes,
             WatchWork([[1], [2, 3]]).forwarded.bytes,
             batch.finish(), Array(Self.question.payload(as: .clock).dropFirst()),
         ]
@@ -61,7 +61,7 @@ struct FuzzCommands: FuzzSubject {
 
     private static func work(_ reader: inout WireReader) -> (any CoordinatedWork)? {
         var ahead = reader
-        if (try? ahead.number(UInt8.self)) == BatchWork.shape { return try? BatchWork(&reader) as BatchWork }
+        if (try? ahead.number(UInt8.self)) == BatchPart.shape { return try? BatchPart(&reader) }
         return try? CommandWork(&reader)
     }
 
