@@ -6,6 +6,10 @@ struct ForeignTextTests {
         ("pg_dump postgres://shop:secret@db:5432/shop failed", "pg_dump postgres://shop:***@db:5432/shop failed"),
         ("redis://:a@one redis://:b@two", "redis://:***@one redis://:***@two"),
         ("smtp://ann@shop.test:p@ss@mail/x@y", "smtp://ann@shop.test:***@mail/x@y"),
+        (#"{"password":"x y","user":"ann"}"#, #"{"password":"***","user":"ann"}"#),
+        (#"{\"token\": \"x\"}"#, #"{\"token\": \"***\"}"#), ("{ password: 'x' }", "{ password: '***' }"),
+        ("password = x y", "password = *** y"), ("'secret' => 'x'", "'secret' => '***'"),
+        ("Uid=ann;Pwd=x;", "Uid=ann;Pwd=***;"), ("sent Bearer a.b-c twice", "sent Bearer *** twice"),
         ("mysql://root:a/b#c@db", "mysql://root:***@db"),
         ("\u{1B}[1;31mred\u{1B}[0m\r\nnext\u{2028}line\u{7}\u{9B}\u{202E}\u{1B}[", "red next line"),
         ("db://a:\u{1B}[1mb\u{1B}[0m@c", "db://a:***@c"),
@@ -28,7 +32,7 @@ struct ForeignTextTests {
         "https://shop.test:8443/@ann", "http://[::1]:80/@ann", "ssh://git@host:22/x", "http://host/a:b@c", "://",
         "://:",
         "http://host:80 wrote to ann@shop.test", "Grüße 👩‍👩‍👧", "Key (email)=(a) exists", "key= token=", "keys=3", "=",
-        "token=***",
+        "token=***", "Unexpected token: <", "no Bearer token given",
     ])
     func otherTextStays(text: String) { #expect(ForeignText.line(text) == text) }
 }

@@ -27,7 +27,7 @@ package enum ForeignText {
     private static let errorMax = 200
     package static let errorSearchedMax = 2_500
 
-    /// Replaces with `***` the password of each URL, and each value after one of `secretNames` and `=`.
+    /// Replaces with `***` the password of each URL, each bearer token, and each value of one of `secretNames`.
     package static func withoutSecrets(_ text: String) -> String {
         var kept: [UInt8] = []
         var rest = ArraySlice(text.utf8)
@@ -37,6 +37,10 @@ package enum ForeignText {
                 secret = password(in: rest.dropFirst(2).prefix(authorityMax))
             } else if byte == UInt8(ascii: "="), endsInSecretName(kept[...]) {
                 secret = value(atStartOf: rest)
+            } else if "=:".utf8.contains(byte), endsInSecretName(withoutClosers(kept[...])) {
+                secret = value(after: byte, in: rest)
+            } else if byte == UInt8(ascii: " "), kept.suffix(bearer.count).elementsEqual(bearer) {
+                secret = value(atStartOf: rest).flatMap { rest[$0].elementsEqual("token".utf8) ? nil : $0 }
             }
             kept.append(byte)
             guard let secret else { continue }
@@ -48,7 +52,19 @@ package enum ForeignText {
     }
 
     /// These count in any case and at the end of a longer name, as in `api_key`, `accessToken` or `PGPASSWORD`.
-    private static let secretNames = ["key", "token", "secret", "password"]
+    private static let secretNames = ["key", "token", "secret", "password", "pwd"]
+    private static let bearer = "Bearer".utf8
+
+    /// Drops the quote and the spaces that may stand between a name and its sign.
+    private static func withoutClosers(_ text: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
+        text.dropLast(text.reversed().prefix { " \"'\\".utf8.contains($0) }.count)
+    }
+
+    /// After a colon only a quoted value counts, since prose has colons too: "Unexpected token: <".
+    private static func value(after sign: UInt8, in text: ArraySlice<UInt8>) -> Range<Int>? {
+        let rest = text.drop { "=> ".utf8.contains($0) }
+        return sign == UInt8(ascii: "=") || quotes.contains { rest.starts(with: $0) } ? value(atStartOf: rest) : nil
+    }
 
     private static func endsInSecretName(_ text: ArraySlice<UInt8>) -> Bool {
         secretNames.contains { name in text.suffix(name.utf8.count).lazy.map { $0 | 0x20 }.elementsEqual(name.utf8) }

@@ -12,11 +12,12 @@ package struct FailureRun: Hashable, Sendable {
 
     private static let length = 3
     private static let gapMin: UInt64 = 15_000
-    /// Failures that are further apart make no run. A daily cron route may miss one day.
-    private static let gapMax: UInt64 = 50 * 3_600_000
-    /// A run ends after this long without a failure, or after twice its longest gap if that is longer. Otherwise a
-    /// nightly route would get an all-clear each morning.
+    /// Failures that are further apart make no run. A daily cron route may rest for a weekend.
+    private static let gapMax: UInt64 = 74 * 3_600_000
+    /// A run ends after this long without a failure, or after twice its longest gap if that is longer.
     private static let quietTimeMin: UInt64 = 6 * 3_600_000
+    /// A run with a gap this long is daily, and ends only after `gapMax`. Otherwise each Sunday would end it.
+    private static let dailyGapMin: UInt64 = 12 * 3_600_000
     /// A full table keeps a series for this long after a failure that has not made a run yet.
     private static let keptTime: UInt64 = 12 * 3_600_000
 
@@ -51,9 +52,9 @@ package struct FailureRun: Hashable, Sendable {
 
     package func isFailing(at now: UInt64) -> Bool {
         guard failures.count == Self.length else { return false }
-        let gaps = zip(failures, failures.dropFirst()).map { $1 - $0 }
-        let quietTime = max(Self.quietTimeMin, 2 * (gaps.max() ?? 0))
-        return gaps.allSatisfy { $0 <= Self.gapMax } && hasFailed(within: quietTime, at: now)
+        let gap = zip(failures, failures.dropFirst()).map { $1 - $0 }.max() ?? 0
+        let quietTime = gap >= Self.dailyGapMin ? Self.gapMax : max(Self.quietTimeMin, 2 * gap)
+        return gap <= Self.gapMax && hasFailed(within: quietTime, at: now)
     }
 
     private func hasFailed(within time: UInt64, at now: UInt64) -> Bool {
