@@ -48,11 +48,11 @@ struct TrimRuleTests {
         for step in try #require(Self.stories[story]) {
             switch step {
             case .look(let now, let used, let resident, let trims):
-                let begins = rule.beginsTrim(used: used << 20, now: now) { resident << 20 }
+                let begins = rule.beginsTrim(used: used << 20, budget: 0, now: now) { resident << 20 }
                 #expect(begins == trims, "\(step)")
             case .skip(let now, let used):
                 var hasRead = false
-                let begins = rule.beginsTrim(used: used << 20, now: now) {
+                let begins = rule.beginsTrim(used: used << 20, budget: 0, now: now) {
                     hasRead = true
                     return 1 << 40
                 }
@@ -61,5 +61,14 @@ struct TrimRuleTests {
                 rule.trimEnded(used: used << 20, now: now, resident: resident << 20)
             }
         }
+    }
+
+    @Test(arguments: [(1_020, false, false), (1_021, false, true), (500, true, true)])
+    func withinItsBudgetAProcessTrimsOnlyForEmptiedStructures(resident: Int, isWanted: Bool, trims: Bool) {
+        var rule = TrimRule()
+        _ = rule.beginsTrim(used: 10 << 20, budget: 1_000 << 20, now: 100) { 30 << 20 }
+        rule.isWanted = isWanted
+        let begins = rule.beginsTrim(used: 100 << 20, budget: 1_000 << 20, now: 200) { resident << 20 }
+        #expect(begins == trims && !rule.isWanted)
     }
 }

@@ -22,8 +22,11 @@ final class MemoryTrimmer {
 
     private func look() {
         timer?.start(onGrid: TrimRule.interval)
-        guard rule.beginsTrim(used: account.used, now: loop.monotonicNow, resident: { HostProcess.residentBytes })
-        else { return }
+        if account.takeTreesFreed() { rule.isWanted = true }
+        let isDue = rule.beginsTrim(used: account.used, budget: account.budget, now: loop.monotonicNow) {
+            HostProcess.residentBytes
+        }
+        guard isDue else { return }
         loop.offload {
             Allocator.trim()
         } completion: { [self] in

@@ -2,7 +2,8 @@
 ///
 /// The allocator keeps the memory of evicted values for others of a similar size, so a cache whose values change their
 /// size would grow far past its budget. The rule watches the *excess*: resident bytes minus the bytes that the cache
-/// uses. Times are monotonic milliseconds.
+/// uses. A trim stops each loop while it visits every free block, so none runs while the process is within its budget.
+/// Times are monotonic milliseconds.
 struct TrimRule {
     /// A trim is due once the excess is this many bytes above its lowest value since the last trim.
     static let growthMax = 32 << 20
@@ -15,6 +16,10 @@ struct TrimRule {
     /// A trim locks each loop's arena in turn, so the next one waits for this multiple of its duration.
     private static let restFactor: UInt64 = 10
 
+    /// The excess at the first reading: what the process takes without a cache.
+    private var idleBytes: Int?
+    /// Set when long structures were emptied. Their small blocks would serve no other kind of value.
+    var isWanted = false
     private var lowestExcess = Int.max
     private var lastUsed = 0
     private var readAt: UInt64 = 0
@@ -26,14 +31,16 @@ struct TrimRule {
     /// Returns true if a trim must begin now. Call `trimEnded` after it.
     ///
     /// - Parameter resident: reads the resident bytes, or returns zero if it cannot.
-    mutating func beginsTrim(used: Int, now: UInt64, resident: () -> Int) -> Bool {
+    mutating func beginsTrim(used: Int, budget: Int, now: UInt64, resident: () -> Int) -> Bool {
         guard begunAt == nil, used != lastUsed || now >= readAt + Self.idleInterval else { return false }
         lastUsed = used
         readAt = now
         guard let excess = note(resident: resident(), used: used), now >= restsUntil else { return false }
 
         let hasGrown = excess - lowestExcess >= Self.growthMax
-        guard hasGrown || now >= quietTrimAt else { return false }
+        let isOver = used + excess > budget + (idleBytes ?? 0)
+        guard isWanted || (isOver && (hasGrown || now >= quietTrimAt)) else { return false }
+        isWanted = false
         quietTrimAt = hasGrown ? now + Self.quietTime : .max
         begunAt = now
         return true
@@ -49,6 +56,7 @@ struct TrimRule {
     /// Returns the excess, or nil if the reading has failed.
     private mutating func note(resident: Int, used: Int) -> Int? {
         guard resident > 0 else { return nil }
+        idleBytes = idleBytes ?? max(0, resident - used)
         lowestExcess = min(lowestExcess, resident - used)
         return resident - used
     }

@@ -40,6 +40,7 @@ package final class MemoryAccount: MemoryBudget {
     private let overrunBytes = Atomic<Int>(0)
     private let valueBytesMax: Atomic<Int>
     private let structuresSeen = Atomic(false)
+    private let treesFreed = Atomic(false)
 
     package init(budget: Int, shards: Int, valueMax: Int = 64 << 20) {
         precondition(budget >= 0 && shards > 0)
@@ -71,6 +72,11 @@ package final class MemoryAccount: MemoryBudget {
 
     /// Whether the replies counted in `owed` exceed the budget. If so, work that could add to them must not begin.
     package var owesTooMuch: Bool { owed.bytes > budget }
+
+    func noteTreesFreed() { treesFreed.store(true, ordering: .relaxed) }
+
+    /// Whether a shard has freed much memory of long structures since the last call.
+    package func takeTreesFreed() -> Bool { treesFreed.exchange(false, ordering: .relaxed) }
 
     package var limits: MemoryLimits { MemoryLimits(budget: budget) }
 
