@@ -10,7 +10,7 @@ extension ClientOptions {
     private static let copyTimeout = 30_000
 
     /// Copies a database, compares both sides, and prints the report.
-    func copy(from source: CopyEnd, to target: CopyEnd) throws -> ImportReport {
+    func copy(from source: CopyEnd, to target: CopyEnd, extras: ImportRun.Extras = .keep) throws -> ImportReport {
         HostProcess.ignoreBrokenPipes()
         let loop = try EventLoop(index: 0)
         defer { loop.stopAndJoin() }
@@ -18,7 +18,7 @@ extension ClientOptions {
         let report = try ImportRun(
             from: ImportServer("the source", source.url, trusted: source.trusted, loop: loop, timeout: time),
             to: ImportServer("the target", target.url, trusted: target.trusted, loop: loop, timeout: time)
-        ).run()
+        ).run(extras: extras)
         report.print(asJSON: json)
         return report
     }

@@ -1,4 +1,5 @@
 package import ArgumentParser
+import Host
 import Reactor
 
 /// `tribe import`: copies one database of a running Redis or Valkey into a cluster.
@@ -9,11 +10,13 @@ package struct ImportCommand: ParsableCommand {
         usage: "tribe import <source> [<options>]",
         discussion: """
             Copies all types with their times to live, then compares both sides. Exits with 1 and names the keys if \
-            any are missing or differ, as those do that change meanwhile. Keys of the same name are replaced and \
-            others stay, so it can be run again. The source's password may be in REDISCLI_AUTH instead of the URL.
+            any are missing or differ, as those do that change meanwhile. Keys of the same name are replaced, so \
+            it can be run again. Keys that only the target has are named, and stay unless you pass --delete-extra. \
+            The source's password may be in REDISCLI_AUTH instead of the URL.
 
             EXAMPLES
-              tribe import redis://old:6379
+              tribe import redis://old:6379 --database 8
+              tribe import redis://old:6379 --database 8 --delete-extra
               tribe import redis://old:6379/1 --database 8 --url http://10.0.0.1:8080
               tribe import rediss://default:password@example.upstash.io:6379 --database 8
             """)
@@ -34,6 +37,12 @@ package struct ImportCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Certificates to trust for the source. (default: the system's)", valueName: "file"))
     var sourceCa: String?
 
+    @Flag(help: "Delete the keys that only the target has, such as those that ended after an earlier import.")
+    var deleteExtra = false
+
+    @Flag(help: "Do not ask before deleting.")
+    var yes = false
+
     @OptionGroup var options: ClientOptions
 
     package init() {}
@@ -45,13 +54,37 @@ package struct ImportCommand: ParsableCommand {
 
     package func run() throws {
         try reportingFailures {
+            try Self.refuseDump(source[0])
             let node = try options.client()
             let from = try RedisURL(foreign: source[0], name: "the source", trusted: sourceCa)
             let into = try node.redisURL(to, option: "--to", database: database, other: from)
-            let report = try options.copy(from: (from, sourceCa), to: (into, node.certificatesFile))
+            let asks = !yes && HostProcess.isTerminal(descriptor: 0)
+            let extras: ImportRun.Extras = !deleteExtra ? .keep : asks ? .ask : .delete
+            let report = try options.copy(from: (from, sourceCa), to: (into, node.certificatesFile), extras: extras)
+            try printAdvice(on: report, database: into.database ?? 0)
             // The target of --to may be another cluster than the one that the options name.
             if to == nil || options.url != nil { Self.printWarnings(of: node) }
             guard report.differentCount == 0 else { throw ExitCode(CommandFailure.Kind.negative.rawValue) }
+        }
+    }
+
+    private static func refuseDump(_ path: String) throws(CommandFailure) {
+        guard let start = try? StoredFile(path).bytes(at: 0, RedisDump.startBytes), let dump = RedisDump(start: start)
+        else { return }
+        throw CommandFailure(kind: .usage, message: "the source is not a URL: \(dump.advice)")
+    }
+
+    private func printAdvice(on report: ImportReport, database number: Int) throws {
+        if !deleteExtra, report.extraCount ?? 0 > 0 {
+            HostProcess.writeToStandardError(
+                "warning: keys that only the target has may be finished jobs or ended sessions of an earlier import; "
+                    + "--delete-extra deletes them\n")
+        }
+        let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
+        if !isChosen, number < 8 {
+            HostProcess.writeToStandardError(
+                "warning: the keys went to database \(number). Databases 0 to 7 are a cache and evict keys, and the "
+                    + "URLs in app.env lead to database 8; --database 8 copies them there\n")
         }
     }
 
@@ -60,5 +93,4 @@ package struct ImportCommand: ParsableCommand {
         guard let answer = try? node.request("GET", StatusCommand.path) else { return }
         HostProcess.writeToStandardError(StatusReport(answer.body)?.warningLines ?? "")
     }
-
 }

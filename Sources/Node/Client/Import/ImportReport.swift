@@ -9,10 +9,15 @@ struct ImportReport {
     private(set) var differentCount = 0
     /// The first `namedMax` keys that differ, quoted as redis-cli does.
     private var differences: [(key: String, reason: String)] = []
+    /// The keys that only the target has. Nil if it could not be searched.
+    private(set) var extraCount: Int?
+    private var extraNames: [String] = []
+    private var deletedCount = 0
     /// Parts of the source that lie outside the keys of its database.
     private var notes: [String] = []
 
     static let namedMax = 1_000
+    private static let extrasPrintedMax = 50
     private static let nameBytesMax = 256
 
     init(source: String, target: String) {
@@ -25,8 +30,21 @@ struct ImportReport {
     mutating func addDifference(_ key: [UInt8], _ reason: String) {
         differentCount += 1
         guard differences.count < Self.namedMax else { return }
-        let name = RedisReply.quoted(Array(key.prefix(Self.nameBytesMax))) + (key.count > Self.nameBytesMax ? "…" : "")
-        differences.append((name, Terminal.plain(reason)))
+        differences.append((Self.name(key), Terminal.plain(reason)))
+    }
+
+    static func name(_ key: [UInt8]) -> String {
+        RedisReply.quoted(Array(key.prefix(nameBytesMax))) + (key.count > nameBytesMax ? "…" : "")
+    }
+
+    mutating func note(_ keys: ExtraKeys) {
+        extraCount = keys.count
+        extraNames = keys.names(max: Self.namedMax)
+        deletedCount = keys.deletedCount
+    }
+
+    mutating func noteUnsearchedTarget(_ reason: String) {
+        notes.append("The target may have keys that the source lacks: \(reason)")
     }
 
     mutating func noteHiddenKeys(seen: Int, of total: Int) {
@@ -59,10 +77,16 @@ struct ImportReport {
         text += Terminal.table([
             ["equal", "\(equalCount)" + (kinds.isEmpty ? "" : " (\(kinds.joined(separator: ", ")))")],
             ["missing or different", "\(differentCount)"],
+            ["only in the target", extraCount.map(String.init) ?? "unknown"],
             ["keys in the target", "\(targetKeyCount)"],
         ])
         text += differences.map { "  \($0.key): \($0.reason)\n" }.joined()
         if differentCount > differences.count { text += "  and \(differentCount - differences.count) more\n" }
+        text += extraNames.prefix(Self.extrasPrintedMax).map { "  \($0): only in the target\n" }.joined()
+        if let count = extraCount, count > Self.extrasPrintedMax {
+            text += "  and \(count - Self.extrasPrintedMax) more\n"
+        }
+        if deletedCount > 0 { text += "Keys deleted because only the target had them: \(deletedCount).\n" }
         HostProcess.writeToStandardOutput(text + notes.map { $0 + "\n" }.joined())
     }
 
@@ -81,6 +105,9 @@ struct ImportReport {
                     }
                 }
             }
+            if let extraCount { json.member("extra", extraCount) }
+            json.array("extraKeys") { json in for name in extraNames { json.string(name) } }
+            json.member("deleted", deletedCount)
             json.array("notes") { json in for note in notes { json.string(note) } }
         }
     }

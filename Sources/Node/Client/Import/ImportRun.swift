@@ -5,6 +5,11 @@ import Reactor
 /// It uses ordinary commands, because hosted services forbid SYNC and the format of DUMP changes with every version.
 /// The source is only read. Each key replaces the one of the same name, so a second run repairs an interrupted one.
 final class ImportRun {
+    /// The treatment of `ExtraKeys`.
+    enum Extras {
+        case keep, ask, delete
+    }
+
     private let source: ImportServer
     private let target: ImportServer
     private let progress = ProgressLine()
@@ -15,9 +20,8 @@ final class ImportRun {
     private var wordBytesMax = RESPLimits().bulkMax
     private var pass = (verb: "", done: 0, total: 0, bytes: 0)
 
-    private static let keysPerScan = 500
     /// Milliseconds by which two deadlines may differ: a time to live is in transit for a while.
-    private static let deadlineTolerance = 5_000
+    static let deadlineTolerance = 5_000
     private static let barWidth = 24
 
     init(from source: ImportServer, to target: ImportServer) {
@@ -26,7 +30,7 @@ final class ImportRun {
         report = ImportReport(source: source.url.description, target: target.url.description)
     }
 
-    func run() throws(CommandFailure) -> ImportReport {
+    func run(extras: Extras) throws(CommandFailure) -> ImportReport {
         defer { progress.end() }
         try refuseRedisCluster()
         try refuseSameServer()
@@ -39,8 +43,21 @@ final class ImportRun {
         if try source.ask(words("RANDOMKEY")).errorText?.hasPrefix("NOPERM") == true, pass.done < pass.total {
             report.noteHiddenKeys(seen: pass.done, of: pass.total)
         }
+        progress.end()
+        try handle(extras)
         report.targetKeyCount = try target.keyCount()
         return report
+    }
+
+    private func handle(_ extras: Extras) throws(CommandFailure) {
+        do throws(CommandFailure) {
+            var keys = try ExtraKeys(source: source, target: target)
+            if extras != .keep { try keys.delete(asksFirst: extras == .ask) }
+            report.note(keys)
+        } catch {
+            guard extras == .keep, error.kind != .unreachable else { throw error }
+            report.noteUnsearchedTarget(error.message)
+        }
     }
 
     /// One primary would take only the keys of its own slots.
@@ -86,14 +103,8 @@ final class ImportRun {
         _ verb: String, _ body: ([KeyDescription]) throws(CommandFailure) -> Void
     ) throws(CommandFailure) {
         pass = (verb, 0, try source.keyCount(), 0)
-        var cursor: [UInt8]? = "0".word
-        while let position = cursor {
-            guard let page = try source.require(words("SCAN", position, "COUNT", Self.keysPerScan)).scanResult else {
-                throw CommandFailure(kind: .negative, message: "the source's reply to SCAN was unexpected")
-            }
-            cursor = page.cursor
-            // SCAN may repeat a key, and two walks of one list would both push to it.
-            let keys = try KeyDescription.of(Array(Set(page.found)), on: source, withSize: true)
+        try source.scan { names throws(CommandFailure) in
+            let keys = try KeyDescription.of(names, on: source, withSize: true)
             for batch in KeyDescription.batches(keys) {
                 try body(batch)
                 pass.done += batch.count

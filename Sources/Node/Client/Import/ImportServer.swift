@@ -21,6 +21,7 @@ struct ImportServer {
     let url: RedisURL
     private let client: RedisClient
 
+    private static let keysPerScan = 500
     /// Milliseconds at a rate limit.
     private static let pauses = 20...1_000
 
@@ -97,6 +98,18 @@ struct ImportServer {
         throw CommandFailure(
             kind: error.hasPrefix("NOAUTH") || error.hasPrefix("NOPERM") ? .forbidden : .negative,
             message: Terminal.plain("\(role) \(url) refused \(name): \(error)"))
+    }
+
+    /// Passes all keys to `body`, a page at a time. Only different pages can repeat a key.
+    func scan(_ body: ([[UInt8]]) throws(CommandFailure) -> Void) throws(CommandFailure) {
+        var cursor: [UInt8]? = "0".word
+        while let position = cursor {
+            guard let page = try require(words("SCAN", position, "COUNT", Self.keysPerScan)).scanResult else {
+                throw CommandFailure(kind: .negative, message: "\(role)'s reply to SCAN was unexpected")
+            }
+            cursor = page.cursor
+            try body(Array(Set(page.found)))
+        }
     }
 
     func keyCount() throws(CommandFailure) -> Int { try require(words("DBSIZE")).number ?? 0 }

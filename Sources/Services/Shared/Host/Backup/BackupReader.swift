@@ -4,6 +4,7 @@ import Reactor
 /// The reason why a file is not a valid backup.
 package enum BackupFault: Error, Hashable, CustomStringConvertible {
     case foreign
+    case dump(RedisDump)
     case laterFormat(UInt32)
     /// The block that begins at this byte.
     case damaged(at: Int)
@@ -13,6 +14,7 @@ package enum BackupFault: Error, Hashable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .foreign: "it is not a backup of Tribe"
+        case .dump(let dump): dump.advice
         case .laterFormat(let format): "a later release of Tribe wrote it (format \(format)): use that or a newer one"
         case .damaged(let offset): "it is damaged in the block at byte \(offset)"
         case .truncated: "it is incomplete: its end is missing"
@@ -77,7 +79,9 @@ package struct BackupReader: Sendable {
 
     private var hasStart: Bool {
         get throws(BackupFault) {
-            guard zip(buffer, BackupWriter.magic).allSatisfy(==) else { throw .foreign }
+            guard zip(buffer, BackupWriter.magic).allSatisfy(==) else {
+                throw RedisDump(start: buffer).map(BackupFault.dump) ?? .foreign
+            }
             guard buffer.count >= Self.startBytes else { return false }
             let format = UInt32(number(at: BackupWriter.magic.count, size: 4))
             guard format == BackupWriter.format else { throw format == 0 ? .foreign : .laterFormat(format) }
