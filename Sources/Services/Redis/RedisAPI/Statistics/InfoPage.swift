@@ -12,7 +12,7 @@ struct InfoPage {
     let readings: [ServerReading]
     /// The client's selected database.
     let database: DatabaseID
-    let hasPeers: Bool
+    let isCluster: Bool
 
     func text(of sections: [InfoSection]) -> String {
         sections.map { section in
@@ -35,7 +35,7 @@ struct InfoPage {
         case .modules: []
         case .commandstats: commands
         case .errorstats: errors
-        case .cluster: [("cluster_enabled", hasPeers ? "1" : "0")]
+        case .cluster: [("cluster_enabled", isCluster ? "1" : "0")]
         case .keyspace: keyspace
         }
     }

@@ -194,7 +194,7 @@ struct StreamProgress {
 
     /// Moves a group on to the next entry.
     func advance(_ group: inout ConsumerGroup, to id: StreamID) {
-        if let read = group.entriesRead, !hasGap(from: id) {
+        if let read = group.entriesRead, !isBehindStart(group), !hasGap(from: id) {
             group.entriesRead = read &+ 1
         } else if added > 0 {
             group.entriesRead = entriesAdded(through: id)
@@ -204,10 +204,14 @@ struct StreamProgress {
 
     /// The number of entries that the group has yet to read.
     func lag(of group: ConsumerGroup) -> Int64? {
-        guard added > 0 else { return 0 }
+        guard added > 0, length > 0 else { return 0 }
+        if isBehindStart(group) { return length }
         if let read = group.entriesRead, !hasGap(from: group.lastID) { return added &- read }
         return entriesAdded(through: group.lastID).map { added &- $0 }
     }
+
+    /// The entries after the group's last one may have been trimmed, so its count is void.
+    private func isBehindStart(_ group: ConsumerGroup) -> Bool { group.lastID < firstID && !hasGap }
 
     private var hasGap: Bool { header.maxDeletedID != .zero && header.maxDeletedID >= firstID }
 
