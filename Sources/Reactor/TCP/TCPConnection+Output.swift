@@ -23,7 +23,7 @@ extension TCPConnection {
     /// Bytes that the kernel has taken since the connection began.
     package var sentCount: UInt64 { acceptedCount }
 
-    package var isCongested: Bool { backlog > Self.congestedMin }
+    package var isCongested: Bool { backlog > Self.congestedMin &+ extraBacklog }
 
     /// Whether another request may be handled. False while the client reads too little, or once the connection has used
     /// its share of the turn. A handler that then stops reading gets `drained` when it may continue.
@@ -59,7 +59,9 @@ extension TCPConnection {
         isFlushScheduled = false
         beginTurn()
         writeOut()
-        while isHeldUp, !isCongested {
+        while isHeldUp {
+            if isStuck, isCongested { handler?.jammed() }
+            guard !isCongested else { break }
             guard !share.isUsedUp else { return goOnInNextTurn() }
             isHeldUp = false
             handler?.drained()
@@ -256,10 +258,10 @@ extension TCPConnection {
 
     private func isReadTooSlowly(now: UInt64, limits: OutputLimits) -> Bool {
         guard backlog > 0 else {
-            pace.rest(taken: acceptedCount)
+            pace.rest(taken: acceptedCount + paceCredit)
             return false
         }
-        return pace.isTooSlow(now: now, taken: acknowledgedCount, limits: limits)
+        return pace.isTooSlow(now: now, taken: acknowledgedCount + paceCredit, limits: limits)
     }
 
     /// Bytes that the peer's TCP has acknowledged since the connection began.

@@ -10,6 +10,8 @@ package protocol ConnectionHandler: AnyObject {
     func receivedPlainText()
     /// The kernel has no room for more output: the peer reads too little.
     func leftUnread()
+    /// The handler is held up by output that the peer does not read. It may raise `TCPConnection.extraBacklog`.
+    func jammed()
     /// The connection has room for output and time in this turn again, so paused work may resume.
     func drained()
     /// The TLS handshake is complete: output is encrypted, and `peerProof` identifies the peer. Called before the first
@@ -24,6 +26,7 @@ package protocol ConnectionHandler: AnyObject {
 extension ConnectionHandler {
     package func receivedPlainText() {}
     package func leftUnread() {}
+    package func jammed() {}
     package func secured() {}
 }
 
@@ -72,6 +75,10 @@ package final class TCPConnection: @unchecked Sendable {
     /// The total bytes that the kernel is known to have accepted.
     var acceptedCount: UInt64 = 0
     var pace = OutputPace()
+    /// Output that may wait beyond `congestedMin`, for a peer that sends all its requests before it reads.
+    package var extraBacklog = 0
+    /// Bytes of input that count towards the peer's pace, as if it had read as many.
+    package var paceCredit: UInt64 = 0
     /// Whether to close the connection if the peer reads too slowly (`OutputLimits`). Node links have other checks.
     package var isHeldToPace = true
     /// The index in the loop's connection table.

@@ -34,7 +34,7 @@ extension SettingsTable {
             "Unanswered requests per connection. The node reads no more until some are answered."),
         Setting(
             "limits.outputMax", \.outputMax, .size(64 << 10...1 << 40), .live,
-            "Unread messages per subscriber before it is disconnected. All together may hold twice that."),
+            "Unread messages per subscriber, or replies per Redis pipeline. All together may hold twice that."),
         Setting(
             "limits.drainDelay", \.drainDelay, .time(0...3_600_000), .live,
             "How long a stopping node keeps serving, so that load balancers notice. Restarts take that much longer."),

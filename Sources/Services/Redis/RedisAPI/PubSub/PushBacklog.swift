@@ -2,7 +2,7 @@ import Reactor
 import Synchronization
 
 /// The memory taken by messages and MONITOR lines that clients have not read yet: per-client copies, counted by loop,
-/// and shared payloads. Slow clients are dropped when it exceeds `bytesMax`.
+/// and shared payloads. Slow clients are dropped when it exceeds `bytesMax`. The replies to long pipelines share it.
 ///
 /// It also acts as the budget for the payloads, which count against the cache's budget too, like every blob.
 final class PushBacklog: MemoryBudget, Sendable {
@@ -10,6 +10,7 @@ final class PushBacklog: MemoryBudget, Sendable {
     private let account: any MemoryBudget
     private let copied: [SharedBytes]
     private let payloads = SharedBytes()
+    private let replies = SharedBytes()
     /// For each loop, whether a request to drop clients is pending.
     private let asked: [SharedFlag]
 
@@ -29,11 +30,21 @@ final class PushBacklog: MemoryBudget, Sendable {
         set { most.store(newValue, ordering: .relaxed) }
     }
 
-    var used: Int { copied.reduce(payloads.value) { $0 + $1.value } }
+    var used: Int { copied.reduce(payloads.value + replies.value) { $0 + $1.value } }
 
     /// Charges bytes that were copied for the clients of a loop.
     func charge(_ bytes: Int, loop: Int) { copied[loop].add(bytes) }
     func copied(on loop: Int) -> Int { copied[loop].value }
+
+    /// Charges room for unread replies. They leave a quarter of the limit to subscribers.
+    func reserve(forReplies bytes: Int) -> Bool {
+        replies.add(bytes)
+        if used <= bytesMax / 4 * 3 { return true }
+        release(forReplies: bytes)
+        return false
+    }
+
+    func release(forReplies bytes: Int) { replies.add(-bytes) }
 
     /// The loop with the most copied bytes, which is taken to have the slowest clients.
     var fullestLoop: Int {

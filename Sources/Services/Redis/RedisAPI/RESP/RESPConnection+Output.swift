@@ -1,4 +1,5 @@
 import CacheEngine
+import Host
 import Reactor
 import RedisCommands
 
@@ -28,13 +29,49 @@ extension RESPConnection {
             || replyCharge.raise(to: unread, mayWrite: executor.table.rows[place].mayWrite)
     }
 
-    /// The bytes copied for unread replies. Values that are sent by reference are already charged to the cache.
-    var copiesUnread: Int { connection.copiedBacklog + order.heldBytes }
+    /// The bytes copied for unread replies. Values that are sent by reference are already charged to the cache, and
+    /// `pipelineRoom` is charged elsewhere.
+    var copiesUnread: Int { max(0, connection.copiedBacklog - pipelineRoom) + order.heldBytes }
 
     /// Charges all unread bytes, with no free allowance. If there is no room, the cache frees some for the next check.
     /// Subscribers' output is charged elsewhere.
     func leftUnread() {
+        settlePipelineRoom()
         if pushes == nil { _ = replyCharge.raise(to: copiesUnread, mayWrite: false) }
+    }
+}
+
+/// A client such as redis-py sends its whole pipeline before it reads, so waiting for it to read would be a deadlock.
+/// It gets room for up to `limits.outputMax` of replies, from the memory that subscribers' output shares.
+extension RESPConnection {
+    private static let pipelineStep = 256 << 10
+
+    func jammed() {
+        guard pushes == nil, !isStranger, pipelineRoom > 0 || connection.hasUnreadInput else { return }
+        let wanted = pipelineRoomWanted
+        guard wanted <= server.node.live.outputMax, wanted > pipelineRoom,
+            executor.redis.pubsub.backlog.reserve(forReplies: wanted - pipelineRoom)
+        else { return }
+        pipelineRoom = wanted
+        settlePipelineRoom()
+    }
+
+    /// Gives back the room of replies that have been read.
+    func settlePipelineRoom() {
+        guard pipelineRoom > 0 else { return }
+        lowerPipelineRoom(to: min(pipelineRoom, pipelineRoomWanted))
+        // A buffer takes its memory until all of it is sent.
+        connection.extraBacklog = max(0, pipelineRoom - max(0, connection.copiedBacklog - connection.backlog))
+    }
+
+    func lowerPipelineRoom(to bytes: Int) {
+        executor.redis.pubsub.backlog.release(forReplies: pipelineRoom - bytes)
+        pipelineRoom = bytes
+    }
+
+    private var pipelineRoomWanted: Int {
+        let excess = max(connection.backlog, connection.copiedBacklog) - TCPConnection.congestedMin
+        return excess > 0 ? (excess / Self.pipelineStep + 1) * Self.pipelineStep : 0
     }
 }
 
