@@ -112,6 +112,18 @@ def test_a_safe_retry_says_why_it_spares_a_job(node, client):
     assert json.loads(tribe(node, "jobs", "retry", "--safe", "--json", waiting).stdout) == {"spared": waiting}
 
 
+def test_a_safe_retry_names_each_refused_job_and_goes_on(node, client):
+    queue = new_queue()
+    running = [enqueue(client, queue) for _ in range(2)]
+    assert len(lease(client, queue, max=2)) == 2
+    dead = Booking(client, "dead").id
+
+    done = tribe(node, "jobs", "retry", "--safe", *running, dead)
+    assert done.returncode == 1 and state(client, dead) == "ready"
+    for job, line in zip(running, done.stderr.splitlines(), strict=True):
+        assert line.startswith("tribe: 409") and line.endswith(f"(job {job})")
+
+
 def test_the_question_names_the_wait_and_its_date(node, client):
     job = Booking(client, "recovered").id
     code, shown = at_terminal(node, "", "jobs", "retry", job)
