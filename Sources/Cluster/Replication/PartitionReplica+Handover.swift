@@ -1,4 +1,4 @@
-import Cluster
+package import Cluster
 
 /// How well a node can serve the durable database of which a partition is the home (Group rule 9). For any other
 /// partition it is always `fit`.

@@ -34,10 +34,12 @@ extension PartitionReplica {
             PendingWrite(
                 token: token, first: sequence, sequence: sequence, isRepeated: false, demand: .usual, patientUntil: due)
         )
+        let encoded = ReplicationCodec.encode(steady: record)
         for index in writes.followers.indices {
             writes.followers[index].sent = sequence
             ReplicationCodec.append(
-                record, at: .init(partition: partition, reign: reign, stream: writes.followers[index].stream, sequence),
+                record: encoded,
+                at: .init(partition: partition, reign: reign, stream: writes.followers[index].stream, sequence),
                 to: writes.followers[index].copy.node, in: &frames)
         }
         return min(reviewAt, due)

@@ -164,3 +164,8 @@ package struct HeldVersion: Hashable, Sendable {
         self.isTombstone = isTombstone
     }
 }
+
+extension WriteReceipt {
+    /// The outcome of nearly every SET, which is shared to save an allocation.
+    static let okOutcome: [UInt8] = [0, 0]
+}

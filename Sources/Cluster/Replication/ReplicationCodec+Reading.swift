@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 import Structures
 
 extension ReplicationCodec {
@@ -222,7 +223,9 @@ extension ReplicationCodec {
         } else if length > WriteReceipt.outcomeBytesMax {
             throw .tooLong
         }
-        return WriteReceipt(id: id, executedAt: executedAt, outcome: try reader.raw(length), touched: touched)
+        let bytes = try reader.span(length)
+        let outcome = length == 2 && bytes[0] == 0 && bytes[1] == 0 ? WriteReceipt.okOutcome : [UInt8](span: bytes)
+        return WriteReceipt(id: id, executedAt: executedAt, outcome: outcome, touched: touched)
     }
 
     private static func comparison(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Comparison {

@@ -24,17 +24,20 @@ package enum SteadyMessage {
 
 /// Writes and reads steady messages without building a `ReplicationMessage`, from the same pieces.
 extension ReplicationCodec {
-    static func append(
-        _ record: ReplicaRecord, at position: StreamPosition, to peer: NodeID, in outbox: inout PeerOutbox
-    ) {
+    /// A record as all followers get it.
+    static func encode(steady record: ReplicaRecord) -> [UInt8] {
+        var writer = WireWriter(capacity: record.entries[0].byteCount + 128)
+        write(record, to: &writer)
+        return writer.bytes
+    }
+
+    static func append(record: [UInt8], at position: StreamPosition, to peer: NodeID, in outbox: inout PeerOutbox) {
         outbox.append(to: peer) { writer in
-            writer.append(sized: { writer in
-                writer.appendNumbers {
+            writer.append(
+                sizedNumbers: {
                     writeHeader(.replicate, position.partition, position.reign, to: &$0)
                     write(BatchHead(stream: position.stream, first: position.sequence, count: 1), to: &$0)
-                }
-                write(record, to: &writer)
-            })
+                }, before: record.span)
         }
     }
 
@@ -42,12 +45,11 @@ extension ReplicationCodec {
         acknowledgementOf position: StreamPosition, pressure: UInt8, to peer: NodeID, in outbox: inout PeerOutbox
     ) {
         outbox.append(to: peer) { writer in
-            writer.append(sized: { writer in
-                writer.appendNumbers {
+            writer.append(
+                sizedNumbers: {
                     writeHeader(.acknowledge, position.partition, position.reign, to: &$0)
                     writeAcknowledgement(position.stream, position.sequence, pressure: pressure, to: &$0)
-                }
-            })
+                }, before: Span())
         }
     }
 

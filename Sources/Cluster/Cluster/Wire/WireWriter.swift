@@ -40,7 +40,7 @@ package struct WireWriter: Sendable {
         append(identity.boot.rawValue)
     }
 
-    package mutating func append(raw bytes: [UInt8]) { self.bytes.append(contentsOf: bytes) }
+    package mutating func append(raw bytes: [UInt8]) { self.bytes.append(span: bytes.span) }
 
     @usableFromInline
     package mutating func append(span: Span<UInt8>) { bytes.append(span: span) }
@@ -54,6 +54,20 @@ package struct WireWriter: Sendable {
         write(&numbers)
         let bytes = numbers.bytes
         append(span: bytes.span.extracting(first: numbers.count))
+    }
+
+    /// Like `append(sized:)`, for some numbers and the bytes that follow them.
+    @inlinable @inline(__always)
+    package mutating func append(sizedNumbers write: (inout WireNumbers) -> Void, before rest: Span<UInt8>) {
+        appendNumbers { numbers in
+            numbers.count = 4
+            write(&numbers)
+            let end = numbers.count
+            numbers.count = 0
+            numbers.append(UInt32(end - 4 + rest.count))
+            numbers.count = end
+        }
+        if !rest.isEmpty { append(span: rest) }
     }
 
     /// Appends the output of `write`, prefixed with its length (UInt32).
