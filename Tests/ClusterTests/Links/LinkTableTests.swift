@@ -52,7 +52,7 @@ struct LinkTableTests {
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 9 && table.version(of: c) == nil && table.versions == 5...10)
+        #expect(table.version(of: b) == 9 && table.version(of: c) == nil && table.versions == 5...11)
     }
 
     @Test(arguments: [Hello.versionOldest, 10])
@@ -75,7 +75,7 @@ struct LinkTableTests {
         #expect(table.outdatedPeers == (required == 9 ? [c] : []))
         _ = table.closeLinks(to: b, at: moment)
         greet(c, 6, 4...10)
-        #expect(table.peers(below: 10).isEmpty && table.versions == 4...10)
+        #expect(table.peers(below: 10).isEmpty && table.versions == 4...11)
     }
 
     /// The secret of a link goes, at one end or at both at once.
@@ -211,7 +211,7 @@ struct LinkTableTests {
             ("x", "test", 4...9, LinkKind.control, nil, GoodbyeReason.notInRoster),
             ("a", "other", 4...9, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
-            ("a", "test", 11...12, .control, nil, .version),
+            ("a", "test", 12...13, .control, nil, .version),
             ("a", "test", 4...9, .bulk, nil, .noControl),
             ("a", "test", 4...9, .control, "c", .wrongIdentity),
             ("a", "test", 4...7, .control, nil, .version),

@@ -29,6 +29,7 @@ struct DurableKeys: ~Copyable {
         } catch {
             preconditionFailure("no addresses for a table: \(error)")
         }
+        table.editsStringsAbove = 100
     }
 
     var history: [DurableReply] {
@@ -76,6 +77,15 @@ struct DurableKeys: ~Copyable {
     private mutating func change(_ name: [UInt8], _ request: DurableRequest, _ now: UInt64) throws {
         switch request.action {
         case .read, .peek: break
+        case .put(let bytes, let deadline) where request.key.isMultiple(of: 2) && !bytes.isMultiple(of: 3):
+            // Two edits, of which the first may lengthen the string.
+            let id = request.id.littleEndianBytes
+            for offset in [bytes, 0] {
+                _ = try table.overwrite(
+                    table.key(name.span), from: offset, with: id.span, now: now, version: clock.stamp(now: now),
+                    tags: NoTags())
+            }
+            try expire(name, at: deadline, now)
         case .put(let bytes, let deadline) where request.key.isMultiple(of: 2):
             let value = request.id.littleEndianBytes + repeatElement(0, count: bytes)
             _ = try table.put(

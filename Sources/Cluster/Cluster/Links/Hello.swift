@@ -28,7 +28,7 @@ package struct Hello: Hashable, Sendable {
 
     /// The versions that this program offers. Release 0.6.0 speaks up to version 9. Never raise the lower bound: a peer
     /// takes a bound of 5 or more to mean that the cluster has switched to durable groups.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...10
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...11
     package static let versionWithGroups: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 9
@@ -38,7 +38,7 @@ package struct Hello: Hashable, Sendable {
 
     /// The release that introduced the version of a gate.
     package static func release(of version: UInt16) -> String {
-        [8: "0.5.0", 9: "0.6.0"][version] ?? "0.7.0"
+        [8: "0.5.0", 9: "0.6.0", 10: "0.7.0"][version] ?? "0.8.0"
     }
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }

@@ -36,7 +36,7 @@ package actor CacheService: NodeService {
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 
-    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .groups]
+    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .groups, .keyCount]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     package init(_ start: ServiceStart) throws {
@@ -93,6 +93,7 @@ package actor CacheService: NodeService {
     }
 
     package func registryChanged(_ view: RegistryView) {
+        if view.isOpen(.stringEdits) { for shard in directory.shards { shard.tellLater { $0.allowStringEdits() } } }
         guard case let version = view.lastRestore?.version, version != lastRestore else { return }
         lastRestore = version
         replication.forgetGroupLogs()
@@ -104,6 +105,8 @@ package actor CacheService: NodeService {
     ) {
         if question == .hotKeys {
             loop.run { [node = cluster.node] in completion(await HotKeyReport.answerPeer(node, prefix: payload)) }
+        } else if question == .keyCount {
+            loop.run { [node = cluster.node] in completion(await KeyCount.answerPeer(node, payload)) }
         } else if question == .groups {
             completion(groupSwitch?.answer(payload, from: peer.id) ?? [])
         } else if question == .invalidate {

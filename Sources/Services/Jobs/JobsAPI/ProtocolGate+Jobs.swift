@@ -12,7 +12,7 @@ extension ProtocolGate {
         switch self {
         case .stepEvents: 6
         case .strictTurns: 7
-        case .orderedTypes: 8
+        case .orderedTypes, .stringEdits: 8
         }
     }
 }

@@ -21,6 +21,16 @@ extension CacheTable {
         }
         let record = arena.record(ref)
         guard record.flags.kind == ValueKind.bytes.rawValue else { throw .wrongKind }
+        noteEdit(key, record, offset..<offset + bytes.count, version: version)
+        return try overwrite(key, ref, from: offset, with: bytes, now: now, version: version)
+    }
+
+    /// The same for the string at `ref`, whether or not it has expired.
+    mutating func overwrite(
+        _ key: borrowing CacheKey, _ ref: UInt32, from offset: Int, with bytes: Span<UInt8>, now: UInt64,
+        version: Version
+    ) throws(CacheFault) -> Int {
+        let record = arena.record(ref)
         let length = max(record.valueLength, offset + bytes.count)
         if record.canHold(length, blockBytes: arena.blockBytes(of: ref)) {
             book(key, ref, version, record.deadlines)

@@ -37,7 +37,7 @@ extension CacheTable {
         guard ref != 0, !arena.record(ref).isExpired(now) else { return false }
         let record = arena.record(ref)
         if record.isStructure { hasTouchedStructure = true }
-        if record.flags.hasTree { openJournal(key, record) }
+        if record.flags.hasTree { openJournal(key, record) } else { noteEdit(key, record, nil, version: version) }
         if !record.flags.isKept, Self.isKept(record.flags.kind, expiresAt: deadlines.expiresAt, in: key.database) {
             try checkRoomToKeep(footprint(ref), in: key.database)
         }

@@ -26,7 +26,7 @@ extension CommandTable {
         Command(
             "dbsize", arity: 1, [.readonly, .fast, .keyspace], inScripts: .search(.size), reach: .keys, .server,
             since: "1.0.0",
-            "Counts the keys.", .steps(KeyspaceCommands.size)),
+            "Counts the keys.", .node(KeyspaceCommands.size)),
         Command(
             "flushall", arity: -1, [.write, .keyspace, .dangerous], roles: .admin, .server, since: "1.0.0",
             complexity: "O(N)",
@@ -75,9 +75,24 @@ enum KeyspaceCommands {
     }
 
     /// Entries that have expired and are not removed yet count, as in Redis.
-    static func size(_ context: CommandContext, _: ArgumentList) async throws -> Reply {
-        .integer(Int64(try await context.node.countEntries(of: context.database, home: context.loop).reduce(0, +)))
+    static func size(_ context: CommandContext, _: ArgumentList, completion: @escaping @Sendable (Reply) -> Void) {
+        let executor = LoopRedis.of(context.loop).executor
+        if executor.hasOneLoop, !context.isInTransaction, !executor.coordinator.needsForwarder(context.database) {
+            return completion(.integer(executor.keyspace.entries(of: context.database)))
+        }
+        context.loop.reply(to: completion) {
+            .integer(try await context.node.totalEntries(of: context.database, home: context.loop))
+        }
     }
+
+    /// DBSIZE as a part of a `DurableBatch`. Its key is the database's empty name. Needs gate 11.
+    static let durableSize = Command(
+        "durable-dbsize", arity: 2, [.readonly, .fast], keys: .one, roles: [], .generic, since: "", complexity: "O(1)",
+        "",
+        .keyed { keys, arguments throws(CommandError) in
+            guard let keyspace = keys as? ShardKeyspace else { throw .syntax }
+            return .integer(keyspace.entries(of: DatabaseID(of: arguments[1])))
+        })
 }
 
 /// The words of a SCAN.

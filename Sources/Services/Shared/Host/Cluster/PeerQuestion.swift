@@ -28,6 +28,8 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case subscribers = 13
     /// Asks how far the node has switched to durable databases. Question and answer each carry a `DurableMode`.
     case groups = 14
+    /// Asks for the node's `KeyCount` of a database. Needs gate 11.
+    case keyCount = 15
 
     package var payload: [UInt8] { [rawValue] }
 

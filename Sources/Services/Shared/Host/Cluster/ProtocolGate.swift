@@ -17,8 +17,10 @@ package enum ProtocolGate: UInt16, CaseIterable, Sendable {
     case strictTurns = 9
     /// Job files of version 8, since 0.7.0.
     case orderedTypes = 10
+    /// Edits of strings in the logs of durable databases, and quick counts of keys, since 0.8.0.
+    case stringEdits = 11
 
-    package static let latest = orderedTypes
+    package static let latest = stringEdits
 
     fileprivate var key: String { "\(RegistryView.gateKeyPrefix)-\(rawValue)" }
 }

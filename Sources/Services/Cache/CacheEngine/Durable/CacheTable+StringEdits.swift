@@ -1,0 +1,117 @@
+import Cluster
+import Reactor
+import Replication
+import Structures
+
+// A small change of a large durable string is logged as an *edit*: a `ReplicaEntry.Content.edit` of the kind `bytes`.
+// Its value is a list of `offset 4 | length 4 | bytes`, and it carries the new deadline. Bytes that it skips beyond the
+// old end are zero. An empty list changes only the deadline.
+//
+// The cache has no such edits, because a follower that cannot apply one could not fetch the string instead.
+
+/// The changes of one string that are still in the change log.
+struct StringEdit {
+    /// The version that the database's log has.
+    let base: Version
+    /// The version after the last of these changes. Any other change gives the key another, and so voids the edit.
+    var version: Version
+    var ranges: [Range<Int>] = []
+    /// The size of the encoded list.
+    var byteCount = 0
+
+    static let headBytes = 8
+}
+
+// MARK: - Writing
+
+extension CacheTable {
+    /// Strings up to this length are always logged whole.
+    package static let wholeStringMax = 16 << 10
+
+    /// Notes a change that is about to give `record` this version. `range` is nil if only its deadline changes.
+    mutating func noteEdit(_ key: borrowing CacheKey, _ record: CacheRecord, _ range: Range<Int>?, version: Version) {
+        guard let lengthMin = editsStringsAbove, key.database.isDurable, !record.isStructure,
+            record.valueLength > lengthMin, record.staleUntil == 0
+        else { return }
+        var edit = stringEdits.removeValue(forKey: key.sharedHash)
+        if edit?.version != record.version {
+            // Versions rise, so one below the first pending put has been logged.
+            guard changes.first(where: { $0.kind == .put }).map({ record.version < $0.version }) ?? true else { return }
+            edit = StringEdit(base: record.version, version: version)
+        }
+
+        edit?.version = version
+        if let range {
+            edit?.ranges.append(range)
+            edit?.byteCount += StringEdit.headBytes + range.count
+        }
+        if let edit, edit.byteCount < record.valueLength / 2 { stringEdits[key.sharedHash] = edit }
+    }
+
+    /// Returns nil if the record has to be logged whole.
+    func pendingEdit(of record: CacheRecord, keyHash: UInt64) -> StringEdit? {
+        guard !stringEdits.isEmpty, let edit = stringEdits[keyHash], edit.version == record.version,
+            record.staleUntil == 0
+        else { return nil }
+        return edit
+    }
+
+    func publish(_ edit: StringEdit, of record: CacheRecord, keyHash: UInt64) -> ReplicaEntry.Content {
+        var writer = WireWriter(capacity: edit.byteCount)
+        for range in edit.ranges {
+            writer.appendNumbers {
+                $0.append(UInt32(range.lowerBound))
+                $0.append(UInt32(range.count))
+            }
+            writer.append(span: record.value.extracting(range))
+        }
+        let list = writer.bytes
+        let base = Journal.Base(keyHash: keyHash, version: edit.base)
+        return .edit(base: base, EntryCodec.encode(key: record.key, list.span, record.metadata))
+    }
+}
+
+// MARK: - Applying
+
+extension CacheTable {
+    /// Applies an edit to the string at `ref`, which has the edit's base version. Returns false if the edit is
+    /// malformed, or if there is no memory at all, which `overfull` records.
+    mutating func applyStringEdit(
+        _ parts: borrowing EntryCodec.Parts, to ref: UInt32, version: Version, at place: Int, now: UInt64
+    ) -> Bool {
+        guard partitions.isDurable(place), parts.deadlines.staleUntil == 0, arena.record(ref).staleUntil == 0,
+            let pieces = try? Self.pieces(of: parts.value)
+        else { return false }
+        let key = key(parts.key)
+        if let end = pieces.map({ $0.offset + $0.bytes.count }).max() {
+            // An empty write makes the string long enough, and copies it if it is shared.
+            hasReservedRoom = true
+            defer { hasReservedRoom = false }
+            guard (try? overwrite(key, ref, from: end, with: Span(), now: now, version: version)) != nil else {
+                overfull.insert(place)
+                return false
+            }
+            changes.removeLast()
+        }
+
+        let ref = locate(key)
+        for (offset, bytes) in pieces { arena.record(ref).overwrite(from: offset, with: parts.value.extracting(bytes)) }
+        book(key, ref, version, parts.deadlines)
+        changes.removeLast()
+        return true
+    }
+
+    /// For each piece, its offset in the string, and the place of its bytes in `list`.
+    private static func pieces(of list: Span<UInt8>) throws(WireFault) -> [(offset: Int, bytes: Range<Int>)] {
+        var reader = WireReader(list)
+        var pieces: [(offset: Int, bytes: Range<Int>)] = []
+        while reader.remaining > 0 {
+            let offset = Int(try reader.number(UInt32.self))
+            let length = Int(try reader.number(UInt32.self))
+            let start = list.count - reader.remaining
+            _ = try reader.span(length)
+            pieces.append((offset, start..<start + length))
+        }
+        return pieces
+    }
+}
