@@ -4,6 +4,8 @@ package import Cluster
 /// partition it is always `fit`.
 package enum HomeFitness: Sendable {
     case fit
+    /// The node is nearly full, so it would be no help to a primary that is full.
+    case tight
     /// The log has not answered the latest call, or the standby is still loading.
     case cold
     /// Calls to the log keep failing.
@@ -23,7 +25,8 @@ package enum HomeFitness: Sendable {
 ///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
 ///
 /// A primary that is leaving, logless or unable tries all complete followers in turn. Only a fit heir accepts, except
-/// that an unfit one accepts a leaving primary's second offer, so that a drain always ends.
+/// that an unfit one accepts a leaving primary's second offer, so that a drain always ends. One that only lacks
+/// memory also relieves a logless primary, which it knows by the quick repetition of its offers.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         reviewRefusal()
@@ -109,7 +112,8 @@ extension PartitionReplica {
 
     private mutating func restAfterRefusal() {
         let isLasting = reigning?.refusal.map { now >= $0.since + settings.refusalTime } ?? false
-        reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : settings.mistrustTime)
+        let pause = seeksHeir && !isHurried ? 2 * repetitionTime : settings.mistrustTime
+        reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
     }
 
     /// Ends the long backoff of `passOver` once this node has to give up the role, or the heir has restarted.
@@ -121,9 +125,15 @@ extension PartitionReplica {
         reigning?.nextYieldAt = min(due, soon)
     }
 
+    private var repetitionTime: UInt64 { 3 * settings.mistrustTime }
+
     /// Whether this node wants the role. Call it once for each offer.
     private mutating func wantsRole(of primary: CopyID) -> Bool {
-        guard fitness != .fit else { return true }
+        let isFirstOwner = owners.first == own.node
+        let isRepeated = offeredAt.map { now < $0 + repetitionTime } ?? false
+        offeredAt = now
+        if fitness == .fit || (fitness == .tight && isFirstOwner) { return true }
+        if fitness == .tight || fitness == .unable, !isFirstOwner, isRepeated { return true }
         guard view.peer(primary.node)?.isLeaving == true else { return false }
         defer { hasDeclinedLeaver = true }
         return hasDeclinedLeaver

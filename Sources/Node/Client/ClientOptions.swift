@@ -76,10 +76,13 @@ package struct CommandFailure: Error {
 
     package let kind: Kind
     package let message: String
+    /// The node has answered with a server error, so further requests are likely to fail too.
+    let isOutage: Bool
 
-    package init(kind: Kind, message: String) {
+    package init(kind: Kind, message: String, isOutage: Bool = false) {
         self.kind = kind
         self.message = message
+        self.isOutage = isOutage
     }
 
     /// Says it, and makes the program end with its code.

@@ -199,6 +199,7 @@ extension JobsCommand {
                 try action(id)
             } catch let failure as CommandFailure where failure.kind == .negative {
                 exit = CommandFailure(kind: .negative, message: "\(failure.message) (job \(id))").report()
+                if failure.isOutage { break }
             }
         }
         if let exit { throw exit }

@@ -86,14 +86,17 @@ package struct NodeClient {
     /// Describes an error response by its problem detail, its Upstash error, or else its status alone.
     package static func failure(_ response: HTTPTransfer.Response) -> CommandFailure {
         let kind: CommandFailure.Kind = response.status == 401 || response.status == 403 ? .forbidden : .negative
+        let isOutage = response.status >= 500
         let hint = response.status == 401 ? " (the token is read from TRIBE_TOKEN, else from /etc/tribe/admin.env)" : ""
         guard let document = try? JSONDocument(response.body) else {
-            return CommandFailure(kind: kind, message: "the node answered \(response.status)\(hint)")
+            return CommandFailure(
+                kind: kind, message: "the node answered \(response.status)\(hint)", isOutage: isOutage)
         }
         let words = document.root.member("detail")?.string ?? document.root.member("error")?.string ?? "no reason given"
         let code = document.root.member("code")?.string.map { " \($0)" } ?? ""
         let faults = faults(in: document.root).map { "\n  \($0)" }.joined()
-        return CommandFailure(kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(faults)")
+        return CommandFailure(
+            kind: kind, message: "\(response.status)\(code): \(words)\(hint)\(faults)", isOutage: isOutage)
     }
 
     /// Each thing that is wrong with the request: `ttl: More than 0 and at most 36500d.`

@@ -19,9 +19,9 @@ import Testing
         return network
     }
 
-    private func overfill(_ network: SickNetwork, _ node: Int) {
+    private func overfill(_ network: SickNetwork, _ node: Int, percent: Int = 100) {
         let account = network.nodes[node].group.harness.table.account
-        account.keepElsewhere(account.budget, entries: 0)
+        account.keepElsewhere(account.budget / 100 * percent, entries: 0)
     }
 
     private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {
@@ -127,6 +127,25 @@ import Testing
         network.drain(primary)
         network.run(for: 3_000)
         #expect(network.primary(at: 0) != primary)
+    }
+
+    @Test(arguments: [(10, true), (70, false)])
+    func aPrimaryThatFillsUpYieldsOnlyToANodeWithRoom(others: Int, yields: Bool) throws {
+        let network = try settled(count: 3)
+        let primary = try #require(network.primary(at: 0))
+        for node in 0..<3 { overfill(network, node, percent: node == primary ? 74 : others) }
+        network.run(for: 20_000)
+        expectService(network, at: [0, 1, 2])
+        #expect((network.primary(at: 0) != primary) == yields)
+    }
+
+    @Test func aFullNodeRelievesALoglessPrimary() throws {
+        let network = try settled(count: 3)
+        let primary = try #require(network.primary(at: 0))
+        for node in 0..<3 { overfill(network, node) }
+        network.logless = [primary]
+        network.run(for: 20_000)
+        expectService(network, at: (0..<3).filter { $0 != primary })
     }
 
     @Test func aLogThatRefusesOnlyClaimsMovesNoRole() throws {

@@ -9,7 +9,7 @@ extension Forwarder {
                 request.work.withdraw()
             }
             for request in slots.all(where: { $0.state == .sent(to: peer) }) {
-                if now > request.sentAt + Limits.heavyTime, request.work.isHeavy {
+                if isLongUnderWay(request) {
                     finish(request, .unanswered(mayStand: request.mayStand))
                 } else {
                     settle(request, .reroute)
@@ -18,12 +18,12 @@ extension Forwarder {
         }
     }
 
-    /// A link to `peer` has a new connection, so requests sent there may be lost. Heavy ones are left to their
-    /// deadline, because they may as well be running.
+    /// A link to `peer` has a new connection, so requests sent there may be lost. Heavy ones that were sent
+    /// long ago are left to their deadline, because they may as well be running.
     package func relinked(_ peer: NodeID) {
         call {
-            for request in slots.all(where: { $0.state == .sent(to: peer) && !$0.work.isHeavy }) {
-                settle(request, .reroute)
+            for request in slots.all(where: { $0.state == .sent(to: peer) }) {
+                if !isLongUnderWay(request) { settle(request, .reroute) }
             }
         }
     }
@@ -55,5 +55,9 @@ extension Forwarder {
             }
             for partition in partitions { retry(partition, at: now) }
         }
+    }
+
+    private func isLongUnderWay(_ request: Request) -> Bool {
+        now > request.sentAt + Limits.heavyTime && request.work.isHeavy
     }
 }

@@ -2,6 +2,7 @@
 /// thresholds are in bytes.
 ///
 ///     of the budget   beyond it
+///      73 %           of never-evicted entries, a primary seeks a relief      `keptFull`
 ///      75 %           never-evicted entries get no additions                   `keptMax`
 ///      77 %           of such entries, a node declines durable databases      `keptExcess`
 ///      90 %           copies forward some reads                                `samplingPressure`
@@ -44,6 +45,9 @@ package struct MemoryLimits: Sendable {
 
     /// The most bytes that never-evicted entries may use, so that the rest of the budget can still work as a cache.
     package var keptMax: Int { percent(75) }
+
+    /// A primary with more never-evicted entries than this offers its durable databases to nodes with room.
+    var keptFull: Int { percent(73) }
 
     /// Only a node with less memory than its peers is likely to have more never-evicted entries than this. The margin
     /// keeps roles in place when equal nodes fill up together.
