@@ -221,7 +221,8 @@ package final class NodeCluster: @unchecked Sendable {
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, .groups, nil:
+        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, .groups,
+            .keyCount, nil:
             completion([])
         }
     }
