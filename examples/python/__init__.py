@@ -1,0 +1,1 @@
+"""A small Flask shop on Tribe."""
