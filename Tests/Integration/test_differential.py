@@ -126,7 +126,7 @@ def test_the_manual_names_every_command_that_is_missing(tribe, redis):
         with runner.RESPConnection(server.resp_port) as connection:
             return {name.decode().upper() for name in connection.call("COMMAND", "LIST") if b"|" not in name}
 
-    manual = (Path(__file__).resolve().parents[2] / "docs/redis.md").read_text()
+    manual = (Path(__file__).resolve().parents[2] / "docs/redis-differences.md").read_text()
     listed = set(re.findall(r"`([A-Z_-]+)`", MISSING.search(manual)[1]))
     assert listed == names(redis) - names(tribe)
 

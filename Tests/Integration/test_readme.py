@@ -1,4 +1,4 @@
-"""The README's commands and code, as they are written but for the ports, on the nodes that `scripts/run` starts."""
+"""The README and docs/start.md, as they are written but for the ports, on the nodes that `scripts/run` starts."""
 import json
 import os
 import re
@@ -6,6 +6,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import procfs
 import pytest
 from example_shop import ask
 from expectations import is_served
@@ -14,23 +15,22 @@ from test_demo import free_range
 from waiting import wait_until
 
 README = (REPOSITORY / "README.md").read_text()
+START = (REPOSITORY / "docs/start.md").read_text()
+BLOCK = re.compile(r"```\w*\n(.*?)```", re.DOTALL)
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
-PATH_LINE, INSTALL, CODE, ANY_NODE, GROW = re.findall(r"```\w*\n(.*?)```", README, re.DOTALL)
-(SHOP,) = re.findall(r"`(node \S+)`", README)
-(FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', README)
+INSTALL, CODE = BLOCK.findall(README)
+PATH_LINE, CACHE, SESSION, JOB, BREAKER, METRICS, GROW, SURVIVORS = BLOCK.findall(START)
+(SHOP,) = re.findall(r"`(node \S+)`", START)
+(FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', START)
 
 STAND_INS = """
 const database = { findTours: async () => ['Bruges'] }
-const resend = { emails: { async send(mail) {
-  if (mail.from && mail.text) console.log('mail to', mail.to)
-  return { error: null }
-} } }
+const sendMail = async mail => console.log('mail to', mail.to)
 const bank = { fetchRates: async () => { throw new Error('the bank is down') } }
 const lastRates = { USD: 1.1 }
-const makeReport = () => console.log('report made')
 """
-VISIT = "console.log('page', await (await GET(new Request('http://localhost/tours'))).text())\n"
+VISIT = "console.log('page', JSON.stringify({ tours, rates }))\n"
 
 
 class Terminal(Server):
@@ -80,12 +80,21 @@ def moved(ports, running):
     return lambda text: re.sub(r"\b(808|638|740)([0-3])\b", lambda port: str(first[port[1]] + int(port[2])), text)
 
 
+@pytest.fixture(scope="module")
+def typed(running, moved):
+    """A function that runs commands in the reader's second terminal, and returns their output."""
+    clone = Path(running.variables["TRIBE_BINARY"]).parents[2]
+    environment = running.environment() | {"TRIBE_URL": moved("http://localhost:8080")}
+    return lambda commands, **variables: subprocess.check_output(
+        ["bash", "-ec", PATH_LINE + moved(commands)], cwd=clone, env=environment | variables, text=True, timeout=180)
+
+
 def test_it_opens_with_the_two_commands():
     assert (RUN, TEST) == ("scripts/run", "scripts/test")
     assert TEST in README.partition("\n## ")[0]
 
 
-def test_the_printed_line_and_that_of_the_readme_put_tribe_on_the_path(running):
+def test_the_printed_line_and_that_of_the_guide_put_tribe_on_the_path(running):
     program = Path(running.variables["TRIBE_BINARY"])
     printed = re.search(r"(?s)Ctrl-C stops.*(export PATH=[^\n]*\n)", running.output())[1]
     for line, folder in [(printed, "/"), (PATH_LINE, program.parents[2])]:
@@ -93,7 +102,7 @@ def test_the_printed_line_and_that_of_the_readme_put_tribe_on_the_path(running):
         assert found == f"{program}\n"
 
 
-def test_the_application_caches_mails_schedules_publishes_falls_back_and_is_counted(moved, tmp_path):
+def test_the_application_caches_mails_and_falls_back(moved, tmp_path):
     (tmp_path / "package.json").write_text("{}")
     (tmp_path / ".npmrc").write_text("audit=false\nupdate-notifier=false\nnoproxy=localhost\ncache=npm-cache\n")
     (tmp_path / "app.mjs").write_text(STAND_INS + CODE + VISIT)
@@ -103,17 +112,32 @@ def test_the_application_caches_mails_schedules_publishes_falls_back_and_is_coun
         assert "localhost" not in (tmp_path / "package.json").read_text()
         wait_until(lambda: "mail to ada@example.com" in app.output(), "the mail is sent", 30)
         wait_until(lambda: ask(f"{node}/v1/cache/top-tours") == (200, ["Bruges"]), "the tours are cached")
-        assert ask(f"{node}/v1/queues/default/schedules/nightly")[1]["timeZone"] == "Europe/Brussels"
-        ask(f"{node}/v1/queues/default/schedules/nightly/run", {})
-        wait_until(lambda: "report made" in app.output(), "the report is made", 30)
         wait_until(lambda: "bank" in ask(f"{node}/api/admin/circuit-breakers")[1], "the breaker is shared", 30)
-        wait_until(lambda: ask(f"{node}/api/admin/metrics")[1]["metrics"]["requestsPerMinute"], "it is counted", 30)
 
 
-def test_any_node_answers_for_a_key(moved):
-    answers = [subprocess.run(["bash", "-c", line], capture_output=True, text=True, check=True, timeout=30).stdout
-               for line in moved(ANY_NODE).splitlines()]
-    assert answers[1:] == ["hello", "hello\n"]
+def test_any_node_answers_for_a_key_until_its_tag_is_deleted(typed, moved):
+    assert [typed(line) for line in CACHE.splitlines()][1:3] == ["Ada", "Ada\n"]
+    assert ask(moved("http://localhost:8081/v1/cache/user:1"))[0] == 404
+
+
+def test_a_job_that_is_sent_twice_runs_once(typed):
+    enqueue, work, show = JOB.splitlines()
+    job = json.loads(typed(enqueue))["id"]
+    assert json.loads(typed(enqueue))["id"] == job
+    typed(work)
+    assert job in typed(show)
+
+
+def test_the_breaker_counts_a_failure(typed):
+    typed(BREAKER)
+    wait_until(lambda: "payments" in typed(BREAKER.splitlines()[-1]), "the breaker is listed", interval=0.2)
+    failure = re.compile(r'tribe_breaker_failures\w*\{.*"payments".*\} 1\n')
+    wait_until(lambda: failure.search(typed("curl localhost:8080/metrics?scope=cluster")), "it counts", interval=0.2)
+
+
+def test_a_request_is_counted(typed):
+    typed(METRICS)
+    wait_until(lambda: "/users/{id}" in typed(METRICS.splitlines()[-1]), "the route is listed", interval=0.2)
 
 
 def test_the_shop_mails_a_booking(moved):
@@ -123,19 +147,24 @@ def test_the_shop_mails_a_booking(moved):
         wait_until(lambda: ask(mails)[1], "the mail is sent", 30)
 
 
-def test_a_fourth_node_joins_and_has_the_metrics_of_the_cluster(running, moved):
-    """Comes last, because it leaves a stopped node in the roster."""
+def test_a_fourth_node_joins_and_the_first_is_killed(running, moved, typed):
+    """Comes last, because it leaves stopped nodes in the roster."""
+    assert typed(SESSION) == "OK\n"
+    typed(JOB.splitlines()[0])
+
     file = Path(re.search(r"Settings: (.*)", running.output())[1])
     settings = json.loads(file.read_text())
-    settings["generation"] = int(re.search(r"raise `generation` to (\d+)", README)[1])
+    settings["generation"] = int(re.search(r"raise `generation` to (\d+)", START)[1])
     settings["nodes"].append(json.loads(moved(FOURTH_NODE)))
     file.write_text(json.dumps(settings))
     # Users count for five minutes, and only the first node hears of this one.
     assert ask(moved("http://localhost:8080/v1/metrics/events"), {"events": [{"kind": "user", "id": 1}]})[1]["accepted"]
 
-    commands = moved(GROW).replace("FILE", shlex.quote(str(file)))
-    script = f"trap 'kill -9 $!' EXIT\n{PATH_LINE}{commands}"
-    clone = Path(running.variables["TRIBE_BINARY"]).parents[2]
-    output = subprocess.check_output(["bash", "-ec", script], cwd=clone, env=running.environment(), text=True)
-    assert re.findall(r"(?m)^(n\d) +alive", output) == ["n1", "n2", "n3", "n4"] and "all is well" in output
-    assert json.loads(output.splitlines()[-1])["metrics"]["activeUsers"] >= 1
+    grow = GROW.replace("FILE", shlex.quote(str(file)))
+    first = re.search(r"(?m)^ *n1 .* (\d+)$", running.output())[1]
+    assert int(first) in procfs.children(running.process.pid)
+    script = f"trap 'kill -9 $!' EXIT\n{grow}kill -9 $FIRST\necho killed\n{SURVIVORS}"
+    before, after = typed(script, FIRST=first).split("killed\n")
+    assert re.findall(r"(?m)^(n\d) +alive", before) == ["n1", "n2", "n3", "n4"] and "all is well" in before
+    assert json.loads(before.splitlines()[-1])["metrics"]["activeUsers"] >= 1
+    assert after.startswith("ada\n") and "send_receipt" in after
