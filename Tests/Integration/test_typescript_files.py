@@ -109,6 +109,11 @@ export async function use() {
     const tried = await step.try('count', () => 5, { attempts: 2 })
     const shown: string = tried.failure ? tried.failure.message : tried.value.toFixed()
     const event: 'yes' | 'no' | undefined = (await step.waitForAny('a', ['yes', 'no'], '2031-02-28T09:00:00Z'))?.event
+    const count: number = (await step.spawn('pay', [{ type: 'payout', payload: 1, delay: '1h' }])).count
+    const dead: number | undefined = (await step.join('paid', '1d'))?.dead
+    // @ts-expect-error: a child has no unique key.
+    await step.spawn('once', [{ type: 'payout', unique: 'a' }])
+    await enqueue('reindex', 7, { debounce: { key: 'tour:7', for: '30s', max: 300 } })
   })
   return { since, done, charge, rate }
 }

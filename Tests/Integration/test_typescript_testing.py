@@ -149,7 +149,7 @@ def test_the_example_of_the_manual_passes(tmp_path: Path) -> None:
 
 
 def test_the_unit_tests_of_the_shop_pass() -> None:
-    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 5
+    assert passed_tests(REPOSITORY / "examples/shop/shop.test.js") == 6
 
 
 @pytest.mark.parametrize("options, paid", [({}, 120), ({"replay": True}, 0)])

@@ -7,6 +7,7 @@ const tours = [
 ]
 const bookings = []
 const payouts = new Map()
+const transferredKeys = new Set()
 
 export async function findTours() {
   await sleep(300)
@@ -68,4 +69,13 @@ export async function addPayout(key, payout) {
 
 export async function findPayouts() {
   return [...payouts.values()]
+}
+
+/** One page of the payouts that have not been transferred, in the order of their keys. */
+export async function findDuePayoutKeys({ after, limit }) {
+  return [...payouts.keys()].filter(key => key > after && !transferredKeys.has(key)).sort().slice(0, limit)
+}
+
+export async function markTransferred(key) {
+  transferredKeys.add(key)
 }

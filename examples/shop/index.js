@@ -6,6 +6,7 @@
 
 import { startMail, startPayments } from './services.js'
 import { serve } from './serve.js'
+import * as payouts from './payouts.js'
 import * as progress from './progress.js'
 import * as shop from './shop.js'
 
@@ -48,6 +49,7 @@ async function setUpPush() {
     if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
   }
   await shop.scheduleReport()
+  await payouts.scheduleMonthly()
   return true
 }
 

@@ -9,6 +9,7 @@ import {
 } from '../../clients/typescript/dist/tribe.js'
 import * as database from './database.js'
 import { resendAt, stripeAt } from './libraries.js'
+import * as payouts from './payouts.js'
 import * as progress from './progress.js'
 
 const hour = 3_600_000
@@ -178,6 +179,7 @@ const deliver = (mail, job) => safeEmailCall(async () => {
 export const jobs = receive({
   send_mail: deliver,
   booking: followBooking,
+  ...payouts.handlers,
   async report(_, job) {
     await startMissingJobs()
     const subject = `Bookings so far: ${await database.countBookings()}`

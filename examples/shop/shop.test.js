@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, beforeEach, test } from 'node:test'
-import { useTestTribe } from '../../clients/typescript/dist/tribe.js'
-import { findBooking, findPayouts } from './database.js'
+import { Discard, enqueue, useTestTribe } from '../../clients/typescript/dist/tribe.js'
+import { addPayout, findBooking, findPayouts } from './database.js'
+import * as payouts from './payouts.js'
 import * as shop from './shop.js'
 
 const tribe = useTestTribe({ replay: true })
@@ -71,4 +72,23 @@ test('the nightly report mails the owner once, even if its job arrives twice', a
   const request = tribe.request(type, payload)
   for (const call of [request.clone(), request]) assert.equal((await shop.jobs(call)).status, 200)
   assert.deepEqual(tribe.jobs.map(job => job.payload.to), ['owner@example.com'])
+})
+
+test('the monthly payout reports after its last transfer, and leaves a failed one for the next month', async () => {
+  for (let number = 0; number < 1001; number++) await addPayout(`payout ${number}`, {})
+  const { length } = await findPayouts()
+  await payouts.scheduleMonthly()
+  const [{ type, payload, queue }] = tribe.schedules
+  function transfer(key) {
+    if (key === 'payout 7') throw new Discard('The account is closed.')
+    return payouts.handlers.transfer(key)
+  }
+
+  await enqueue(type, payload, { queue })
+  await tribe.drain({ ...payouts.handlers, transfer })
+  assert.deepEqual(await mailsAfter(0), [`Payouts: ${length - 1} sent, 1 not sent`])
+
+  await enqueue(type, payload, { queue })
+  await tribe.drain(payouts.handlers)
+  assert.deepEqual(await mailsAfter(0), ['Payouts: 1 sent, 0 not sent'])
 })

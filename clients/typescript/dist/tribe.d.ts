@@ -58,6 +58,15 @@ export interface EnqueueOptions {
         key: string;
         until?: 'finished' | 'started' | TimeSpan;
     };
+    /**
+     * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
+     * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+     */
+    debounce?: {
+        key: string;
+        for: TimeSpan;
+        max?: TimeSpan;
+    };
     /** How long a pushed call may take. Default: `'60s'`. */
     timeout?: TimeSpan;
     /** Limits all jobs of the queue with this key together. */
@@ -80,6 +89,19 @@ export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts
     type: string;
     /** Plain JSON. */
     payload?: unknown;
+}
+/** A job for `step.spawn`. It goes into its parent's queue. */
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey'> {
+    type: string;
+    payload?: unknown;
+    /** Up to 8. The node adds `parent:ID`. */
+    tags?: string[];
+}
+/** How many of a job's children have ended in each state. */
+export interface ChildCounts {
+    completed: number;
+    dead: number;
+    cancelled: number;
 }
 export interface WorkOptions {
     /** Default: `'default'`. */
@@ -106,7 +128,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
     key?: string | undefined;
 }
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce'> {
     /** A name like `'Europe/Brussels'`. Default: UTC. */
     timeZone?: string;
     /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -189,6 +211,21 @@ export interface Steps {
         event: Name;
         data: Data;
     } | null>;
+    /**
+     * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
+     * spawn pages under different names. Not for ordered queues.
+     *
+     * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
+     */
+    spawn(name: string, jobs: readonly ChildJob[]): Promise<{
+        count: number;
+    }>;
+    /**
+     * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
+     *
+     * @example const counts = await step.join('all paid', '1d')
+     */
+    join(name: string, until: Deadline): Promise<ChildCounts | null>;
 }
 /**
  * Does a job. To throw is a failed attempt, and so is returning `{ data: null, error }` or a `Response` with 5xx or 429.
@@ -208,6 +245,10 @@ export interface JobDetails<Payload = unknown> {
     attempt: number;
     maxAttempts: number;
     enqueuedAt: string;
+    /** For a job that has spawned some. */
+    children?: ChildCounts & {
+        unfinished: number;
+    };
     /** The last ten. */
     attempts: {
         number: number;
@@ -305,7 +346,7 @@ export interface Tribe {
     }): Promise<boolean>;
     /**
      * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
-     * the same `unique` key was there, and `id` is that one's.
+     * the same `unique` or `debounce` key was there, and `id` is that one's.
      *
      * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
      *
@@ -438,6 +479,21 @@ export interface Tribe {
      */
     adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>;
 }
+/** What a node refused, or that none answered. */
+export declare class TribeError extends Error {
+    name: string;
+    /** The status of the answer; 0 if there was none. */
+    status: number;
+    /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
+    code: string;
+    constructor(message: string, status?: number, code?: string);
+}
+/** Thrown by a job's handler: the job has failed for good and is not tried again. */
+export declare class Discard extends Error {
+    name: string;
+    /** Survives a subclass's own name, and a bundle with two copies of this file. */
+    readonly isDiscard = true;
+}
 /** A job of a `TestTribe`. */
 export interface TestJob {
     id: string;
@@ -502,21 +558,6 @@ export interface TestTribe {
     reset(): void;
     /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
     restore(): void;
-}
-/** What a node refused, or that none answered. */
-export declare class TribeError extends Error {
-    name: string;
-    /** The status of the answer; 0 if there was none. */
-    status: number;
-    /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
-    code: string;
-    constructor(message: string, status?: number, code?: string);
-}
-/** Thrown by a job's handler: the job has failed for good and is not tried again. */
-export declare class Discard extends Error {
-    name: string;
-    /** Survives a subclass's own name, and a bundle with two copies of this file. */
-    readonly isDiscard = true;
 }
 /** A client with settings of its own. The functions below are those of one that is configured by variables. */
 export declare function createTribe(settings?: Settings): Tribe;

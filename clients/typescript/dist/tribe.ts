@@ -55,6 +55,11 @@ export interface EnqueueOptions {
    * key when the job has `'finished'` (the default), when it has `'started'`, or a time span after it was enqueued.
    */
   unique?: string | { key: string; until?: 'finished' | 'started' | TimeSpan }
+  /**
+   * Runs the job once no other of its type has come with this key `for` some time, and with the newest payload. It is
+   * due at most `max` after the first (default: ten times `for`). Not with `unique`, `delay` or `runAt`.
+   */
+  debounce?: { key: string; for: TimeSpan; max?: TimeSpan }
   /** How long a pushed call may take. Default: `'60s'`. */
   timeout?: TimeSpan
   /** Limits all jobs of the queue with this key together. */
@@ -71,6 +76,21 @@ export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts
   type: string
   /** Plain JSON. */
   payload?: unknown
+}
+
+/** A job for `step.spawn`. It goes into its parent's queue. */
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey'> {
+  type: string
+  payload?: unknown
+  /** Up to 8. The node adds `parent:ID`. */
+  tags?: string[]
+}
+
+/** How many of a job's children have ended in each state. */
+export interface ChildCounts {
+  completed: number
+  dead: number
+  cancelled: number
 }
 
 export interface WorkOptions {
@@ -100,7 +120,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
   key?: string | undefined
 }
 
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce'> {
   /** A name like `'Europe/Brussels'`. Default: UTC. */
   timeZone?: string
   /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -177,6 +197,19 @@ export interface Steps {
    */
   waitForAny<Data = unknown, Name extends string = string>(
     name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
+  /**
+   * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
+   * spawn pages under different names. Not for ordered queues.
+   *
+   * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
+   */
+  spawn(name: string, jobs: readonly ChildJob[]): Promise<{ count: number }>
+  /**
+   * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
+   *
+   * @example const counts = await step.join('all paid', '1d')
+   */
+  join(name: string, until: Deadline): Promise<ChildCounts | null>
 }
 
 /**
@@ -198,6 +231,8 @@ export interface JobDetails<Payload = unknown> {
   attempt: number
   maxAttempts: number
   enqueuedAt: string
+  /** For a job that has spawned some. */
+  children?: ChildCounts & { unfinished: number }
   /** The last ten. */
   attempts: { number: number; outcome: string; error?: { class: string; message: string; detail: string } }[]
 }
@@ -292,7 +327,7 @@ export interface Tribe {
 
   /**
    * Adds a job and resolves once it is on disk. Rejects with a `TribeError` if it may not be. `duplicate`: a job with
-   * the same `unique` key was there, and `id` is that one's.
+   * the same `unique` or `debounce` key was there, and `id` is that one's.
    *
    * The handler gets a `bigint`, `Map` or `Set` in the payload as such, and a `Date` as text.
    *
@@ -408,6 +443,28 @@ export interface Tribe {
   adminHandler(isAdmin: (request: Request) => boolean | Promise<boolean>): (request: Request) => Promise<Response>
 }
 
+/** What a node refused, or that none answered. */
+export class TribeError extends Error {
+  override name = 'TribeError'
+  /** The status of the answer; 0 if there was none. */
+  status: number
+  /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
+  code: string
+
+  constructor(message: string, status = 0, code = 'unreachable') {
+    super(message)
+    this.status = status
+    this.code = code
+  }
+}
+
+/** Thrown by a job's handler: the job has failed for good and is not tried again. */
+export class Discard extends Error {
+  override name = 'Discard'
+  /** Survives a subclass's own name, and a bundle with two copies of this file. */
+  readonly isDiscard = true
+}
+
 /** A job of a `TestTribe`. */
 export interface TestJob {
   id: string
@@ -465,28 +522,6 @@ export interface TestTribe {
   reset(): void
   /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
   restore(): void
-}
-
-/** What a node refused, or that none answered. */
-export class TribeError extends Error {
-  override name = 'TribeError'
-  /** The status of the answer; 0 if there was none. */
-  status: number
-  /** The node's word for the problem, explained at `/v1/errors/{code}`; `'unreachable'` if no node answered. */
-  code: string
-
-  constructor(message: string, status = 0, code = 'unreachable') {
-    super(message)
-    this.status = status
-    this.code = code
-  }
-}
-
-/** Thrown by a job's handler: the job has failed for good and is not tried again. */
-export class Discard extends Error {
-  override name = 'Discard'
-  /** Survives a subclass's own name, and a bundle with two copies of this file. */
-  readonly isDiscard = true
 }
 
 // ---- Time ----
@@ -2072,6 +2107,8 @@ const nameBytesMax = 512
 const stepsMax = 1000
 /** Events that one wait can list. */
 const waitEventsMax = 16
+/** Children that one step can spawn. */
+const spawnJobsMax = 1000
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -2089,6 +2126,8 @@ interface StoredStep {
   /** The events of a `waitForAny`, and the one that ended it. */
   on?: readonly string[]
   event?: string
+  /** The wait is a `join`. */
+  children?: boolean
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
@@ -2100,6 +2139,10 @@ function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
 const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+/** How an older node refuses a member of a request that it does not know. */
+const isUnknownMember = (error: any, name: string): boolean =>
+  error?.status === 422 && error.message.includes(` /${name} unknown member`)
+
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
@@ -2108,18 +2151,28 @@ function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
 }
 
+function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
+  return {
+    ...debounce, for: spanText(inMilliseconds(debounce.for, 'debounce.for')),
+    ...debounce.max != null && { max: spanText(inMilliseconds(debounce.max, 'debounce.max')) },
+  }
+}
+
 /** A job as a node takes it. */
-function jobOf(
-  type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions, warn: (text: string) => void): object {
+function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
+  const { delay, unique, debounce, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
   const { text, hasTypes } = encode(payload, false, warn)
+  // A debounced job keeps its first tags, and may get a payload with marks later.
+  const isTyped = hasTypes || debounce != null
   warnOfLosses([rest.onComplete, rest.onDead], warn)
   return {
     type, payload, ...rest,
-    ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+    ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },
+    ...debounce != null && { debounce: debounceOf(debounce) },
   }
 }
 
@@ -2208,8 +2261,11 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       const headers = idempotencyHeader(idempotencyKey)
-      const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers })
+      const job = jobOf(type, payload, options, warn)
+      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, job, { headers }).catch(error => {
+        if (!isUnknownMember(error, 'debounce')) throw error
+        throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+      })
       return { id, duplicate: duplicate === true }
     },
 
@@ -2474,6 +2530,11 @@ type Stop =
 
 type StepWork = (key: string) => unknown
 
+type StepRoute = 'steps' | 'step' | 'children' | 'wait'
+
+/** What ends a wait early, if not a notification under its own name. */
+type WaitCause = Pick<StoredStep, 'on' | 'children'>
+
 /** `place`: its index in the job's list of steps. */
 type ListedStep = StoredStep & { place: number }
 
@@ -2515,9 +2576,14 @@ function deadlineOf(until: Deadline): object {
   return { delay: spanText(Math.max(inMilliseconds(until as TimeSpan, 'until'), 0)) }
 }
 
-/** How a wait for several events is refused by a cluster with older nodes, and by such a node itself. */
-const needsUpgrade = (error: any): boolean =>
-  error?.code === 'upgrade_pending' || error?.status === 422 && error.message.includes('unknown member "on"')
+/** Names the upgrade that a request waits for, if an older node or a cluster with such nodes has refused it. */
+function missingUpgrade(error: any, route: StepRoute, { on, children }: WaitCause = {}): string | undefined {
+  const isPending = error?.code === 'upgrade_pending'
+  if (route === 'children' && (isPending || error?.code === 'no_such_route')) return 'step.spawn needs Tribe 0.8.0'
+  if (children && (isPending || isUnknownMember(error, 'children'))) return 'step.join needs Tribe 0.8.0'
+  if (on && (isPending || isUnknownMember(error, 'on'))) return 'step.waitForAny needs Tribe 0.5.0'
+  return undefined
+}
 
 class Run {
   readonly step: Steps = {
@@ -2526,6 +2592,8 @@ class Run {
     sleep: (name, until) => this.begin(true, name, async label => { await this.wait(name, label, until) }),
     waitFor: (name, until) => this.begin(true, name, label => this.waitFor(name, label, until)),
     waitForAny: (name, events, until) => this.begin(true, name, label => this.waitForAny(name, label, until, events)),
+    spawn: (name, jobs) => this.begin(false, name, label => this.spawn(name, label, jobs)),
+    join: (name, until) => this.begin(true, name, label => this.join(name, label, until)),
   }
 
   private readonly settings: RunSettings
@@ -2653,12 +2721,27 @@ class Run {
 
   /** Returns the saved outcome of a step, which runs first if it has none. Without `attempts`, no failure is saved. */
   private async settle(name: string, label: string, work: StepWork, attempts?: number): Promise<Tried<any>> {
-    const found = await this.find(label)
-    const step = found ?? await this.start(label, () => this.perform(name, label, work, attempts))
-    await this.order.turnOf(found?.place)
-
-    const value = resultOf(step)
+    const value = await this.once(label, () => this.perform(name, label, work, attempts))
     return value?.[failureMark] ? { failure: value[failureMark] } : { value }
+  }
+
+  private spawn(name: string, label: string, children: readonly ChildJob[]): Promise<{ count: number }> {
+    return this.once(label, () => {
+      if (!Array.isArray(children) || children.length > spawnJobsMax) {
+        this.discard(`The ${label} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)
+      }
+      const jobs = this.orDiscard(`The ${label} has an invalid job`, () =>
+        children.map(({ type, payload, ...options }) => jobOf(type, payload, options, this.settings.warn)))
+      return this.store('children', label, { name, jobs })
+    })
+  }
+
+  /** Returns a step's saved result when it is its turn. If there is none, `perform` has to save one. */
+  private async once(label: string, perform: () => Promise<StoredStep>): Promise<any> {
+    const found = await this.find(label)
+    const step = found ?? await this.start(label, perform)
+    await this.order.turnOf(found?.place)
+    return resultOf(step)
   }
 
   /** Starts a new step, unless it belongs to the next run. */
@@ -2709,14 +2792,17 @@ class Run {
     return step
   }
 
-  /** `onSaved` is called even if the run then stops. */
   private async save(name: string, label: string, value: unknown, onSaved?: () => void): Promise<StoredStep> {
     const result = this.orDiscard(`The result of the ${label} cannot be encoded`, () => stepResultOf(value, this.settings.warn))
     if (new TextEncoder().encode(JSON.stringify(result)).length > resultMax) {
       this.discard(`The result of the ${label} has more than 64 KiB`)
     }
+    return this.store('step', label, { name, result }, onSaved)
+  }
 
-    const step = await this.order.afterOtherSaves(() => this.ask('step', label, { name, result }))
+  /** `onSaved` is called even if the run then stops. */
+  private async store(route: StepRoute, label: string, content: object, onSaved?: () => void): Promise<StoredStep> {
+    const step = await this.order.afterOtherSaves(() => this.ask(route, label, content))
     this.end.hasSaved = true
     onSaved?.()
     // The next run may find another result ahead of this one.
@@ -2734,18 +2820,27 @@ class Run {
     if (!areEventsOf(name, events)) {
       this.discard(`The ${label} needs 1 to ${waitEventsMax} events, whose names differ from each other and from its own`)
     }
-    const step = await this.wait(name, label, until, events)
+    const step = await this.wait(name, label, until, { on: events })
     if (step.state !== 'notified') return null
     if (!step.event) this.discard(`The ${label} was notified under its own name; notify one of its events`)
     return { event: step.event, data: resultOf(step) }
   }
 
+  private async join(name: string, label: string, until: Deadline): Promise<ChildCounts | null> {
+    const step = await this.wait(name, label, until, { children: true })
+    if (step.state !== 'notified') return null
+    if (!step.children) this.discard(`The ${label} was notified, but only the job's children can end it`)
+    return resultOf(step)
+  }
+
   /** Returns a wait that has ended, or stops the run. */
-  private async wait(name: string, label: string, until: Deadline, on?: readonly string[]): Promise<StoredStep> {
+  private async wait(name: string, label: string, until: Deadline, cause?: WaitCause): Promise<StoredStep> {
     const deadline = this.orDiscard(`The ${label} needs a valid Date or time span`, () => deadlineOf(until))
     const found = await this.find(label)
     this.checkGoesOn()
-    const step: StoredStep = found && found.state !== 'waiting' ? found : await this.ask('wait', label, { name, on, ...deadline })
+    if (found && found.state !== 'waiting') return found
+
+    const step: StoredStep = await this.ask('wait', label, { name, ...cause, ...deadline })
     if (step.state !== 'waiting') return step
     this.stop = { word: 'wait' }
     throw stopped
@@ -2769,15 +2864,15 @@ class Run {
   }
 
   /** Tries for as long as a lease lasts, because a step that is not saved runs again. After that, requests get one try. */
-  private async ask(route: 'steps' | 'step' | 'wait', label: string, content?: Record<string, unknown>): Promise<any> {
+  private async ask(route: StepRoute, label: string, content?: object): Promise<any> {
     const { id, token, lease, controller, insist, warn } = this.settings
     const deadline = this.hasLostTrack ? 0 : clock() + lease
-    const isLasting = (error: unknown): boolean => content?.['on'] !== undefined && needsUpgrade(error)
+    const isLasting = (error: unknown): boolean => missingUpgrade(error, route, content) !== undefined
     try {
       return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, { isLasting })
     } catch (error) {
       if (isLasting(error)) {
-        warn('step.waitForAny needs Tribe 0.5.0 on all nodes; until then its job tries again each minute')
+        warn(`${missingUpgrade(error, route, content)} on all nodes; until then its job tries again each minute`)
         this.stop ??= { word: 'release', report: { retryIn: '1m' } }
         throw stopped
       }
@@ -3934,12 +4029,15 @@ function imitatedCache({ now, waitFor }: TestClock): Routes {
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
+type Debounce = NonNullable<EnqueueOptions['debounce']>
+
 /** The body of an enqueue. */
 interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | 'maxAttempts' | 'backoff' | 'tags' | 'limit'> {
   type: string
   payload?: unknown
   runAt?: string
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
+  debounce?: Debounce
   onComplete?: NewJob
   onDead?: NewJob
 }
@@ -3949,6 +4047,8 @@ const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_0
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 const planBytesMax = 64 << 10
+/** For the request of a `step.spawn`. */
+const spawnBytesMax = 5 << 20
 const jobTagsMax = 10
 const delayMax = inMilliseconds('3650d', 'delay')
 
@@ -3984,6 +4084,14 @@ const isBackoff: Rule = (backoff, pointer) => objectOf({
   jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
 })(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
 
+const isDebounce: Rule = (debounce, pointer) => {
+  const span = spanBetween('1ms', '365d')
+  return objectOf({ key: isJobName, for: span, max: span }, 'key', 'for')(debounce, pointer)
+    && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
+}
+
+const isForbidden: Rule = () => false
+
 /** A node adds one tag to a follow-up. */
 const followUpRules = (): Record<string, Rule> => ({
   type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
@@ -3993,13 +4101,14 @@ const followUpRules = (): Record<string, Rule> => ({
 const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
-function checkJob(job: NewJob, now: number): void {
+function checkJob(job: NewJob, now: number, pointer = ''): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
     ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
-  }, 'type')(job, '')
+    debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
+  }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
@@ -4009,11 +4118,26 @@ function checkJob(job: NewJob, now: number): void {
   }
 }
 
+/** A node adds one tag to a child. */
+function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
+  if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
+    throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
+  }
+  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden })
+  jobs.forEach((job, index) => {
+    const { queue, tags, unique, debounce } = job
+    checkJob(job, now, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce }, `/jobs/${index}`)
+    if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
+  })
+}
+
 /** A node adds two tags to the jobs of a schedule. */
 function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
-  objectOf({ tags: tagsUpTo(jobTagsMax - 2), runAt: () => false })({ tags: job.tags, runAt: job.runAt }, '/job')
+  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden }
+  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -4025,6 +4149,12 @@ function checkLease({ types, max, lease }: Record<string, unknown>): void {
     types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
   }
   objectOf(rules)({ types, max, lease }, '')
+}
+
+/** Milliseconds. */
+function debounceTimesOf(debounce: Debounce): { quiet: number; max: number } {
+  const quiet = inMilliseconds(debounce.for, 'for')
+  return { quiet, max: debounce.max ? inMilliseconds(debounce.max, 'max') : 10 * quiet }
 }
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */
@@ -4062,6 +4192,11 @@ function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
   wait.result = event.result
 }
 
+function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
+  join.state = 'notified'
+  join.result = counts
+}
+
 class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
   /** Of all names and results. */
@@ -4077,10 +4212,11 @@ class ImitatedSteps {
   }
 
   /** The client has checked the names in `on`. */
-  wait(name: string, until: number, now: number, on?: string[]): ImitatedStep {
+  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
-    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    const wasNotified = found?.notifiedAt !== undefined
+    if (wasNotified && (on || children)) throw new Refusal(409, 'conflict', 'This name was notified.')
     if (found) return found
 
     const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
@@ -4090,9 +4226,25 @@ class ImitatedSteps {
       throw tooManySteps()
     }
 
-    const step = this.put({ name, state: until > now ? 'waiting' : 'elapsed', until, ...on && { on } })
+    const state = until > now ? 'waiting' : 'elapsed'
+    const step = this.put({ name, state, until, ...on && { on }, ...children && { children } })
     if (earliest) endWaitWith(earliest, step)
     return step
+  }
+
+  /** `counts` is given if no child is unfinished. A new join then ends with them, even if its deadline has passed. */
+  join(name: string, until: number, now: number, counts: ChildCounts | undefined): ImitatedStep {
+    const isNew = !this.findWait(name, now)
+    const step = this.wait(name, until, now, { children: true })
+    if (isNew && counts) endJoinWith(counts, step)
+    return step
+  }
+
+  /** Returns whether a join was open. */
+  endJoins(counts: ChildCounts, now: number): boolean {
+    const joins = this.list().filter(step => step.children && this.findWait(step.name, now)!.state === 'waiting')
+    for (const join of joins) endJoinWith(counts, join)
+    return joins.length > 0
   }
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
@@ -4101,6 +4253,7 @@ class ImitatedSteps {
     if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
     if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
+    if (found?.children) throw new Refusal(409, 'conflict', "This wait ends with the job's children.")
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
 
@@ -4163,6 +4316,8 @@ interface StoredJob {
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
+  parent?: StoredJob
+  children: StoredJob[]
   token?: string
   /** The token of the last lease that saved a result. */
   savedWith?: string
@@ -4185,7 +4340,18 @@ const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDe
 const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
   ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
-const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
+const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
+
+const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+function childCountsOf({ children }: StoredJob): ChildCounts {
+  const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
+  return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
+}
+
+/** Undefined while a child is unfinished. */
+const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
+  job.children.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -4216,6 +4382,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const schedules = new Map<string, TestSchedule>()
   /** `until`: the end of a window, and else infinite. */
   const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
+  /** The newest job of each key. It holds the key until it is leased or ends. */
+  const debounceKeys = new Map<string, StoredJob>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
   /** When the jobs with a `limit.key` have started, within the period of its rate. */
   const limitedStarts = new Map<string, number[]>()
@@ -4238,15 +4406,32 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     uniqueKeys.delete(keyIn(job.queue, unique.key))
   }
 
+  /** Gives the payload to the job that holds the debounce key, and returns that job. */
+  function maybeDebounce(queue: string, { type, payload, debounce }: NewJob): StoredJob | undefined {
+    const job = debounce && debounceKeys.get(keyIn(queue, type, debounce.key))
+    if (!job || job.attempts.length || job.finishedAt !== undefined) return undefined
+
+    job.given.payload = payload
+    const { quiet, max } = debounceTimesOf(debounce)
+    if (stateOf(job) === 'scheduled') job.runAt = Math.min(now() + quiet, job.enqueuedAt + max)
+    return job
+  }
+
+  function checkRoomFor(count: number): void {
+    if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+  }
+
   function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
-    if (jobs.size >= imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+    checkRoomFor(1)
     const enqueuedAt = now()
-    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
+    const delay = inMilliseconds(given.debounce?.for ?? given.delay ?? 0, 'delay')
+    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      attempt: 0, attempts: [], steps: new ImitatedSteps(), children: [],
     }
     jobs.set(job.id, job)
+    if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
     takeUniqueKey(job)
     return job
   }
@@ -4264,7 +4449,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const holder = uniqueHolder(queue, given)
+    const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
     const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
       : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
@@ -4334,10 +4519,32 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
+    if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  function maybeWake(parent: StoredJob): void {
+    const counts = joinResultOf(parent)
+    if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
+  }
+
+  function addChild(parent: StoredJob, given: NewJob): void {
+    const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
+    child.parent = parent
+    parent.children.push(child)
+  }
+
+  function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
+    const saved = job.steps.save(name, result)
+    if (saved.isNew) {
+      job.attempt = 1
+      job.attempts.at(-1)!.number = 1
+      job.savedWith = job.token!
+    }
+    return saved
   }
 
   function heldWith(token: string, id: string): StoredJob {
@@ -4407,20 +4614,25 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/step'({ body }, id) {
       const { token, name, result } = JSON.parse(body)
-      const job = heldWith(token, id)
-      const { step, isNew } = job.steps.save(name, result)
-      if (isNew) {
-        job.attempt = 1
-        job.attempts.at(-1)!.number = 1
-        job.savedWith = token
-      }
+      return answerWith(200, saveStep(heldWith(token, id), name, result).step)
+    },
+
+    'POST /v1/jobs/*/children'({ body }, id) {
+      const { token, name, jobs: children } = JSON.parse(body)
+      const parent = heldWith(token, id)
+      checkChildren(children, parent.queue, now())
+      checkRoomFor(children.length)
+      const { step, isNew } = saveStep(parent, name, { count: children.length })
+      if (isNew) for (const child of children) addChild(parent, child)
       return answerWith(200, step)
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt, on } = JSON.parse(body)
+      const { token, name, delay, runAt, on, children } = JSON.parse(body)
       const job = heldWith(token, id)
-      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now(), on)
+      const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
+      const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
+        : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
@@ -4447,9 +4659,11 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         throw new Refusal(422, 'invalid_parameter', 'wait may be up to a minute')
       }
       const job = known(id)
-      if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
+      if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
+      const children = { unfinished: job.children.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+        ...job.children.length > 0 && { children },
       })
     },
 

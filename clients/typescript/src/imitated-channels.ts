@@ -1,4 +1,4 @@
-import type { TestTribe } from './api.js'
+import type { TestTribe } from './api-testing.js'
 import { answerWith, notImitated, Refusal, utf8Of, type Routes, type TestClock } from './imitation.js'
 import { randomName } from './platform.js'
 import { inMilliseconds } from './time.js'

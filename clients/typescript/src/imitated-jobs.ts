@@ -1,8 +1,10 @@
-import type { JobDetails, TestJob, TestSchedule, TimeSpan } from './api.js'
-import { checkJob, checkLease, checkSchedule, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
+import type { TestJob, TestSchedule } from './api-testing.js'
+import type { ChildCounts, JobDetails, TimeSpan } from './api.js'
+import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
+import { debounceTimesOf, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
-import { isJobName, payloadOf, typedTag } from './jobs.js'
+import { isJobName, payloadOf, typedTag, type StoredStep } from './jobs.js'
 import type { Answer } from './platform.js'
 import { inMilliseconds } from './time.js'
 import type { LeasedJob } from './workers.js'
@@ -34,6 +36,8 @@ interface StoredJob {
   attempt: number
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
+  parent?: StoredJob
+  children: StoredJob[]
   token?: string
   /** The token of the last lease that saved a result. */
   savedWith?: string
@@ -56,7 +60,18 @@ const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDe
 const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
   ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
-const keyIn = (queue: string, key: string): string => JSON.stringify([queue, key])
+const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
+
+const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+function childCountsOf({ children }: StoredJob): ChildCounts {
+  const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
+  return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
+}
+
+/** Undefined while a child is unfinished. */
+const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
+  job.children.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -87,6 +102,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const schedules = new Map<string, TestSchedule>()
   /** `until`: the end of a window, and else infinite. */
   const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
+  /** The newest job of each key. It holds the key until it is leased or ends. */
+  const debounceKeys = new Map<string, StoredJob>()
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
   /** When the jobs with a `limit.key` have started, within the period of its rate. */
   const limitedStarts = new Map<string, number[]>()
@@ -109,15 +126,32 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     uniqueKeys.delete(keyIn(job.queue, unique.key))
   }
 
+  /** Gives the payload to the job that holds the debounce key, and returns that job. */
+  function maybeDebounce(queue: string, { type, payload, debounce }: NewJob): StoredJob | undefined {
+    const job = debounce && debounceKeys.get(keyIn(queue, type, debounce.key))
+    if (!job || job.attempts.length || job.finishedAt !== undefined) return undefined
+
+    job.given.payload = payload
+    const { quiet, max } = debounceTimesOf(debounce)
+    if (stateOf(job) === 'scheduled') job.runAt = Math.min(now() + quiet, job.enqueuedAt + max)
+    return job
+  }
+
+  function checkRoomFor(count: number): void {
+    if (jobs.size + count > imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+  }
+
   function add(queue: string, given: NewJob, idempotencyKey?: string): StoredJob {
-    if (jobs.size >= imitatedJobsMax) throw notImitated(`more than ${imitatedJobsMax} jobs`)
+    checkRoomFor(1)
     const enqueuedAt = now()
-    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + inMilliseconds(given.delay ?? 0, 'delay')
+    const delay = inMilliseconds(given.debounce?.for ?? given.delay ?? 0, 'delay')
+    const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(),
+      attempt: 0, attempts: [], steps: new ImitatedSteps(), children: [],
     }
     jobs.set(job.id, job)
+    if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
     takeUniqueKey(job)
     return job
   }
@@ -135,7 +169,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     }
     // The client sends `keyFor` with the keys that it makes up itself.
     const keyFor = query.get('keyFor') as TimeSpan | null
-    const holder = uniqueHolder(queue, given)
+    const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
     const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
       : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
@@ -205,10 +239,32 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
+    if (job.parent) maybeWake(job.parent)
     const next = { completed: job.given.onComplete, dead: job.given.onDead, cancelled: undefined }[state]
     if (!next) return
     const payload = { payload: next.payload ?? null, parent: { id: job.id, state, attempt: job.attempt, ...outcome } }
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
+  }
+
+  function maybeWake(parent: StoredJob): void {
+    const counts = joinResultOf(parent)
+    if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
+  }
+
+  function addChild(parent: StoredJob, given: NewJob): void {
+    const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
+    child.parent = parent
+    parent.children.push(child)
+  }
+
+  function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
+    const saved = job.steps.save(name, result)
+    if (saved.isNew) {
+      job.attempt = 1
+      job.attempts.at(-1)!.number = 1
+      job.savedWith = job.token!
+    }
+    return saved
   }
 
   function heldWith(token: string, id: string): StoredJob {
@@ -278,20 +334,25 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     'POST /v1/jobs/*/step'({ body }, id) {
       const { token, name, result } = JSON.parse(body)
-      const job = heldWith(token, id)
-      const { step, isNew } = job.steps.save(name, result)
-      if (isNew) {
-        job.attempt = 1
-        job.attempts.at(-1)!.number = 1
-        job.savedWith = token
-      }
+      return answerWith(200, saveStep(heldWith(token, id), name, result).step)
+    },
+
+    'POST /v1/jobs/*/children'({ body }, id) {
+      const { token, name, jobs: children } = JSON.parse(body)
+      const parent = heldWith(token, id)
+      checkChildren(children, parent.queue, now())
+      checkRoomFor(children.length)
+      const { step, isNew } = saveStep(parent, name, { count: children.length })
+      if (isNew) for (const child of children) addChild(parent, child)
       return answerWith(200, step)
     },
 
     'POST /v1/jobs/*/wait'({ body }, id) {
-      const { token, name, delay, runAt, on } = JSON.parse(body)
+      const { token, name, delay, runAt, on, children } = JSON.parse(body)
       const job = heldWith(token, id)
-      const step = job.steps.wait(name, runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay'), now(), on)
+      const until = runAt ? Date.parse(runAt) : now() + inMilliseconds(delay, 'delay')
+      const step = children ? job.steps.join(name, until, now(), joinResultOf(job))
+        : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
         Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
@@ -318,9 +379,11 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         throw new Refusal(422, 'invalid_parameter', 'wait may be up to a minute')
       }
       const job = known(id)
-      if (query.has('wait') && ['waiting', 'leased'].includes(job.state)) throw notImitated('waiting for a job to end')
+      if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
+      const children = { unfinished: job.children.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
+        ...job.children.length > 0 && { children },
       })
     },
 

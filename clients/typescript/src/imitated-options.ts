@@ -5,12 +5,15 @@ import { inMilliseconds, timeOf } from './time.js'
 
 // ---- The options of a job, as the imitated node checks and reads them (docs/jobs.md) ----
 
+type Debounce = NonNullable<EnqueueOptions['debounce']>
+
 /** The body of an enqueue. */
 export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priority' | 'maxAttempts' | 'backoff' | 'tags' | 'limit'> {
   type: string
   payload?: unknown
   runAt?: string
   unique?: { key: string; until: 'finished' | 'started' | 'window'; window?: TimeSpan }
+  debounce?: Debounce
   onComplete?: NewJob
   onDead?: NewJob
 }
@@ -20,6 +23,8 @@ export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, bas
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
 const planBytesMax = 64 << 10
+/** For the request of a `step.spawn`. */
+const spawnBytesMax = 5 << 20
 const jobTagsMax = 10
 export const delayMax = inMilliseconds('3650d', 'delay')
 
@@ -55,6 +60,14 @@ const isBackoff: Rule = (backoff, pointer) => objectOf({
   jitter: share => typeof share === 'number' && share >= 0 && share <= 1,
 })(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
 
+const isDebounce: Rule = (debounce, pointer) => {
+  const span = spanBetween('1ms', '365d')
+  return objectOf({ key: isJobName, for: span, max: span }, 'key', 'for')(debounce, pointer)
+    && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
+}
+
+const isForbidden: Rule = () => false
+
 /** A node adds one tag to a follow-up. */
 const followUpRules = (): Record<string, Rule> => ({
   type: isJobName, payload: () => true, priority: integerIn(0, 9), maxAttempts: integerIn(1, 1000),
@@ -64,13 +77,14 @@ const followUpRules = (): Record<string, Rule> => ({
 const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
-export function checkJob(job: NewJob, now: number): void {
+export function checkJob(job: NewJob, now: number, pointer = ''): void {
   const followUp = objectOf(followUpRules(), 'type')
   objectOf({
     ...followUpRules(), queue: isQueueName, tags: tagsUpTo(jobTagsMax), onComplete: followUp, onDead: followUp,
     delay: spanBetween(0, `${delayMax}ms`), runAt: time => !job.delay && timeOf(time) >= 0 && timeOf(time) <= now + delayMax,
     unique: objectOf({ key: isJobName, until: oneOf('finished', 'started', 'window'), window: spanBetween('1ms', '365d') }, 'key'),
-  }, 'type')(job, '')
+    debounce: (debounce, place) => !job.unique && !job.delay && !job.runAt && isDebounce(debounce, place),
+  }, 'type')(job, pointer)
 
   if (payloadBytesOf(job.onComplete) + payloadBytesOf(job.onDead) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `The follow-ups have more than ${planBytesMax} bytes.`)
@@ -80,11 +94,26 @@ export function checkJob(job: NewJob, now: number): void {
   }
 }
 
+/** A node adds one tag to a child. */
+export function checkChildren(jobs: NewJob[], parentQueue: string, now: number): void {
+  if (utf8Of(JSON.stringify(jobs)).length > spawnBytesMax) {
+    throw new Refusal(413, 'payload_too_large', `The jobs have more than ${spawnBytesMax} bytes.`)
+  }
+  const checkChild = objectOf({ tags: tagsUpTo(jobTagsMax - 1), unique: isForbidden, debounce: isForbidden })
+  jobs.forEach((job, index) => {
+    const { queue, tags, unique, debounce } = job
+    checkJob(job, now, `/jobs/${index}`)
+    checkChild({ tags, unique, debounce }, `/jobs/${index}`)
+    if (queue && queue !== parentQueue) throw new Refusal(409, 'conflict', "A child belongs in its parent's queue.")
+  })
+}
+
 /** A node adds two tags to the jobs of a schedule. */
 export function checkSchedule(job: NewJob, misfire: unknown, now: number): void {
   checkJob(job, now)
   objectOf({ misfire: oneOf('fire_once', 'skip') })({ misfire }, '')
-  objectOf({ tags: tagsUpTo(jobTagsMax - 2), runAt: () => false })({ tags: job.tags, runAt: job.runAt }, '/job')
+  const rules = { tags: tagsUpTo(jobTagsMax - 2), runAt: isForbidden, debounce: isForbidden }
+  objectOf(rules)({ tags: job.tags, runAt: job.runAt, debounce: job.debounce }, '/job')
   if (payloadBytesOf(job) > planBytesMax) {
     throw new Refusal(422, 'invalid_body', `/job/payload has more than ${planBytesMax} bytes`)
   }
@@ -96,6 +125,12 @@ export function checkLease({ types, max, lease }: Record<string, unknown>): void
     types: names => names.every(isJobName), max: integerIn(1, 1000), lease: spanBetween('100ms', '1d'),
   }
   objectOf(rules)({ types, max, lease }, '')
+}
+
+/** Milliseconds. */
+export function debounceTimesOf(debounce: Debounce): { quiet: number; max: number } {
+  const quiet = inMilliseconds(debounce.for, 'for')
+  return { quiet, max: debounce.max ? inMilliseconds(debounce.max, 'max') : 10 * quiet }
 }
 
 /** Milliseconds. A bound that is not given makes room for the one that is. */

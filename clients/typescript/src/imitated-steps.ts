@@ -1,7 +1,8 @@
+import type { ChildCounts } from './api.js'
 import { delayMax } from './imitated-options.js'
 import { Refusal, utf8Of } from './imitation.js'
 import { isJobName, resultMax, stepsMax, type StoredStep } from './jobs.js'
-import { stepLabel } from './steps.js'
+import { stepLabel, type WaitCause } from './steps.js'
 
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
@@ -25,6 +26,11 @@ function endWaitWith(event: ImitatedStep, wait: ImitatedStep): void {
   wait.result = event.result
 }
 
+function endJoinWith(counts: ChildCounts, join: ImitatedStep): void {
+  join.state = 'notified'
+  join.result = counts
+}
+
 export class ImitatedSteps {
   private readonly steps = new Map<string, ImitatedStep>()
   /** Of all names and results. */
@@ -40,10 +46,11 @@ export class ImitatedSteps {
   }
 
   /** The client has checked the names in `on`. */
-  wait(name: string, until: number, now: number, on?: string[]): ImitatedStep {
+  wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
-    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
+    const wasNotified = found?.notifiedAt !== undefined
+    if (wasNotified && (on || children)) throw new Refusal(409, 'conflict', 'This name was notified.')
     if (found) return found
 
     const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
@@ -53,9 +60,25 @@ export class ImitatedSteps {
       throw tooManySteps()
     }
 
-    const step = this.put({ name, state: until > now ? 'waiting' : 'elapsed', until, ...on && { on } })
+    const state = until > now ? 'waiting' : 'elapsed'
+    const step = this.put({ name, state, until, ...on && { on }, ...children && { children } })
     if (earliest) endWaitWith(earliest, step)
     return step
+  }
+
+  /** `counts` is given if no child is unfinished. A new join then ends with them, even if its deadline has passed. */
+  join(name: string, until: number, now: number, counts: ChildCounts | undefined): ImitatedStep {
+    const isNew = !this.findWait(name, now)
+    const step = this.wait(name, until, now, { children: true })
+    if (isNew && counts) endJoinWith(counts, step)
+    return step
+  }
+
+  /** Returns whether a join was open. */
+  endJoins(counts: ChildCounts, now: number): boolean {
+    const joins = this.list().filter(step => step.children && this.findWait(step.name, now)!.state === 'waiting')
+    for (const join of joins) endJoinWith(counts, join)
+    return joins.length > 0
   }
 
   /** `isOver`: the job is completed or cancelled. `endsWait`: it was waiting for this name. */
@@ -64,6 +87,7 @@ export class ImitatedSteps {
     if (resultBytesOf(result) > resultMax) throw new Refusal(422, 'invalid_body', '/result has more than 64 KiB')
     const found = this.findWait(name, now)
     if (found?.on) throw new Refusal(409, 'conflict', 'This wait ends with one of its events.')
+    if (found?.children) throw new Refusal(409, 'conflict', "This wait ends with the job's children.")
     if (found && found.state !== 'waiting') return { step: found, endsWait: false }
     if (isOver) throw new Refusal(409, 'conflict', 'The job has ended.')
 

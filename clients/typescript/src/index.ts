@@ -1,5 +1,6 @@
 import { adminOver } from './admin.js'
-import type { Settings, TestOptions, TestTribe, Tribe } from './api.js'
+import type { TestOptions, TestTribe } from './api-testing.js'
+import type { Settings, Tribe } from './api.js'
 import { breakersOver } from './breakers.js'
 import { cacheOver } from './cache.js'
 import { channelsOver } from './channels.js'

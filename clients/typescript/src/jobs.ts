@@ -23,6 +23,8 @@ const nameBytesMax = 512
 export const stepsMax = 1000
 /** Events that one wait can list. */
 export const waitEventsMax = 16
+/** Children that one step can spawn. */
+export const spawnJobsMax = 1000
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -40,6 +42,8 @@ export interface StoredStep {
   /** The events of a `waitForAny`, and the one that ended it. */
   on?: readonly string[]
   event?: string
+  /** The wait is a `join`. */
+  children?: boolean
 }
 
 /** A step's result or a notification's data as a node takes it: with the marks of a cached value. */
@@ -51,6 +55,10 @@ export function stepResultOf(value: unknown, warn: (text: string) => void): unkn
 export const isPassing = (error: unknown) => error instanceof TribeError
   && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
+/** How an older node refuses a member of a request that it does not know. */
+export const isUnknownMember = (error: any, name: string): boolean =>
+  error?.status === 422 && error.message.includes(` /${name} unknown member`)
+
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   if (typeof unique !== 'object' || !unique) return { key: unique, until: 'finished' }
@@ -59,18 +67,28 @@ function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
   return { ...rest, until: 'window', window: spanText(inMilliseconds(until, 'unique.until')) }
 }
 
+function debounceOf(debounce: NonNullable<EnqueueOptions['debounce']>): object {
+  return {
+    ...debounce, for: spanText(inMilliseconds(debounce.for, 'debounce.for')),
+    ...debounce.max != null && { max: spanText(inMilliseconds(debounce.max, 'debounce.max')) },
+  }
+}
+
 /** A job as a node takes it. */
-export function jobOf(
-  type: string, payload: unknown, { delay, unique, ...rest }: EnqueueOptions, warn: (text: string) => void): object {
+export function jobOf(type: string, payload: unknown, options: EnqueueOptions, warn: (text: string) => void): object {
+  const { delay, unique, debounce, ...rest } = options
   // JSON would turn it into null, which means now.
   if (rest.runAt instanceof Date && Number.isNaN(+rest.runAt)) throw optionError('runAt is an invalid Date')
   const { text, hasTypes } = encode(payload, false, warn)
+  // A debounced job keeps its first tags, and may get a payload with marks later.
+  const isTyped = hasTypes || debounce != null
   warnOfLosses([rest.onComplete, rest.onDead], warn)
   return {
     type, payload, ...rest,
-    ...hasTypes && { payload: JSON.parse(text!), tags: [...rest.tags ?? [], typedTag] },
+    ...isTyped && { payload: JSON.parse(text ?? 'null'), tags: [...rest.tags ?? [], typedTag] },
     ...delay !== undefined && { delay: spanText(Math.max(inMilliseconds(delay, 'delay'), 0)) },
     ...unique !== undefined && { unique: uniqueOf(unique) },
+    ...debounce != null && { debounce: debounceOf(debounce) },
   }
 }
 
@@ -159,8 +177,11 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
       const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
       const headers = idempotencyHeader(idempotencyKey)
-      const { id, duplicate } = await askQueue(
-        options.queue ?? 'default', path, jobOf(type, payload, options, warn), { headers })
+      const job = jobOf(type, payload, options, warn)
+      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, job, { headers }).catch(error => {
+        if (!isUnknownMember(error, 'debounce')) throw error
+        throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+      })
       return { id, duplicate: duplicate === true }
     },
 

@@ -6,10 +6,15 @@ import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
 
 const secret = Buffer.alloc(32, 7)
 const refusal = (status, code) => ({ status, body: { code } })
+const unknownMember = (name, place = '') => ({
+  status: 422,
+  body: { code: 'invalid_body', errors: [{ pointer: `${place}/${name}`, detail: `unknown member "${name}"` }] },
+})
 const usualAnswers = {
   steps: () => ({ body: { steps: [] } }),
   step: ({ body }) => ({ body: { ...body, state: 'done' } }),
   wait: ({ body }) => ({ body: { ...body, state: 'waiting' } }),
+  children: ({ body }) => ({ body: { name: body.name, state: 'done', result: { count: body.jobs.length } } }),
   release: () => ({}),
   '/v1/metrics/events': () => ({ status: 202 }),
 }
@@ -169,12 +174,32 @@ test('a result that JSON leaves empty gets a warning', async test => {
   assert.match(warned(), /Response/)
 })
 
-test('a job that waits for several events is put off until all nodes can do that', async test => {
+const spawn = step => step.spawn('a', [{ type: 'b' }])
+const join = step => step.join('a', '1h')
+
+test('a job is put off until all nodes know its kind of step', async test => {
   warnings(test)
-  const unknown = { status: 422, body: { code: 'invalid_body', errors: [{ pointer: '/on', detail: 'unknown member "on"' }] } }
-  for (const answer of [refusal(503, 'upgrade_pending'), unknown]) {
-    const answers = { wait: () => answer, release: test.mock.fn(() => ({})) }
-    assert.equal(await push(step => step.waitForAny('a', ['b'], '1h'), { answers }), '202 steps wait release')
-    assert.equal(answers.release.mock.calls[0].arguments[0].body.retryIn, '1m')
+  for (const [handler, route, olderAnswer] of [
+    [step => step.waitForAny('a', ['b'], '1h'), 'wait', unknownMember('on')],
+    [spawn, 'children', refusal(404, 'no_such_route')],
+    [join, 'wait', unknownMember('children')],
+  ]) {
+    for (const answer of [refusal(503, 'upgrade_pending'), olderAnswer]) {
+      const answers = { [route]: () => answer, release: test.mock.fn(() => ({})) }
+      assert.equal(await push(handler, { answers }), `202 steps ${route} release`)
+      assert.equal(answers.release.mock.calls[0].arguments[0].body.retryIn, '1m')
+    }
   }
+})
+
+test('a pushed job spawns children and waits for them', async () => {
+  assert.equal(await push(step => spawn(step).then(() => join(step))), '202 steps children wait')
+})
+
+test('other refusals of children are not taken for those of an older node', async () => {
+  for (const answer of [refusal(409, 'conflict'), refusal(413, 'too_large'), unknownMember('children', '/jobs/0')]) {
+    assert.equal(await push(spawn, { answers: { children: () => answer } }), '410 steps children')
+  }
+  assert.equal(await push(join, { answers: { wait: () => refusal(409, 'conflict') } }), '410 steps wait')
+  assert.equal(await push(spawn, { answers: { children: () => refusal(404, 'not_found') } }), '500 steps children')
 })
