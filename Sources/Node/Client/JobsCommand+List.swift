@@ -153,6 +153,13 @@ enum JobText {
             guard let value = job.member(name) else { continue }
             rows.append([name, Terminal.printable(value.string ?? value.sourceText)])
         }
+        if let children = job.member("children") {
+            var counts: [String] = []
+            for name in ["unfinished", "completed", "dead", "cancelled"] {
+                counts.append("\(children.member(name)?.int64 ?? 0) \(name)")
+            }
+            rows.append(["children", counts.joined(separator: ", ")])
+        }
         guard var attempts = job.member("attempts")?.elements else { return Terminal.table(rows) }
         while let attempt = attempts.next() {
             let words = ["outcome", "startedAt", "worker"].compactMap { attempt.member($0)?.string }

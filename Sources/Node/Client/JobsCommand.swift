@@ -32,6 +32,7 @@ extension JobsCommand {
                 EXAMPLES
                   tribe jobs enqueue send_email '{"to":"user@example.com"}'
                   tribe jobs enqueue report --queue slow --delay 10m --priority 1
+                  tribe jobs enqueue reindex 7 --debounce tour:7 --debounce-for 30s
                   cat order.json | tribe jobs enqueue import_order -
                 """)
 
@@ -60,10 +61,30 @@ extension JobsCommand {
         var unique: String?
 
         @Option(
+            help: ArgumentHelp("Give this payload to the waiting job with this key, and put it off.", valueName: "key"))
+        var debounce: String?
+
+        @Option(
+            help: ArgumentHelp("How long a debounced job waits after each enqueue.", valueName: "duration"),
+            transform: ClientOptions.summed)
+        var debounceFor: String?
+
+        @Option(
+            help: ArgumentHelp("How long it waits in all. (default: ten times as long)", valueName: "duration"),
+            transform: ClientOptions.summed)
+        var debounceMax: String?
+
+        @Option(
             name: .customLong("tag"), help: ArgumentHelp("Tag to search by. May be repeated.", valueName: "text"))
         var tags: [String] = []
 
         @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            guard (debounce == nil) == (debounceFor == nil), debounce != nil || debounceMax == nil else {
+                throw ValidationError("To debounce, give both --debounce KEY and --debounce-for DURATION.")
+            }
+        }
 
         func run() throws {
             try reportingFailures {
@@ -85,6 +106,13 @@ extension JobsCommand {
                     if let priority { json.member("priority", priority) }
                     if let maxAttempts { json.member("maxAttempts", maxAttempts) }
                     if let unique { json.object("unique") { $0.member("key", unique) } }
+                    if let debounce, let debounceFor {
+                        json.object("debounce") { json in
+                            json.member("key", debounce)
+                            json.member("for", debounceFor)
+                            if let debounceMax { json.member("max", debounceMax) }
+                        }
+                    }
                     if !tags.isEmpty { json.array("tags") { json in for tag in tags { json.string(tag) } } }
                 }
                 let answer = try options.client().send("POST", "/v1/jobs", json.bytes)

@@ -50,6 +50,30 @@ extension QueuesCommand {
         }
     }
 
+    struct Delete: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete an empty queue and its settings.",
+            discussion: """
+                Refused while the queue has a job in any state, a schedule or a live key. The next enqueue creates it \
+                anew.
+
+                EXAMPLES
+                  tribe queues delete mial
+                """)
+
+        @Argument(help: "Name of the queue.")
+        var name: String
+
+        @OptionGroup var options: ClientOptions
+
+        func run() throws {
+            try reportingFailures {
+                _ = try options.client().request("DELETE", "/v1/queues/" + NodeClient.percentEncoded(name))
+                if options.json { Terminal.print { $0.member("deleted", name) } }
+            }
+        }
+    }
+
     struct Redrive: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Retry the dead jobs of a queue, with a full set of attempts.",

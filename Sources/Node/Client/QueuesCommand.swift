@@ -5,14 +5,16 @@ import Reactor
 package struct QueuesCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "queues",
-        abstract: "List, pause, limit, push and purge queues, and retry their dead jobs.",
+        abstract: "List, pause, limit, push, purge and delete queues, and retry dead jobs.",
         discussion: """
             EXAMPLES
               tribe queues
               tribe queues pause mail
               tribe queues redrive mail --type send_email --dry-run
             """,
-        subcommands: [List.self, Show.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self],
+        subcommands: [
+            List.self, Show.self, Pause.self, Resume.self, Purge.self, Redrive.self, Push.self, Limit.self, Delete.self,
+        ],
         defaultSubcommand: List.self)
 
     package init() {}

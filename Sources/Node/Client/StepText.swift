@@ -34,6 +34,7 @@ enum StepText {
     }
 
     private static func awaited(by step: JSONValue) -> String {
+        if step.member("children")?.boolean == true { return "its children" }
         guard var events = step.member("on")?.elements else { return Terminal.plain(step.member("name")?.string ?? "") }
         var names: [String] = []
         while let event = events.next() { names.append(event.string ?? "") }

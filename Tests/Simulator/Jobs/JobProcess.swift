@@ -229,6 +229,7 @@ struct JobProcess: SimulatedProcess {
         if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.readableVersion = 6 }
         if replica?.status.applied.rawValue ?? 0 > 80 { replica?.settings.readableVersion = 7 }
         if replica?.status.applied.rawValue ?? 0 > 120 { replica?.settings.readableVersion = 8 }
+        if replica?.status.applied.rawValue ?? 0 > 130 { replica?.settings.readableVersion = 9 }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

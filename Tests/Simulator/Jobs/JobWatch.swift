@@ -216,7 +216,7 @@ final class JobWatch {
             let notification = StepRequest(id: id, name: name, .notify(result: serial.littleEndianBytes))
             begin(.step(notification), after: .random(in: 0...6_000, using: &random), world)
         case .wait(let token, _): if step.state != .waiting { work(Self.completion(of: id, token), world) }
-        case .notify: break
+        case .notify, .spawn: break
         }
     }
 

@@ -24,6 +24,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// For each request of `JobCommand.many`: `enqueued` or `refused`.
     case many([JobAnswer])
     case steps([JobStep])
+    indirect case leftovers(QueueLeftovers)
 
     /// The number of disks that hold the new jobs or records.
     package var copies: Int {
@@ -71,6 +72,10 @@ package enum JobRefusal: UInt8, CaseIterable, Sendable {
     case damagedSteps = 12
     /// A name is used both for a notification and for a wait that lists events.
     case nameOfWait = 13
+    /// A job in an ordered queue can neither add children nor wait for them.
+    case orderedParent = 14
+    /// A child names a queue that is not its parent's.
+    case otherQueue = 15
 }
 
 /// A piece of a partition's file as it was at one moment, and the figures of that moment.
@@ -185,6 +190,8 @@ package struct JobDetails: Hashable, Sendable {
     /// The last ten.
     package var attempts: [JobAttempt]
     package var plan: JobPlan?
+    /// Nil if it has never spawned any.
+    package var children: ChildCounts?
 
     package init(
         summary: JobSummary, payload: [UInt8], progress: [UInt8]? = nil, result: [UInt8]? = nil,

@@ -24,7 +24,12 @@ enum EnqueueHandlers {
             call.fits([job])
         else { return }
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
-        call.run(.enqueue(request), in: call.jobs.partition(of: job.queue)) { answer in
+        guard job.job.isDebounced else { return enqueue(request, call) }
+        call.pass(.families) { enqueue(request, call) }
+    }
+
+    private static func enqueue(_ request: EnqueueRequest, _ call: JobExchange) {
+        call.run(.enqueue(request), in: call.jobs.partition(of: request.queue)) { answer in
             guard case .enqueued(let jobs) = answer, let job = jobs.first else { return call.unexpected(answer) }
             call.answer(job.status) { job.write(to: &$0, hasDisk: call.hasDisk) }
         }
@@ -41,13 +46,17 @@ enum EnqueueHandlers {
             return jobs
         }
         guard let jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+        guard jobs.contains(where: { $0.job.isDebounced }) else { return enqueue(jobs, repetition.key, call) }
+        call.pass(.families) { enqueue(jobs, repetition.key, call) }
+    }
 
+    private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {
         let shares = Share.deal(jobs)
         let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0) }
         for share in shares {
-            let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: repetition.key)
+            let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: key)
             call.jobs.run(
-                .enqueue(request), in: call.jobs.partition(of: share.queue), on: exchange.loop, time: call.time
+                .enqueue(request), in: call.jobs.partition(of: share.queue), on: call.exchange.loop, time: call.time
             ) { reply in
                 outcomes.add([Outcome(places: share.places, reply: reply)])
             }
@@ -127,7 +136,7 @@ extension Problem {
 
 extension JobExchange {
     /// Checks the payloads' sizes. If one is too large, responds with an error and returns false.
-    fileprivate func fits(_ bodies: [JobBody]) -> Bool {
+    func fits(_ bodies: [JobBody]) -> Bool {
         let max = node.live.jobPayloadMax
         guard let place = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
         let which = bodies.count == 1 ? "The payload" : "The payload of job \(place)"

@@ -86,6 +86,14 @@ extension JobDetails {
         plan?.write(to: &json)
         if let progress { json.member("progress", json: progress) }
         if let result { json.member("result", json: result) }
+        if let children {
+            json.object("children") { json in
+                json.member("unfinished", children.unfinished)
+                json.member("completed", children.completed)
+                json.member("dead", children.dead)
+                json.member("cancelled", children.cancelled)
+            }
+        }
         json.array("attempts") { json in for attempt in attempts { attempt.write(to: &json) } }
     }
 }

@@ -16,7 +16,7 @@ struct JobBody: Sendable {
     static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
 
     /// The role of a job in a request, which decides the fields it may have.
-    enum Place { case enqueued, followUp, scheduled }
+    enum Place { case enqueued, followUp, scheduled, child }
 
     static func read(_ fields: inout JSONFields) -> JobBody? {
         let queue = fields.optional("queue", .queueName)
@@ -27,18 +27,29 @@ struct JobBody: Sendable {
         let type = fields.required("type", .jobName)
         let payload = fields.optional("payload", .source)
         var job = NewJob(type: type ?? "", payload: payload ?? Array("null".utf8))
-        job.start = readStart(&fields) ?? .now
+        let start = readStart(&fields)
+        job.start = start ?? .now
         job.priority = fields.optional("priority", .integer(in: 0...JobLimits.priorityMax)) ?? job.priority
         job.attemptsMax = fields.optional("maxAttempts", .integer(in: 1...JobRanges.attemptsMax)) ?? job.attemptsMax
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
         job.timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) ?? job.timeout
         job.unique = fields.optional("unique", unique)
         // Tribe adds `parent:ID`, or `schedule:ID` and `tick:TIME`.
-        let tagsMax = JobLimits.tagsMax - (place == .enqueued ? 0 : place == .followUp ? 1 : 2)
+        let tagsMax = JobLimits.tagsMax - (place == .enqueued ? 0 : place == .scheduled ? 2 : 1)
         job.tags = fields.optional("tags", .array(of: .jobName, countMax: tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
 
-        if place != .enqueued, fields.optional("queue", .source) != nil {
+        if place == .child, job.unique != nil { fields.fault("unique", "a child is added once anyway: leave it out") }
+        if let debounce = fields.optional("debounce", debounce) {
+            if place != .enqueued {
+                fields.fault("debounce", "a child, a follow-up or the job of a schedule cannot be debounced")
+            } else if start != nil || job.unique != nil {
+                fields.fault("debounce", "give it without unique, delay and runAt")
+            }
+            job.start = .after(debounce.delay)
+            job.unique = debounce.key
+        }
+        if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
             fields.fault("queue", "this job joins the queue of its parent or its schedule: leave it out")
         }
         if place == .scheduled, case .at = job.start { fields.fault("runAt", "cron says when it runs: leave it out") }
@@ -80,6 +91,18 @@ struct JobBody: Sendable {
             case .exponential: .exponential
             }
         }
+    }
+
+    /// Without `max`, steady changes put a job off by at most so many times its delay.
+    private static let debounceFactor: UInt64 = 10
+
+    private static let debounce = JSONShape<(key: UniqueKey, delay: UInt64)>.object { fields in
+        let key = fields.required("key", .jobName)
+        let delay = fields.required("for", .duration(in: JobRanges.window))
+        let max = fields.optional("max", .duration(in: JobRanges.delay))
+        guard let key, let delay else { return nil }
+        if let max, max < delay { fields.fault("max", "expected at least as long as \"for\"") }
+        return (UniqueKey(key: key, until: .debounced(max: max ?? debounceFactor * delay)), delay)
     }
 
     private enum UniqueWord: String, CaseIterable {

@@ -61,11 +61,31 @@ extension Problem {
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")
         case .damagedSteps: self.init(.conflict, "A step of this job was damaged on the disk, so the job cannot go on.")
         case .nameOfWait:
-            self.init(.conflict, "A wait for several events needs a name of its own: notify one of the events instead.")
+            let detail = "A wait for several events needs a name of its own: notify one of the events instead."
+            self.init(.conflict, detail + " A wait for children needs one too, and only they can end it.")
+        case .orderedParent:
+            self.init(.conflict, "A job in an ordered queue cannot have children, because it would block them.")
+        case .otherQueue: self.init(.conflict, "Children join the queue of their parent: leave out their queue.")
         case .busy: self.init(.overloaded, "Too many requests are waiting for the disk.")
         case .restoring:
             self.init(.overloaded, "A backup is being restored, or awaited (jobs.awaitRestore). Try again afterwards.")
         }
+    }
+
+    init(_ leftovers: QueueLeftovers) {
+        var parts: [String] = []
+        let jobs = zip(leftovers.jobs, JobState.allCases).filter { $0.0 > 0 }.map { "\($0) \($1.word)" }
+        if !jobs.isEmpty {
+            parts.append("jobs (\(jobs.joined(separator: ", "))), which a purge of these states removes")
+        }
+        if leftovers.schedules > 0 {
+            parts.append("\(leftovers.schedules) schedule\(leftovers.schedules == 1 ? "" : "s")")
+        }
+        if let end = leftovers.keysUntil {
+            let time = Timestamp(milliseconds: min(Int64(clamping: end), Timestamp.range.upperBound)).rfc3339
+            parts.append("idempotency or unique keys, until \(String(copying: time.span))")
+        }
+        self.init(.conflict, "The queue still has \(parts.joined(separator: ", and ")).")
     }
 
     /// Returns nil if the settlement was accepted.

@@ -52,6 +52,9 @@ extension JobService {
         settling("step", .saveStep, StepHandlers.save),
         settling("wait", .waitInJob, StepHandlers.wait),
         settling("notify", .notifyJob, StepHandlers.notify),
+        APIRoute(
+            Route(.post, "/v1/jobs/{id}/children", .spawnChildren, .anywhere(StepHandlers.spawn)),
+            bodyMax: EnqueueHandlers.batchBodyMax),
     ]
 
     private static func settling(
@@ -75,6 +78,7 @@ extension JobService {
         APIRoute(Route(.get, "/v1/queues/{queue}", .getQueue, .anywhere(QueueHandlers.get))),
         APIRoute(Route(.get, "/v1/queues/{queue}/times", .getRunTimes, .anywhere(QueueHandlers.runTimes))),
         APIRoute(Route(.put, "/v1/queues/{queue}", .putQueue, .anywhere(QueueHandlers.put))),
+        APIRoute(Route(.delete, "/v1/queues/{queue}", .deleteQueue, .anywhere(QueueHandlers.delete))),
         APIRoute(Route(.post, "/v1/queues/{queue}/pause", .pauseQueue, .anywhere(QueueHandlers.pause))),
         APIRoute(Route(.post, "/v1/queues/{queue}/resume", .resumeQueue, .anywhere(QueueHandlers.resume))),
         APIRoute(Route(.post, "/v1/queues/{queue}/purge", .purgeQueue, .anywhere(QueueHandlers.purge))),

@@ -28,6 +28,7 @@ extension OpenAPIComponent {
                 "timeout", .component(.duration),
                 "How long an attempt may take before another worker gets the job; 60s."),
             .optional("unique", .object(unique), "While a job holds the key, no other with it is enqueued."),
+            .optional("debounce", .object(debounce), "Runs the newest payload once the enqueues of a key pause."),
             .optional("tags", .array(.string), "Up to 10 tags to search by."),
         ] + planMembers)
 
@@ -47,11 +48,17 @@ extension OpenAPIComponent {
         .optional("window", .component(.duration), "With window: how long the key is held."),
     ]
 
+    private static let debounce: [Schema.Member] = [
+        .required("key", .string, "Within the queue and the type. A job has it until its first lease."),
+        .required("for", .component(.duration), "How long the job waits after each enqueue."),
+        .optional("max", .component(.duration), "How long it waits in all; ten times as long by default."),
+    ]
+
     private static let jobID = Schema.Member.required("id", .string, "The job; ids sort by the time of enqueueing.")
 
     private static let enqueuedMembers: [Schema.Member] = [
         .optional("copies", .integer, "Number of disks that hold the job; 0 with tribe dev."),
-        .optional("duplicate", .boolean, "true: nothing was enqueued, this job holds the unique key."),
+        .optional("duplicate", .boolean, "true: no job was added, this one holds the unique or debounce key."),
     ]
 
     static let enqueuedSchema = Schema.object([jobID] + enqueuedMembers)
@@ -176,7 +183,12 @@ extension OpenAPIComponent {
             .optional("progress", .any, "What the worker reported last."),
             .optional("result", .any, "The result that the worker reported."),
             .required("attempts", .array(.object(attempt)), "The last ten."),
+            .optional("children", .object(children), "If it has spawned any."),
         ])
+
+    private static let children: [Schema.Member] = ["unfinished", "completed", "dead", "cancelled"].map {
+        .required($0, .integer, "The number of children that are \($0).")
+    }
 
     private static let attempt: [Schema.Member] = [
         .required("number", .integer, "1 for the first."),

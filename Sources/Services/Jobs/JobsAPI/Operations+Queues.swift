@@ -63,6 +63,12 @@ extension Operation {
         answers: [Answer(200, "The queue as it is now.", [.json(.component(.queue))])],
         problems: [.invalidKey, .conflict] + jobProblems)
 
+    static let deleteQueue = Operation(
+        "deleteQueue", "Delete a queue and its settings",
+        detail: "Refused while it has a job in any state, a schedule or a live key. The next enqueue creates it anew.",
+        tag: .jobs, role: .admin, parameters: [queue], answers: [Answer(204, "The queue is gone.")],
+        problems: [.invalidKey, .notFound, .conflict] + jobProblems)
+
     static let pauseQueue = Operation(
         "pauseQueue", "Pause a queue",
         detail: "Workers finish the jobs they have, and new jobs can still be enqueued.",

@@ -98,7 +98,7 @@ extension UniqueKey {
     fileprivate func write(to json: inout JSONWriter) {
         json.member("key", key)
         switch until {
-        case .started: json.member("until", "started")
+        case .started, .debounced: json.member("until", "started")
         case .finished: json.member("until", "finished")
         case .window(let time):
             json.member("until", "window")

@@ -27,6 +27,7 @@ extension JobMachine {
         }
 
         let hasMoreKeys = try reopenRates()
+        try endJoins()
         try admitHeld()
         return left == 0 || hasMoreKeys
     }

@@ -15,7 +15,7 @@ extension JobMachine {
             guard isDue else { continue }
             var new = followUp.job
             new.payload = Self.payload(new.payload, parent: job, result, error)
-            new.tags.append("parent:\(job.id)")
+            new.tags.append(job.id.parentTag)
             _ = try enqueue(new, queues.place(of: job.queue), job.queue)
         }
     }

@@ -93,7 +93,7 @@ extension JobMachine {
         job.leaseTime = min(grant.request.time ?? job.head.timeout, JobLimits.waitMax)
         job.startedAt = time
         job.worker = grant.request.worker
-        if job.head.unique?.until == .started { try releaseKey(of: &job) }
+        if job.extras.contains(.key), job.head.unique?.endsAtStart == true { try releaseKey(of: &job) }
         try move(&job, to: .leased, rank: time + job.leaseTime)
         try tables.update(job)
         grant.append(try leased(job, payload))

@@ -48,9 +48,9 @@ extension JobMachine {
             job.extras.insert(.attempts)
         }
         if let key = job.head.unique, key.until == .started || key.until == .finished,
-            try keys.holder(of: key.key, in: job.queue, at: time) == nil
+            try keys.holder(of: key, type: job.type, in: job.queue, at: time) == nil
         {
-            try keys.hold(key, for: job.id, in: job.queue, at: time)
+            try keys.hold(key, for: job, at: time)
             job.extras.insert(.key)
         }
 

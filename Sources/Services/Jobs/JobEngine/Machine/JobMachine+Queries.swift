@@ -55,6 +55,7 @@ extension JobMachine {
             payload: try tables.payload(of: id) ?? Array("null".utf8),
             progress: progress, result: result, attempts: attempts.suffix(JobLimits.attemptsKeptMax))
         details.plan = try automation?.plan(of: job)
+        if job.extras.contains(.parent) { details.children = try families?.counts(of: job) }
         return .job(details)
     }
 

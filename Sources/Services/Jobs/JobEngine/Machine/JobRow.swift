@@ -39,6 +39,10 @@ struct JobRow: Sendable {
         /// Its plan has a limit, so it is in the table `keyed`.
         static let limit = Extras(rawValue: 16)
         static let steps = Extras(rawValue: 32)
+        /// It has a row in `children`.
+        static let child = Extras(rawValue: 64)
+        /// It has a row in `families`.
+        static let parent = Extras(rawValue: 128)
     }
 
     var enqueuedAt: UInt64 { id.milliseconds }

@@ -91,6 +91,12 @@ enum JobSchema {
         // A held job at the front now blocks its ordered queue, so its key has to be looked at again.
         "UPDATE limits SET wake = 0 WHERE (queue, key) IN (SELECT queue, key FROM keyed WHERE state = 2 AND rank = 0);",
         "-- Version 8 changes only how entries are applied.",
+        """
+        CREATE TABLE children (job INTEGER PRIMARY KEY, parent INTEGER NOT NULL);
+        CREATE TABLE families (
+            job INTEGER PRIMARY KEY, unfinished INTEGER NOT NULL, completed INTEGER NOT NULL, dead INTEGER NOT NULL,
+            cancelled INTEGER NOT NULL);
+        """,
     ]
 
     /// Opening a file takes it only this far. A snapshot is the file itself, and the previous release refuses a later
@@ -180,6 +186,15 @@ enum JobSchema {
 
     /// Upgrades from version 7 to 8, within the caller's transaction.
     static func raiseOrder(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: orderVersion) }
+
+    static let familiesVersion = 9
+
+    static func hasFamilies(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables >= familiesVersion
+    }
+
+    /// Upgrades from version 8 to 9, within the caller's transaction.
+    static func raiseFamilies(_ database: Database) throws(DatabaseFault) { try upgrade(database, to: familiesVersion) }
 
     /// Brings the tables of a new or older file to `openingVersion`, and refuses a file that isn't ours to write.
     static func migrate(_ database: Database, _ partition: JobPartitionID) throws(JobStoreFault) {

@@ -164,7 +164,8 @@ extension JobDatabase {
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.durableTables?.rows ?? [:],
             hasSteps: machine.steps != nil, hasStepChecksums: machine.steps?.hasChecksums == true,
-            hasStrictTurns: machine.hasStrictTurns, hasStrictOrder: machine.hasStrictOrder)
+            hasStrictTurns: machine.hasStrictTurns, hasStrictOrder: machine.hasStrictOrder,
+            hasFamilies: machine.families != nil)
     }
 
     private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
@@ -279,7 +280,8 @@ extension JobDatabase {
             case JobEntry.raise: try machine.raise()
             case JobEntry.raiseSteps: try machine.raiseSteps()
             case JobEntry.raiseTurns: try machine.raiseTurns()
-            default: try machine.raiseOrder()
+            case JobEntry.raiseOrder: try machine.raiseOrder()
+            default: try machine.raiseFamilies()
             }
             return .changed(count: 0, hasMore: false)
         }

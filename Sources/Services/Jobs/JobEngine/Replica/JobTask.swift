@@ -70,6 +70,8 @@ package struct JobDatabaseStatus: Sendable {
     var hasStepChecksums = false
     /// The tables have version 7 or later.
     var hasStrictTurns = false
-    /// The tables have version 8.
+    /// The tables have version 8 or later.
     var hasStrictOrder = false
+    /// The tables have version 9.
+    var hasFamilies = false
 }

@@ -95,16 +95,24 @@ struct JobTimekeeper: Sendable {
             request.action = .wait(token, until: translate(start, time: time, wall: wall))
             return .step(request)
         }
+        if case .step(var request) = command, case .spawn(let token, let jobs, let queue) = request.action {
+            request.action = .spawn(token, jobs: translate(jobs, time: time, wall: wall), queue: queue)
+            return .step(request)
+        }
         guard case .enqueue(let request) = command else { return command }
         return .enqueue(translate(request, time: time, wall: wall))
     }
 
     private func translate(_ request: EnqueueRequest, time: UInt64, wall: UInt64) -> EnqueueRequest {
         var request = request
-        for place in request.jobs.indices {
-            request.jobs[place].start = translate(request.jobs[place].start, time: time, wall: wall)
-        }
+        request.jobs = translate(request.jobs, time: time, wall: wall)
         return request
+    }
+
+    private func translate(_ jobs: [NewJob], time: UInt64, wall: UInt64) -> [NewJob] {
+        var jobs = jobs
+        for place in jobs.indices { jobs[place].start = translate(jobs[place].start, time: time, wall: wall) }
+        return jobs
     }
 
     private func translate(_ start: NewJob.Start, time: UInt64, wall: UInt64) -> NewJob.Start {

@@ -8,6 +8,7 @@ extension JobMachine {
         case .save(let token, let result): try save(request.name, result, of: request.id, token)
         case .wait(let token, let start): try wait(request, until: dueTime(of: start), token)
         case .notify(let result): try notify(request.name, result, of: request.id)
+        case .spawn(let token, let jobs, let queue): try spawn(jobs, in: queue, request, token)
         }
     }
 
@@ -36,12 +37,20 @@ extension JobMachine {
     private func save(_ name: String, _ result: [UInt8]?, of id: JobID, _ token: JobToken) throws(DatabaseFault)
         -> JobAnswer
     {
+        if let answer = try beginStep(name, of: id, token) { return answer }
+        return try finishStep(name, result, of: try namedJob(id))
+    }
+
+    /// Renews the lease. Returns the refusal or the step that stands, or nil if the step is new.
+    func beginStep(_ name: String, of id: JobID, _ token: JobToken) throws(DatabaseFault) -> JobAnswer? {
         if let refusal = try renewLease(of: id, token) { return refusal }
-        if let saved = try steps?.result(name, of: id) {
-            if !saved.isSound, try hasDamagedSteps(id) { return .refused(.damagedSteps) }
-            return .steps([saved.step])
-        }
-        var job = try namedJob(id)
+        guard let saved = try steps?.result(name, of: id) else { return nil }
+        if !saved.isSound, try hasDamagedSteps(id) { return .refused(.damagedSteps) }
+        return .steps([saved.step])
+    }
+
+    func finishStep(_ name: String, _ result: [UInt8]?, of job: JobRow) throws(DatabaseFault) -> JobAnswer {
+        var job = job
         // Reset these after the renewal, which adjusts both counts if the lease had expired.
         job.attempt = 1
         job.lostCount = 0
@@ -64,17 +73,22 @@ extension JobMachine {
         var step =
             known?.step ?? JobStep(name: request.name, state: .waiting, at: time, until: until, events: request.events)
         if step.state == .notified, step.events.isEmpty, !request.events.isEmpty { return .refused(.nameOfWait) }
+        guard step.isJoin == request.isJoin else { return .refused(.nameOfWait) }
         guard step.state == .waiting, let deadline = step.until else {
             return .steps([step.withResultOfEvent(among: waits)])
         }
-        if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
+
+        let job = try namedJob(id)
+        if step.isJoin, isOrdered(job.queue) { return .refused(.orderedParent) }
+        if step.isJoin, let counts = try families?.counts(of: job), counts.unfinished == 0 {
+            step.end(with: counts, at: time)
+        } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
             guard Self.repeatedBytes(in: waits) < JobLimits.stepBytesMax else { return .refused(.tooManySteps) }
             step.end(by: earliest.name, at: time)
         } else if deadline <= time {
             step.end(by: nil, at: time)
         }
 
-        let job = try namedJob(id)
         let answer = try store(step, over: known, in: job, isProgress: known == nil)
         guard case .steps = answer else { return answer }
         if step.state == .waiting {
@@ -113,7 +127,7 @@ extension JobMachine {
     }
 
     /// Returns the job's waits, or nil if one of them is damaged.
-    private func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
+    func soundWaits(of id: JobID) throws(DatabaseFault) -> [StepRow]? {
         let rows = try steps?.waits(of: id) ?? []
         if !rows.allSatisfy(\.isSound), try hasDamagedSteps(id) { return nil }
         return rows
@@ -128,15 +142,15 @@ extension JobMachine {
     /// Writes the step's row and the job's, or neither, and wakes a job whose wait this ends.
     ///
     /// - Parameter isProgress: the job's handler has reached this step for the first time.
-    private func store(
+    func store(
         _ step: JobStep, over old: StepRow? = nil, in job: JobRow, isProgress: Bool = false
     ) throws(DatabaseFault) -> JobAnswer {
         let table = try stepsForWriting()
         let growth = step.size - (old?.step.size ?? 0)
         let totals = try table.totals(of: job.id)
-        guard old != nil || totals.count < JobLimits.stepsMax, totals.bytes + growth <= JobLimits.stepBytesMax else {
-            return .refused(.tooManySteps)
-        }
+        // A join that has begun always gets its counts, since nobody could be told of a refusal.
+        let hasRoom = totals.bytes + growth <= JobLimits.stepBytesMax || (old != nil && (step.isJoin || growth == 0))
+        guard old != nil || totals.count < JobLimits.stepsMax, hasRoom else { return .refused(.tooManySteps) }
         if isProgress { try noteSuccess(of: job) }
         let number = beginChange()
         var row = old ?? StepRow(job: job.id, number: number, step: step)

@@ -3,6 +3,7 @@ import Cluster
 /// The fields of the entry:
 ///
 ///     request  job 8 | name | kind 1 | save: token 8, result | wait: token 8, start | notify: result
+///              | spawn: token 8, jobs with their plans, queue
 ///
 /// The entry of a wait for several events ends with their names.
 extension StepRequest {
@@ -10,6 +11,7 @@ extension StepRequest {
         case save = 1
         case wait = 2
         case notify = 3
+        case spawn = 4
     }
 
     func write(to writer: inout WireWriter) {
@@ -25,6 +27,11 @@ extension StepRequest {
             writer.append(token.rawValue)
             start.write(to: &writer)
             if !events.isEmpty { writer.append(list: events) { $0.append(text: $1) } }
+        case .spawn(let token, let jobs, let queue):
+            writer.append(Kind.spawn.rawValue)
+            writer.append(token.rawValue)
+            writer.append(list: jobs) { $1.writeWithPlan(to: &$0) }
+            writer.append(optional: queue) { $0.append(text: $1) }
         case .notify(let result):
             writer.append(Kind.notify.rawValue)
             writer.append(optional: result) { $0.append(data: $1) }
@@ -39,6 +46,10 @@ extension StepRequest {
             case .save: .save(JobToken(rawValue: try reader.number()), result: try reader.optionalData())
             case .wait: .wait(JobToken(rawValue: try reader.number()), until: try NewJob.Start(reading: &reader))
             case .notify: .notify(result: try reader.optionalData())
+            case .spawn:
+                .spawn(
+                    JobToken(rawValue: try reader.number()), jobs: try reader.children(),
+                    queue: try reader.optionalText())
             }
         self.init(id: id, name: name, action)
         guard hasEvents else { return }
@@ -74,6 +85,15 @@ extension JobStep {
 }
 
 extension WireReader {
+    /// A child needs room for its parent's tag, and must not turn out to be a duplicate.
+    fileprivate mutating func children() throws(WireFault) -> [NewJob] {
+        try list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
+            let job = try NewJob(readingWithPlan: &reader)
+            guard job.tags.count < JobLimits.tagsMax, job.unique == nil else { throw .invalid }
+            return job
+        }
+    }
+
     fileprivate mutating func events() throws(WireFault) -> [String] {
         try list(max: JobLimits.eventsMax) { reader throws(WireFault) in try reader.text() }
     }

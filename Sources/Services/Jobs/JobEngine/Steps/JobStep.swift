@@ -34,6 +34,11 @@ package struct JobStep: Hashable, Sendable {
         self.event = event
     }
 
+    /// The `events` of a **join**, a wait for the job's children. No notification has a tab in its name.
+    package static let joinEvents = ["\tchildren"]
+
+    package var isJoin: Bool { events == Self.joinEvents }
+
     /// Its share of `JobRow.size` and of `JobLimits.stepBytesMax`.
     var size: Int { name.utf8.count + (result?.count ?? 0) + (eventsText?.utf8.count ?? 0) }
 
@@ -72,6 +77,8 @@ package struct StepRequest: Hashable, Sendable {
         case wait(JobToken, until: NewJob.Start)
         /// Ends the wait, or is kept until the job reaches it.
         case notify(result: [UInt8]?)
+        /// Like `save`, and enqueues the jobs as children. `queue`: the queue that they name, if any.
+        case spawn(JobToken, jobs: [NewJob], queue: String?)
     }
 
     package let id: JobID
@@ -87,8 +94,12 @@ package struct StepRequest: Hashable, Sendable {
         self.events = events
     }
 
+    var isJoin: Bool { events == JobStep.joinEvents }
+    package var concernsChildren: Bool { if case .spawn = action { true } else { isJoin } }
+
     var byteCount: Int {
         switch action {
+        case .spawn(_, let jobs, _): jobs.reduce(name.utf8.count) { $0 + $1.byteCount }
         case .save(_, let result), .notify(let result): name.utf8.count + (result?.count ?? 0)
         case .wait: events.reduce(name.utf8.count) { $0 + $1.utf8.count }
         }

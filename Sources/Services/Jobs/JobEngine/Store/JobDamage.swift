@@ -30,6 +30,9 @@ package struct JobDamage: Sendable, CustomStringConvertible {
         else {
             throw DatabaseFault(.corrupt, "the counts of queues or the limits of keys disagree with the jobs")
         }
+        guard try FamilyTable(database)?.isSound() != false else {
+            throw DatabaseFault(.corrupt, "the counts of children disagree with the jobs")
+        }
 
         let tables = try JobTables(database)
         let withoutPayload = Set(try tables.damagedPayloads(in: database))

@@ -19,6 +19,7 @@ extension JobSalvage {
         partialTables.formUnion(unreadable.tables)
         let copied = try Self.number("count(*) FROM jobs", in: new)
         try remove(unreadable, from: copy.machine)
+        if try copy.machine.families?.repair(copy.machine.tables) == true { partialTables.insert("families") }
         if copy.machine.automation != nil {
             try pauseQueues(isRulesTablePartial ? nil : unreadable.rules, in: new)
             try Self.repairPlans(without: unreadable.plans, in: new, copy.machine.tables)
@@ -63,6 +64,10 @@ extension JobSalvage {
         if version > JobSchema.stepsVersion { try machine.raiseSteps() }
         if version >= JobSchema.turnsVersion { try machine.raiseTurns() }
         if version >= JobSchema.orderVersion { try machine.raiseOrder() }
+        if version >= JobSchema.familiesVersion {
+            try machine.raiseFamilies()
+            tables.append("families")
+        }
 
         let keys = ["attempts": "job", "tags": "hash", "keys": "queue", "steps": "job"]
         for table in tables

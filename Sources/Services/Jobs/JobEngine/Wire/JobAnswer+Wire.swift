@@ -28,6 +28,8 @@ extension JobAnswer {
         case many = 18
         case steps = 19
         case stepsWithEvents = 20
+        case parent = 21
+        case leftovers = 22
     }
 
     package var bytes: [UInt8] {
@@ -64,10 +66,10 @@ extension JobAnswer {
         case .settled(let outcomes):
             writer.append(Kind.settled.rawValue)
             writer.append(list: outcomes) { $1.write(to: &$0) }
-        case .job(let details):
-            writer.append((details.plan == nil ? Kind.job : .jobWithPlan).rawValue)
-            details.write(to: &writer)
-            details.plan?.write(to: &writer)
+        case .job(let details): Self.write(details, to: &writer)
+        case .leftovers(let leftovers):
+            writer.append(Kind.leftovers.rawValue)
+            leftovers.write(to: &writer)
         case .jobs(let jobs, let next):
             writer.append(Kind.jobs.rawValue)
             writer.append(list: jobs) { $1.write(to: &$0) }
@@ -117,6 +119,16 @@ extension JobAnswer {
         }
     }
 
+    private static func write(_ details: JobDetails, to writer: inout WireWriter) {
+        writer.append((details.children != nil ? Kind.parent : details.plan == nil ? .job : .jobWithPlan).rawValue)
+        details.write(to: &writer)
+        if let children = details.children {
+            children.write(to: &writer)
+            writer.append(details.plan != nil)
+        }
+        details.plan?.write(to: &writer)
+    }
+
     private static func write(_ steps: [JobStep], to writer: inout WireWriter) {
         let hasEvents = steps.contains { !$0.events.isEmpty }
         writer.append((hasEvents ? Kind.stepsWithEvents : .steps).rawValue)
@@ -143,9 +155,12 @@ extension JobAnswer {
                 })
         case .leased: self = .leased(try reader.list(max: jobsMax, LeasedJob.init(reading:)))
         case .settled: self = .settled(try reader.list(max: jobsMax, Settled.init(reading:)))
-        case .job, .jobWithPlan:
+        case .leftovers: self = .leftovers(try QueueLeftovers(reading: &reader))
+        case .job, .jobWithPlan, .parent:
             var details = try JobDetails(reading: &reader)
-            if kind == .jobWithPlan { details.plan = try JobPlan(reading: &reader) }
+            if kind == .parent { details.children = try ChildCounts(reading: &reader) }
+            let hasPlan = kind == .parent ? try reader.flag() : kind == .jobWithPlan
+            if hasPlan { details.plan = try JobPlan(reading: &reader) }
             self = .job(details)
         case .jobs:
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, JobSummary.init(reading:))

@@ -22,8 +22,10 @@ package struct JobEntry: Hashable, Sendable {
     static let raiseTurns: [UInt8] = [format, 23]
     /// The entry that gives a file version 8 (Job rule 70).
     static let raiseOrder: [UInt8] = [format, 25]
-    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder]
-    static let kindMax = raiseOrder[1]
+    /// The entry that gives a file version 9.
+    static let raiseFamilies: [UInt8] = [format, 26]
+    static let raises = [raise, raiseSteps, raiseTurns, raiseOrder, raiseFamilies]
+    static let kindMax = Kind.deleteQueue.rawValue
     private static let noID = WriteID(high: 0, low: 0)
 
     enum Kind: UInt8 {
@@ -49,7 +51,11 @@ package struct JobEntry: Hashable, Sendable {
         case waitForAny = 22
         // 23 is `raiseTurns`.
         case retryIf = 24
-        // 25 is `raiseOrder`.
+        // 25 and 26 are `raiseOrder` and `raiseFamilies`.
+        case enqueueDebounced = 27
+        case spawn = 28
+        case join = 29
+        case deleteQueue = 30
     }
 
     package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
@@ -86,6 +92,7 @@ package struct JobEntry: Hashable, Sendable {
         let length = Int(try reader.number(UInt32.self))
         guard length == reader.remaining else { throw length > reader.remaining ? .truncated : .trailing }
         command = try JobCommand(kind, reading: &reader)
+        guard command.kind == kind else { throw .invalid }
         try reader.finish()
     }
 }
@@ -93,7 +100,7 @@ package struct JobEntry: Hashable, Sendable {
 extension JobCommand {
     fileprivate var kind: JobEntry.Kind {
         switch self {
-        case .enqueue: needsRaise ? .enqueueWithPlans : .enqueue
+        case .enqueue: !needsRaise ? .enqueue : needsFamilies ? .enqueueDebounced : .enqueueWithPlans
         case .lease: .lease
         case .settle: .settle
         case .cancel: .cancel
@@ -108,7 +115,9 @@ extension JobCommand {
         case .resume: .resume
         case .group: .group
         case .many: .many
+        case .step(let request) where request.concernsChildren: request.isJoin ? .join : .spawn
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
+        case .deleteQueue: .deleteQueue
         }
     }
 
@@ -145,6 +154,7 @@ extension JobCommand {
         case .fire(let firings): writer.append(list: firings) { $1.write(to: &$0) }
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
+        case .deleteQueue(let queue): writer.append(text: queue)
         case .group(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
         case .many(let requests): writer.append(list: requests) { $1.write(to: &$0) }
@@ -183,14 +193,13 @@ extension JobCommand {
             let queue = try reader.text()
             let type = try reader.optionalText()
             self = .redrive(queue: queue, type: type, max: try reader.count())
-        case .enqueueWithPlans:
+        case .enqueueWithPlans, .enqueueDebounced:
             var request = try EnqueueRequest(reading: &reader)
             request.rules = try reader.optionalRules()
             for place in request.jobs.indices where try reader.flag() {
                 request.jobs[place].plan = try JobPlan(reading: &reader)
             }
             self = .enqueue(request)
-            guard needsRaise else { throw .invalid }
         case .setRules:
             let queue = try reader.text()
             let values = try QueueRules(reading: &reader)
@@ -205,7 +214,9 @@ extension JobCommand {
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
         case .group: self = .group(try DurableLogCall(reading: &reader, isChange: true))
-        case .step, .waitForAny: self = .step(try StepRequest(reading: &reader, hasEvents: kind == .waitForAny))
+        case .step, .spawn: self = .step(try StepRequest(reading: &reader, hasEvents: false))
+        case .waitForAny, .join: self = .step(try StepRequest(reading: &reader, hasEvents: true))
+        case .deleteQueue: self = .deleteQueue(try reader.text())
         case .many:
             self = .many(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in

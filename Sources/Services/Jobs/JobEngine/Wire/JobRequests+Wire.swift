@@ -96,7 +96,7 @@ extension Backoff {
 }
 
 extension UniqueKey {
-    private enum Word: UInt8 { case started, finished, window }
+    private enum Word: UInt8 { case started, finished, window, debounced }
 
     func write(to writer: inout WireWriter) {
         writer.append(text: key)
@@ -106,6 +106,9 @@ extension UniqueKey {
         case .window(let time):
             writer.append(Word.window.rawValue)
             writer.append(time)
+        case .debounced(let max):
+            writer.append(Word.debounced.rawValue)
+            writer.append(max)
         }
     }
 
@@ -115,6 +118,7 @@ extension UniqueKey {
         case .started: until = .started
         case .finished: until = .finished
         case .window: until = .window(try reader.number())
+        case .debounced: until = .debounced(max: try reader.number())
         }
     }
 }

@@ -27,6 +27,17 @@ extension Operation {
             .optional("delay", .component(.duration), "How long to wait at most. A wait keeps its first deadline."),
             .optional("runAt", .formatted("date-time"), "The deadline, in place of a delay. One of the two is needed."),
             .optional("on", .array(.string), "1 to 16 other names. The earliest notification of any ends the wait."),
+            .optional(
+                "children", .boolean, "true, in place of on: wait until none of the job's children is unfinished."),
+        ], problems: [.leaseLost, .jobCancelled])
+
+    static let spawnChildren = changingStep(
+        "spawnChildren", "Add children to a job",
+        detail: "Saves a step whose result is their count. If that step exists, nothing is added.",
+        [
+            OpenAPIComponent.leaseToken,
+            .required(
+                "jobs", .array(.component(.newJob)), "Up to 1,000 for the job's queue, without unique or debounce."),
         ], problems: [.leaseLost, .jobCancelled])
 
     static let notifyJob = changingStep(
@@ -60,6 +71,7 @@ extension OpenAPIComponent {
             .optional("result", .any, "As it was saved or notified."),
             .optional("runAt", .formatted("date-time"), "The deadline of a wait."),
             .optional("on", .array(.string), "The events of a wait that lists some."),
+            .optional("children", .boolean, "true for a wait for children. Its result counts them by outcome."),
             .optional("event", .string, "The event that has ended such a wait. The result is that event's."),
         ])
     }

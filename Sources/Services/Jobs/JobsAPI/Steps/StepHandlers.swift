@@ -41,8 +41,35 @@ enum StepHandlers {
         change(JobExchange(service, exchange), body) { .notify(result: readResult(&$0)) }
     }
 
+    static let spawn: APIRoute.Handler = { service, exchange, body in
+        let call = JobExchange(service, exchange)
+        guard let id = call.jobInPath() else { return }
+        let limits = JSONLimits(bytesMax: EnqueueHandlers.batchBodyMax(service.node))
+        let found = exchange.readJSON(body, limits: limits) { fields -> (String, JobToken, [JobBody])? in
+            let name = fields.required("name", .jobName)
+            let token = fields.required("token", .jobToken)
+            let children = fields.required("jobs", .array(of: child, countMax: JobLimits.jobsPerEntryMax))
+            guard let name, let token, let children else { return nil }
+            return (name, token, children)
+        }
+        guard let (name, token, children) = found, call.fits(children) else { return }
+        let queues = Set(children.map(\.queue)).subtracting([""])
+        guard queues.count <= 1 else { return exchange.respond(Problem(JobRefusal.otherQueue)) }
+        run(StepRequest(id: id, name: name, .spawn(token, jobs: children.map(\.job), queue: queues.first)), call)
+    }
+
+    /// The queue is empty if the child names none.
+    private static let child = JSONShape<JobBody>.object { fields in
+        let queue = fields.optional("queue", .queueName)
+        return JobBody.readJob(&fields, as: .child).map { JobBody(queue: queue ?? "", job: $0) }
+    }
+
     private static func readEvents(_ fields: inout JSONFields, of name: String?) -> [String] {
-        guard let events = fields.optional("on", .array(of: .jobName, countMax: JobLimits.eventsMax)) else { return [] }
+        let isJoin = fields.optional("children", .boolean) ?? false
+        guard let events = fields.optional("on", .array(of: .jobName, countMax: JobLimits.eventsMax)) else {
+            return isJoin ? JobStep.joinEvents : []
+        }
+        if isJoin { fields.fault("on", "give on or children, not both") }
         let distinct = Set(events.map { Array($0.utf8) })
         if events.isEmpty || distinct.count < events.count {
             fields.fault("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
@@ -70,48 +97,37 @@ enum StepHandlers {
             guard let action = readAction(&fields), let name else { return nil }
             return StepRequest(id: id, name: name, action, events: events)
         }
-        guard let request else { return }
+        if let request { run(request, call) }
+    }
 
-        call.admit(id) {
+    private static func run(_ request: StepRequest, _ call: JobExchange) {
+        call.admit(request.id) {
             call.perform {
-                if !call.isOpen(.stepEvents) { try await passGate(request, call) }
-                let steps = try steps(in: try await call.run(.step(request), in: call.home(of: id)))
+                try await passGate(request, call)
+                let steps = try steps(in: try await call.run(.step(request), in: call.home(of: request.id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
             }
         }
     }
 
-    /// Only a wait for several events needs the protocol gate, but a node without peers opens it for any step. The gate
-    /// never shuts again, so a request for a job that does not exist must not open it.
+    /// Only children and waits for several events need a protocol gate, but a node without peers opens one for any step.
+    /// A gate never shuts again, so a request for a job that does not exist must not open it.
     private static func passGate(_ request: StepRequest, _ call: JobExchange) async throws {
-        if let refusal = await call.jobs.gateRefusal {
-            guard request.events.isEmpty else { throw refusal }
+        let gate: ProtocolGate = request.concernsChildren ? .families : .stepEvents
+        guard !call.isOpen(gate) else { return }
+        if let refusal = await call.jobs.refusal(at: gate) {
+            guard request.events.isEmpty, !request.concernsChildren else { throw refusal }
             return
         }
         _ = try await call.ask(.steps(request.id), in: call.home(of: request.id))
-        try await call.jobs.openGate()
+        try await call.jobs.open(gate)
     }
 
     private static func steps(in answer: JobAnswer) throws -> [JobStep] {
         if case .steps(let steps) = answer { return steps }
         if case .settled(let outcomes) = answer, let problem = outcomes.first.flatMap({ Problem($0) }) { throw problem }
         throw Problem.unexpectedAnswer
-    }
-}
-
-extension JobExchange {
-    func isOpen(_ gate: ProtocolGate) -> Bool { LoopParts.of(exchange.loop).registry.view.isOpen(gate) }
-}
-
-extension JobService {
-    fileprivate var gateRefusal: Problem? { LoopParts.of(loop).nodeCluster.gateRefusal(.stepEvents) }
-
-    fileprivate func openGate() async throws {
-        let problem = await awaitCallback { done in
-            LoopParts.of(loop).nodeCluster.openGate(.stepEvents, completion: done)
-        }
-        if let problem { throw problem }
     }
 }
 
@@ -122,7 +138,7 @@ extension JobStep {
         json.member("at", time: at)
         if let result { json.member("result", json: result) }
         if let until { json.member("runAt", time: until) }
-        if !events.isEmpty { json.member("on", texts: events) }
+        if isJoin { json.member("children", true) } else if !events.isEmpty { json.member("on", texts: events) }
         if let event { json.member("event", event) }
     }
 }

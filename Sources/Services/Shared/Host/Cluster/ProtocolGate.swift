@@ -17,10 +17,14 @@ package enum ProtocolGate: UInt16, CaseIterable, Sendable {
     case strictTurns = 9
     /// Job files of version 8, since 0.7.0.
     case orderedTypes = 10
-    /// Edits of strings in the logs of durable databases, and quick counts of keys, since 0.8.0.
-    case stringEdits = 11
+    /// Job files of version 9, since 0.8.0.
+    case families = 11
 
-    package static let latest = stringEdits
+    /// Edits of strings in the logs of durable databases, and quick counts of keys.
+    package static let stringEdits = families
+    /// JSON documents in the cache.
+    package static let documents = families
+    package static let latest = families
 
     fileprivate var key: String { "\(RegistryView.gateKeyPrefix)-\(rawValue)" }
 }

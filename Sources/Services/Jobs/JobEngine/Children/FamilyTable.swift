@@ -1,0 +1,94 @@
+import Cluster
+import Reactor
+
+/// The tables of version 9: each child's parent, and each parent's counts. Children outlive a removed parent.
+final class FamilyTable {
+    /// The parents whose last unfinished child has finished in this entry, in that order.
+    var finished: [JobID] = []
+
+    let database: Database
+    private let insertChild: Statement
+    private let selectParent: Statement
+    private let deleteChild: Statement
+    private let insertCounts: Statement
+    private let selectCounts: Statement
+    private let deleteCounts: Statement
+
+    /// Returns nil if the file has an earlier version.
+    init?(_ database: Database) throws(DatabaseFault) {
+        guard try JobSchema.hasFamilies(database) else { return nil }
+        self.database = database
+        insertChild = try database.prepare("INSERT INTO children VALUES (?, ?)")
+        selectParent = try database.prepare("SELECT parent FROM children WHERE job = ?")
+        deleteChild = try database.prepare("DELETE FROM children WHERE job = ?")
+        insertCounts = try database.prepare("INSERT OR REPLACE INTO families VALUES (?, ?, ?, ?, ?)")
+        selectCounts = try database.prepare("SELECT * FROM families WHERE job = ?")
+        deleteCounts = try database.prepare("DELETE FROM families WHERE job = ?")
+    }
+
+    /// The caller counts the child.
+    func addChild(_ child: JobID, of parent: JobID) throws(DatabaseFault) {
+        try insertChild.bind(child.rawValue).bind(parent.rawValue).run()
+    }
+
+    /// All are zero for a job that has never had children.
+    func counts(of job: JobRow) throws(DatabaseFault) -> ChildCounts {
+        guard job.extras.contains(.parent) else { return ChildCounts() }
+        guard let counts = try storedCounts(of: job.id) else { throw JobTables.damaged(job.id) }
+        return counts
+    }
+
+    private func storedCounts(of parent: JobID) throws(DatabaseFault) -> ChildCounts? {
+        guard let row = try selectCounts.bind(parent.rawValue).first({ ChildCounts($0) }) else { return nil }
+        guard let row else { throw StoredNumber.impossible(in: "the table families") }
+        return row
+    }
+
+    func set(_ counts: ChildCounts, of parent: JobID) throws(DatabaseFault) {
+        insertCounts.bind(parent.rawValue).bind(counts.unfinished).bind(counts.completed)
+        try insertCounts.bind(counts.dead).bind(counts.cancelled).run()
+    }
+
+    /// Call it before the child's state changes to `state`.
+    func count(_ child: JobRow, as state: JobState) throws(DatabaseFault) {
+        guard child.state.isSettled || state.isSettled else { return }
+        guard let parent = try selectParent.bind(child.id.rawValue).first({ JobID(rawValue: $0.uint(0)) }) else {
+            throw JobTables.damaged(child.id)
+        }
+        guard var counts = try storedCounts(of: parent) else { return }
+        guard counts[child.state] > 0 else { throw JobTables.damaged(parent) }
+        counts[child.state] -= 1
+        counts[state] += 1
+        try set(counts, of: parent)
+        if counts.unfinished == 0 { finished.append(parent) }
+    }
+
+    /// An unfinished child counts as cancelled.
+    func remove(_ job: JobRow) throws(DatabaseFault) {
+        if job.extras.contains(.parent) { try deleteCounts.bind(job.id.rawValue).run() }
+        guard job.extras.contains(.child) else { return }
+        if !job.state.isSettled { try count(job, as: .cancelled) }
+        try deleteChild.bind(job.id.rawValue).run()
+    }
+
+    /// Writes the rows of a range of jobs, for the comparison of copies.
+    func writeRows(from first: UInt64, through last: UInt64, to writer: inout WireWriter) throws(DatabaseFault) {
+        for (table, columns) in [("children", Int32(2)), ("families", 5)] {
+            let select = try database.prepare("SELECT * FROM \(table) WHERE job BETWEEN ? AND ? ORDER BY job")
+            _ = try select.bind(first).bind(last).all { row in
+                for column in 0..<columns { writer.append(row.uint(column)) }
+            }
+        }
+    }
+}
+
+extension ChildCounts {
+    /// Decodes a row of `families`. Nil if a number is impossible.
+    init?(_ row: borrowing DatabaseRow) {
+        for column: Int32 in 1...4 where !row.hasCount(column) { return nil }
+        unfinished = row.int(1)
+        completed = row.int(2)
+        dead = row.int(3)
+        cancelled = row.int(4)
+    }
+}
