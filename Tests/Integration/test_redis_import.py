@@ -79,7 +79,7 @@ def test_times_to_live_are_kept_and_a_second_run_replaces_what_has_changed(sourc
     result = run_import(url(source), node, "--json")
     assert json.loads(result.stdout) == {
         "source": url(source, "/0"), "target": url(node, "/0"), "equal": 3, "different": 0, "keysInTarget": 4,
-        "differences": [], "notes": []}
+        "differences": [], "extra": 1, "extraKeys": ['"only here"'], "deleted": 0, "notes": []}
     assert contents(node) == contents(source) | {b"only here": b"1"}
     assert run(node, ["TTL", "hash"]) == [-1]
 
@@ -135,7 +135,7 @@ def test_both_sides_may_have_tls_and_passwords_which_are_never_printed(start_nod
                "tls-key-file": str(certificate.key), "tls-auth-clients": "no", "bind": "127.0.0.2"}
 
     def attempt(source_url: str, *words: str, **environment: str) -> tuple[int, str]:
-        result = tribe("import", source_url, *words, **{
+        result = tribe("import", source_url, *words, "--database", "0", **{
             "TRIBE_URL": f"https://127.0.0.1:{node.port}", "TRIBE_TOKEN": tokens.text("mover"),
             "TRIBE_CA_FILE": str(certificate.authority)} | environment)
         for secret in (PASSWORD, ENCODED_PASSWORD, "mistaken", tokens.MARKER):
@@ -188,8 +188,8 @@ def test_a_terminal_shows_a_progress_bar(source, start_node):
     assert run(node, ["CLIENT", "PAUSE", 1_000, "WRITE"]) == [OK]
     screen, terminal = pty.openpty()
     try:
-        subprocess.run([TRIBE, "import", url(source), "--to", url(node)], stdout=subprocess.DEVNULL, stderr=terminal,
-                       timeout=60, check=True)
+        subprocess.run([TRIBE, "import", url(source), "--to", url(node, "/0")], stdout=subprocess.DEVNULL,
+                       stderr=terminal, timeout=60, check=True)
         shown = os.read(screen, 4_096)
     finally:
         os.close(screen)
@@ -225,6 +225,13 @@ def test_one_primary_of_a_redis_cluster_is_imported(primary, start_node, user):
     result = run_import(f"redis://{user}127.0.0.1:{primary.port}", node)
     assert result.returncode == 0 and run(node, ["KEYS", "*"]) == [[b"key"]], result
     assert ("refuses INFO" if user else "one node of a Redis Cluster") in result.stdout
+
+
+def test_delete_extra_spares_the_keys_of_other_primaries(primary, start_node):
+    node = start_node()
+    run(node, ["MSET", "of the other primary", 1, "{key}ended", 1])
+    assert run_import(url(primary), node, "--delete-extra", "--yes").returncode == 0
+    assert contents(node).keys() == {b"key", b"of the other primary"}
 
 
 def test_a_user_of_some_keys_needs_info_and_the_marker_is_deleted(source, start_node):

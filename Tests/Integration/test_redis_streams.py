@@ -79,6 +79,23 @@ def test_approximate_trimming_removes_whole_batches(resp):
     assert resp.call("XRANGE", "s", "-", "+", "COUNT", 1) == [[b"401-1", [b"a", b"1"]]]
 
 
+@pytest.mark.parametrize("kept", [0, 3, 8, 10])
+def test_the_lag_of_a_group_leaves_out_trimmed_entries(resp, kept):
+    """As in Redis 8. Redis 7.0 counts them for ever."""
+    def progress_after(*command) -> list:
+        resp.call(*command)
+        return resp.call("XINFO", "GROUPS", "s")[0][-3::2]
+
+    read = ["XREADGROUP", "GROUP", "g", "c", "COUNT"]
+    resp.pipeline([*(["XADD", "s", number, "a", 1] for number in range(1, 11)), ["XGROUP", "CREATE", "s", "g", 0]])
+    assert progress_after(*read, 2, "STREAMS", "s", ">") == [2, 8]
+    unread = min(kept, 8)
+    assert progress_after("XTRIM", "s", "MAXLEN", kept) == [2, unread]
+    assert progress_after("XADD", "s", 11, "a", 1) == [2, unread + 1]
+    assert progress_after(*read, 1, "STREAMS", "s", ">") == [11 - unread, unread]
+    assert progress_after(*read, 99, "STREAMS", "s", ">") == [11, 0]
+
+
 def test_a_group_works_through_a_long_stream(resp):
     ids = resp.pipeline(["XADD", "s", f"{number}-1", "body", "x" * 50] for number in range(1, 1_501))
     assert resp.call("XGROUP", "CREATE", "s", "g", 0) == OK

@@ -19,6 +19,7 @@ UNTRIMMED = b"100000"
 TIMEOUTS = [b"0.001", b"0.001", b"0.001", b"1e-3", b"-1", b"x", b""]
 # Times, and the fields that describe Redis' own data structure.
 OWN_FIELDS = (b"idle", b"radix-tree-keys", b"radix-tree-nodes")
+PROGRESS = (b"entries-read", b"lag")
 NUMBER = re.compile(rb"[0-9]+")
 FILL = b"""
 for number = 1, tonumber(ARGV[1]) do redis.pcall('XADD', KEYS[1], math.ceil(number / 4) .. '-*', 'n', number) end
@@ -58,6 +59,47 @@ def without_times(reply: Any) -> Any:
 
 def same_information(call: Call, ours: Any, theirs: Any) -> bool:
     return bool(without_times(ours) == without_times(theirs))
+
+
+def fields(reply: Any) -> dict[bytes, Any]:
+    return dict(reply if isinstance(reply, Map) else zip(reply[::2], reply[1::2]))
+
+
+def same_fields(ours: Any, theirs: Any, besides: tuple[bytes, ...]) -> bool:
+    mine, other = (fields(without_times(reply)) for reply in (ours, theirs))
+    return type(ours) is type(theirs) and list(mine) == list(other) and all(
+        mine[name] == other[name] for name in mine if name not in besides)
+
+
+def same_groups(call: Call, ours: Any, theirs: Any) -> bool:
+    """Like Redis 8, Tribe counts anew when a group is behind the first entry, and an empty stream has no lag.
+
+    The counts then differ from those of Redis 7.0 for good, but both servers still agree on which are unknown.
+    """
+    def knows_the_same(mine: dict[bytes, Any], other: dict[bytes, Any]) -> bool:
+        return all(type(mine[name]) is type(other[name]) or (name, mine[name]) == (b"lag", 0) for name in PROGRESS)
+
+    return len(ours) == len(theirs) and all(
+        same_fields(mine, other, besides=PROGRESS) and knows_the_same(fields(mine), fields(other))
+        for mine, other in zip(ours, theirs))
+
+
+def expected_lag(stream: dict[bytes, Any], ours: dict[bytes, Any], theirs: dict[bytes, Any]) -> Any:
+    delivered, deleted, first = ([int(part) for part in text.split(b"-")] for text in (
+        ours[b"last-delivered-id"], stream[b"max-deleted-entry-id"], stream[b"recorded-first-entry-id"]))
+    if stream[b"length"] == 0 or max(delivered, deleted) < first:
+        return stream[b"length"]
+    is_counted = isinstance(ours[b"entries-read"], int) and deleted < max(delivered, first)
+    return stream[b"entries-added"] - ours[b"entries-read"] if is_counted else theirs[b"lag"]
+
+
+def same_stream(call: Call, ours: Any, theirs: Any) -> bool:
+    """With FULL, the reply has enough facts to check each group's lag."""
+    if not isinstance(ours, list) or not isinstance(fields(ours).get(b"groups"), list):
+        return same_information(call, ours, theirs)
+    groups = fields(ours)[b"groups"], fields(theirs)[b"groups"]
+    return same_fields(ours, theirs, besides=(b"groups",)) and same_groups(call, *groups) and all(
+        fields(mine)[b"lag"] == expected_lag(fields(ours), fields(mine), fields(other)) for mine, other in zip(*groups))
 
 
 def same_pending(call: Call, ours: Any, theirs: Any) -> bool:
@@ -129,7 +171,7 @@ FAMILY = Family(
         "timeout": lambda words: words.random.choice(TIMEOUTS),
     },
     comparisons={"xpending": same_pending, **dict.fromkeys(["bzpopmin", "bzpopmax", "bzmpop"], same_scores),
-                 **dict.fromkeys(["xinfo|stream", "xinfo|consumers"], same_information)},
+                 "xinfo|stream": same_stream, "xinfo|groups": same_groups, "xinfo|consumers": same_information},
     is_comparable=lambda call: is_independent_of_clocks(call) and trims_exactly(call),
     fills=[fill])
 

@@ -1,0 +1,60 @@
+"""What DBSIZE and INFO say of the selected database."""
+import pytest
+import tokens
+from durable_groups import ask, durable
+from job_clusters import running
+from redis_contents import run
+from resp_client import OK, RESPConnection
+from waiting import wait_until
+
+
+@pytest.fixture(scope="module", params=[(1, 1), (3, 2)], ids=["1-loop", "3-nodes"])
+def cluster(request):
+    count, loops = request.param
+    with running(count, **durable(loops=loops)) as nodes:
+        for number in (1, 9):
+            ask(nodes["n1"], ("SET", "elsewhere", 1), number=number)
+        yield nodes
+
+
+@pytest.mark.parametrize("database", [0, 3, 8])
+def test_dbsize_keeps_its_place_in_a_pipeline(cluster, database):
+    writes = [("SET", number, 1) for number in range(40)] + [("DEL", number) for number in range(40)]
+    commands = [command for write in writes for command in (write, ("DBSIZE",))]
+    for node in cluster.nodes:
+        assert ask(node, ("DBSIZE",), number=database) == [0]
+        assert run(node, *commands, database=database)[1::2] == [*range(1, 41), *range(39, -1, -1)]
+        assert run(node, ("DBSIZE",), ("SELECT", 9), ("DBSIZE",), database=database) == [0, OK, 1]
+        transaction = [("MULTI",), ("SET", "k", 1), ("DBSIZE",), ("DEL", "k"), ("EXEC",)]
+        assert run(node, *transaction, database=database)[-1] == [OK, 1, 1]
+
+
+def test_dbsize_of_the_cache_never_leaves_out_the_keys_of_a_dead_node(start_cluster):
+    cluster = start_cluster(3, settings={"jobPartitions": 1})
+    run(cluster["n1"], *[("SET", number, 1) for number in range(500)])
+    cluster.wait_until_copied()
+    cluster["n3"].kill()
+    with RESPConnection(cluster["n1"].resp_port) as redis:
+        def is_counted() -> bool:
+            reply = redis.call("DBSIZE")
+            assert reply == 500 if isinstance(reply, int) else reply.code == "CLUSTERDOWN"
+            return reply == 500
+
+        wait_until(is_counted, "the keys are counted", 30)
+
+
+def test_info_denies_a_cluster_only_after_a_select_of_8_to_15(start_cluster, tmp_path):
+    cluster = start_cluster(2, settings={"jobPartitions": 1})
+    node = cluster["n1"]
+    node.stop()
+    file = tokens.write(tmp_path / "tokens.json", [tokens.entry("app", database=8)])
+    cluster.give_settings(node, tokensFile=str(file))
+    node.start()
+
+    with RESPConnection(node.resp_port) as redis:
+        assert redis.call("AUTH", tokens.text("app")) == OK
+        assert b"cluster_enabled:1" in redis.call("INFO")
+        for database, is_cluster in [(8, False), (0, True), (7, True), (15, False)]:
+            assert redis.call("SELECT", database) == OK
+            assert b"cluster_enabled:%d" % is_cluster in redis.call("INFO"), database
+            assert redis.call("CLUSTER", "SLOTS")[0][:2] == [0, 16_383]
