@@ -31,7 +31,7 @@ enum FuzzSubjects {
             FuzzReplication.self, FuzzEntries.self, FuzzElements.self, FuzzStructures.self, FuzzSnapshots.self,
             FuzzLuaJSON.self, FuzzLuaPatterns.self, FuzzLuaMessagePack.self, FuzzLuaStruct.self, FuzzCron.self,
             FuzzZones.self, FuzzBackups.self, FuzzGroups.self, FuzzRedo.self, FuzzGrants.self, FuzzCommands.self,
-            FuzzReports.self,
+            FuzzReports.self, FuzzPaths.self,
         ]
     }
 

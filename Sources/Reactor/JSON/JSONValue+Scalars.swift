@@ -99,7 +99,7 @@ extension JSONValue {
     }
 
     /// Appends the decoded bytes of a string, which are never longer than `content`.
-    func decode(into bytes: inout [UInt8]) {
+    package func decode(into bytes: inout [UInt8]) {
         bytes.append(addingCapacity: content.count) { output in
             var decoder = JSONUnescaper(content)
             while let byte = decoder.next() {

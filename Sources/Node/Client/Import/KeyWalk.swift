@@ -8,6 +8,7 @@ struct KeyWalk {
     enum Kind: String, CaseIterable {
         case string, list, set, hash, stream
         case sortedSet = "zset"
+        case document = "ReJSON-RL"
     }
 
     enum Step {
@@ -48,7 +49,7 @@ struct KeyWalk {
         pageCount = (bytes ?? .max) <= Self.pageBytes ? Self.pageCountMax : 8
         steps =
             switch kind {
-            case .string: [.value]
+            case .string, .document: [.value]
             case .list, .sortedSet: [.range(0)]
             case .set, .hash: [.scan(cursor: "0".word)]
             case .stream: [.groups, .counters, .entries(from: "-")]
@@ -59,7 +60,7 @@ struct KeyWalk {
     var nextRead: Words? {
         switch steps.last {
         case nil: nil
-        case .value: words("GET", key)
+        case .value: words(kind == .string ? "GET" : "JSON.GET", key)
         case .range(let start) where kind == .list: words("LRANGE", key, start, start + pageCount - 1)
         case .range(let start): words("ZRANGE", key, start, start + pageCount - 1, "WITHSCORES")
         case .scan(let cursor): words(kind == .set ? "SSCAN" : "HSCAN", key, cursor, "COUNT", pageCount)
@@ -114,8 +115,35 @@ struct KeyWalk {
 
     private mutating func value(_ reply: RedisReply) -> [Words]? {
         guard let value = reply.word else { return reply == .null ? [words("DEL", key)] : nil }
-        note([value], salt: 1)
-        return [words("SET", key, value)]
+        guard kind == .document else {
+            note([value], salt: 1)
+            return [words("SET", key, value)]
+        }
+        let limits = JSONLimits(depthMax: 128, nodesMax: JSONNode.indexMax - 1, bytesMax: Int(UInt32.max))
+        if let document = try? JSONDocument(value, limits: limits) {
+            digest = Self.digest(of: document.root)
+        } else {
+            note([value])
+        }
+        return [words("JSON.SET", key, "$", value)]
+    }
+
+    /// Servers differ in how they spell numbers and escapes, and some sort the members of objects.
+    private static func digest(of value: JSONValue, seed: UInt64 = 0) -> UInt64 {
+        let number =
+            (value.int64 ?? value.double.flatMap { Int64(exactly: $0) })?.description ?? value.double?.description
+        let text = "\(value.kind) \(value.string ?? number ?? value.boolean?.description ?? "")"
+        let own = XXH3.hash(text.utf8.span, seed: seed)
+        var sum = own
+        if var elements = value.elements {
+            while let element = elements.next() { sum &+= digest(of: element, seed: sum) }
+        }
+        if var members = value.members {
+            while let member = members.next() {
+                sum &+= digest(of: member.value, seed: digest(of: member.name, seed: own))
+            }
+        }
+        return sum
     }
 
     private mutating func listPage(_ reply: RedisReply, at start: Int) -> [Words]? {

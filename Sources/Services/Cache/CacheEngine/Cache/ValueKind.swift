@@ -6,6 +6,8 @@ package enum ValueKind: UInt8, CaseIterable, Sendable {
     case sortedSet = 3
     case hash = 4
     case stream = 5
+    /// JSON. Nodes of 0.7.0 cannot read it.
+    case document = 6
 
     /// The name that TYPE and SCAN use for this kind.
     package var typeName: StaticString {
@@ -16,6 +18,7 @@ package enum ValueKind: UInt8, CaseIterable, Sendable {
         case .sortedSet: "zset"
         case .hash: "hash"
         case .stream: "stream"
+        case .document: "ReJSON-RL"
         }
     }
 }

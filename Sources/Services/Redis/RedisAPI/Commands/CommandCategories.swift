@@ -38,6 +38,7 @@ extension Command {
         add("@hyperloglog", if: group == .hyperloglog)
         add("@geo", if: group == .geo)
         add("@stream", if: group == .stream && !isContainer)
+        add("@json", if: group == .json && !isContainer)
         add("@pubsub", if: flags.contains(.pubsub))
         add("@admin", if: flags.contains(.admin))
         add("@fast", if: flags.contains(.fast))

@@ -34,12 +34,13 @@ struct CommandManual {
 
         <!-- Generated from the command table: TRIBE_WRITE_MANUAL=1 swift test --filter CommandManual -->
 
-        Commands match those of Redis 7.4, except where [redis.md](redis.md) says otherwise. `COMMAND DOCS` describes
+        Commands match those of Redis 7.4, and the JSON commands those of Redis 8, with
+        [some differences](redis-differences.md). `COMMAND DOCS` describes
         each, and those with subcommands also have `HELP`. Most are listed by their cost in Tribe and the role that a
         token needs: *any* means that every token will do, *open* that none is needed. *Words* includes the name, and an
         empty *cost* is O(1). Commands marked † are not available over HTTP. Some calls of `FLUSHDB`, `CONFIG`,
-        `CLIENT LIST`, `SUBSCRIBE` and `PSUBSCRIBE` [need less](security.md#roles). In a durable database, changing
-        a string or its expiry takes time in proportion to its length.
+        `CLIENT LIST`, `SUBSCRIBE` and `PSUBSCRIBE` [need less](security.md#roles). In a durable database, a script's
+        change of a string takes time in proportion to its length.
         """
 
     private func byCost(_ commands: [Command]) -> [String] {
@@ -90,6 +91,7 @@ extension CommandGroup {
         case .set: "Sets"
         case .sortedSet: "Sorted sets"
         case .stream: "Streams"
+        case .json: "JSON"
         case .geo: "Geospatial indexes"
         case .hyperloglog: "HyperLogLog"
         case .generic: "Keys"

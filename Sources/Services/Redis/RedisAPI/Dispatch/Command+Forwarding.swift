@@ -14,7 +14,7 @@ extension Command {
         case .string, .bitmap, .hyperloglog:
             if case .set = handler { return (try? StringOptions(set: arguments))?.guardsOldValue == true }
             return flags.contains(.write) && !flags.contains(.overwrites)
-        case .list, .hash, .set, .sortedSet, .stream, .geo:
+        case .list, .hash, .set, .sortedSet, .stream, .json, .geo:
             guard flags.contains(.readonly) else { return false }
         case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
             guard flags.contains(.readsStructures) else { return false }

@@ -38,6 +38,7 @@ struct CommandSplit {
         isChange = !command.flags.contains(.readonly)
         let arguments = list.arguments
         guard (arguments.count - command.keys.first) % command.keys.step == 0 else { throw .arity(command.name) }
+        if command.flags.contains(.createsDocument) { try JSONCommands.checkTriples(arguments) }
         var places: [PartitionID: Int] = [:]
         for (number, index) in command.keys.places(in: arguments.count).enumerated() {
             let partition = partitionOf(arguments[index])
@@ -54,6 +55,8 @@ struct CommandSplit {
             shares[place].keys.append(number)
             keyCount = number + 1
         }
+        guard command.keys == .allButLast else { return }
+        for place in shares.indices { shares[place].words.append(word: arguments.count - 1, of: arguments) }
     }
 
     /// Picks the error for the whole command. A part's error may claim that nothing was done, so a write returns it

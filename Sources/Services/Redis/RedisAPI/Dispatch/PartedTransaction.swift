@@ -114,7 +114,7 @@ final class PartedTransaction: @unchecked Sendable {
         case .nullArray: hasWatchedKeyChanged = true
         case .error(let error): fail(part, error)
         case .ok, .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .array, .map, .set, .pairs,
-            .keyed, .strings, .verbatim:
+            .keyed, .strings, .verbatim, .versioned:
             fail(part, .peerUnreadable)
         }
     }

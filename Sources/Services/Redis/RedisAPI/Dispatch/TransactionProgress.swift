@@ -78,7 +78,7 @@ extension QueuedCommand {
 
         let facts = command.keys.places(in: arguments).map { keys.facts(of: arguments[$0]) }
         switch command.group {
-        case .list, .hash, .set, .sortedSet, .stream, .geo:
+        case .list, .hash, .set, .sortedSet, .stream, .json, .geo:
             // A command with several keys stores its result without a deadline.
             return facts.count > 1 || facts.contains { ($0?.deadlines.expiresAt ?? 0) == 0 }
         case .generic:

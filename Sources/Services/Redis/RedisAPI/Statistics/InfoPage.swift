@@ -32,7 +32,7 @@ struct InfoPage {
         case .stats: stats
         case .replication: replication
         case .cpu: processor
-        case .modules: []
+        case .modules: [("module", JSONModule.infoLine)]
         case .commandstats: commands
         case .errorstats: errors
         case .cluster: [("cluster_enabled", isCluster ? "1" : "0")]

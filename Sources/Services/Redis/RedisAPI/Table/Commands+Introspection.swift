@@ -78,7 +78,9 @@ enum IntrospectionCommands {
         let all = commands + commands.flatMap(\.subcommands)
         if arguments.count == 2 { return names(all) { _ in true } }
         guard arguments.count == 5, arguments.has("filterby", at: 2) else { throw .syntax }
-        if arguments.has("module", at: 3) { return .array([]) }
+        if arguments.has("module", at: 3) {
+            return arguments.text(4) == JSONModule.name ? names(all) { $0.group == .json } : .array([])
+        }
         if arguments.has("aclcat", at: 3) {
             let category = "@" + arguments.text(4).lowercased()
             return names(all) { $0.categories.contains { $0.description == category } }

@@ -148,6 +148,7 @@ extension Reply {
         case .strings(let list): return own * (1 + list.count) + list.byteCount
         case .array(let items), .map(let items), .set(let items), .pairs(let items), .keyed(let items):
             return items.reduce(own) { $0 + $1.weight }
+        case .versioned(let two, _): return two.weight
         case .error(let error): return own + error.text.utf8.count
         }
     }
@@ -161,7 +162,7 @@ extension JSONWriter {
             case .error(let error): writer.member("error", error.upstashText)
             case .ok: writer.member("result", "OK")
             case .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .nullArray, .array, .map,
-                .set, .pairs, .keyed, .strings, .verbatim:
+                .set, .pairs, .keyed, .strings, .verbatim, .versioned:
                 writer.key("result")
                 writer.write(reply, isBase64: isBase64)
             }
@@ -182,6 +183,7 @@ extension JSONWriter {
         case .double(let number): string(RESPNumberText.text(of: number).utf8.span, isBase64: isBase64)
         case .null, .nullArray: null()
         case .keyed(let items): write(.nesting(items), isBase64: isBase64)
+        case .versioned(let two, _): write(two, isBase64: isBase64)
         case .strings(let list): write(list.unpacked, isBase64: isBase64)
         case .array(let items), .map(let items), .set(let items), .pairs(let items):
             array { writer in

@@ -27,13 +27,14 @@ package struct KeyEventTypes: OptionSet, Sendable {
     package static let expired = KeyEventTypes(rawValue: 1 << 6)
     package static let evicted = KeyEventTypes(rawValue: 1 << 7)
     package static let stream = KeyEventTypes(rawValue: 1 << 8)
+    package static let module = KeyEventTypes(rawValue: 1 << 9)
     package static let new = KeyEventTypes(rawValue: 1 << 10)
     /// `__keyspace@0__:key` gets the name of the event.
     package static let byKey = KeyEventTypes(rawValue: 1 << 11)
     /// `__keyevent@0__:event` gets the key.
     package static let byEvent = KeyEventTypes(rawValue: 1 << 12)
 
-    /// In the order of the bits. `d` stands for events of modules, of which there are none.
+    /// In the order of the bits. `d` stands for events of modules, which are those of the JSON commands.
     private static let letters = Array("g$lshzxetdnKE")
     /// The types that `A` stands for.
     private static let all = KeyEventTypes(rawValue: (1 << 10) - 1)

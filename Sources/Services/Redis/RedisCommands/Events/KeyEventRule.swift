@@ -85,7 +85,8 @@ package struct KeyEventRule: Sendable {
 // MARK: - The table
 
 extension KeyEventRule {
-    private static let rules = Dictionary(uniqueKeysWithValues: generic + strings + lists + hashes + keyed + streams)
+    private static let rules = Dictionary(
+        uniqueKeysWithValues: generic + strings + lists + hashes + keyed + streams + documents)
 
     private typealias Rows = [(String, KeyEventRule)]
 
@@ -134,6 +135,11 @@ extension KeyEventRule {
         rows(.stream, "xadd", .streamAdd) + rows(.stream, "xtrim xdel") + rows(.stream, "xsetid", .always(place: 1))
         + rows(.stream, "xgroup|create xgroup|destroy xgroup|createconsumer xgroup|delconsumer")
         + rows(.stream, "xgroup|setid", .always(place: 2))
+
+    private static let documents: Rows =
+        rows(.module, "json.set json.mset json.merge json.clear json.toggle json.numincrby json.nummultby")
+        + rows(.module, "json.strappend json.arrappend json.arrinsert json.arrpop json.arrtrim")
+        + rows(.module, "json.del json.forget", as: "json.del")
 
     /// Without `event`, each command names its own.
     private static func rows(

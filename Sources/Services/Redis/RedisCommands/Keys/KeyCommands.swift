@@ -96,7 +96,10 @@ extension Keyspace {
 extension ValueKind {
     /// The kind of this name, in any case.
     package init?(typeName word: Int, of arguments: Arguments) {
-        guard let kind = Self.allCases.first(where: { arguments.has($0.typeName, at: word) }) else { return nil }
+        let name = arguments.text(word).lowercased()
+        guard let kind = Self.allCases.first(where: { $0.typeName.description.lowercased() == name }) else {
+            return nil
+        }
         self = kind
     }
 }

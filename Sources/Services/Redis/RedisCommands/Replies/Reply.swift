@@ -32,6 +32,8 @@ package enum Reply: Sendable {
     /// Text for people.
     case verbatim(String)
     case error(CommandError)
+    /// A reply with one form for RESP2, scripts and REST, and another for RESP3.
+    indirect case versioned(two: Reply, three: Reply)
 
     /// Strings that are copied for a reply may have so many bytes together: with short values and one key named often,
     /// a small command would else ask for any amount of memory.
@@ -46,6 +48,7 @@ package enum Reply: Sendable {
         case .bytes(let bytes): return bytes.count
         case .line(let text), .text(let text), .verbatim(let text): return text.utf8.count
         case .strings(let list): return list.byteCount
+        case .versioned(let two, let three): return max(two.copiedBytes, three.copiedBytes)
         case .array(let items), .map(let items), .set(let items), .pairs(let items), .keyed(let items):
             return max(items.count * MemoryLayout<Reply>.stride, items.reduce(0) { $0 + $1.copiedBytes })
         }
@@ -87,6 +90,7 @@ extension RESPWriter {
         case .pairs(let items): write(version == .two ? .array(items) : .nesting(items))
         case .keyed(let items): write(version == .two ? .nesting(items) : .map(items))
         case .strings(let list): write(list)
+        case .versioned(let two, let three): write(version == .two ? two : three)
         case .verbatim(let text): verbatim(text)
         case .error(let error): self.error(error.text)
         }

@@ -9,6 +9,7 @@ extension Keyspace {
         case .bytes: return nil
         case .list: return "quicklist"
         case .stream: return "stream"
+        case .document: return "raw"
         case .set: return try read(SetValue.self, key, isCounted: false).hasOnlyIntegers ? "intset" : "hashtable"
         case .hash:
             let table = try read(HashValue.self, key, isCounted: false).table
