@@ -75,10 +75,10 @@ package struct ImportCommand: ParsableCommand {
     }
 
     private func printAdvice(on report: ImportReport, database number: Int) throws {
-        if !deleteExtra, report.extraCount ?? 0 > 0 {
+        if report.extraCount ?? 0 > 0 {
             HostProcess.writeToStandardError(
                 "warning: keys that only the target has may be finished jobs or ended sessions of an earlier import; "
-                    + "--delete-extra deletes them\n")
+                    + "--delete-extra deletes them, up to a million in a run\n")
         }
         let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
         if !isChosen, number < 8 {

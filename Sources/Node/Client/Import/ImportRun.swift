@@ -34,6 +34,10 @@ final class ImportRun {
         defer { progress.end() }
         try refuseRedisCluster()
         try refuseSameServer()
+        guard try extras == .keep || source.keyCount() > 0 else {
+            let message = "the source \(source.url) has no keys, so --delete-extra would empty the target"
+            throw CommandFailure(kind: .negative, message: message)
+        }
         let limit = try target.ask(words("CONFIG GET", "proto-max-bulk-len"))["proto-max-bulk-len"]?.text
         wordBytesMax = limit.flatMap { Int($0) } ?? wordBytesMax
         try forEachBatch("copying", copy)

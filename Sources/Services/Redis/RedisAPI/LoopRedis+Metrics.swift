@@ -32,7 +32,7 @@ extension LoopRedis {
             MetricFamily("tribe_pubsub_messages_total", .counter, "Messages published.", statistics.messages),
             // Every loop reads the whole node's backlog.
             MetricFamily(
-                "tribe_pubsub_backlog_bytes", .gauge, "Messages that subscribers have not read.",
+                "tribe_pubsub_backlog_bytes", .gauge, "Unread messages, and unread replies to long pipelines.",
                 executor.redis.pubsub.backlog.used, merging: .highest),
             dropped,
         ]

@@ -275,7 +275,7 @@ extension PubSubHub {
     /// Frees a quarter of the limit, to amortize the cost of sorting all clients.
     private func dropSlowest() {
         let backlog = redis.pubsub.backlog
-        var excess = backlog.used - leaving - backlog.bytesMax / 4 * 3
+        var excess = backlog.excess - leaving
         let slowest = outputs.values.filter { $0.unread > 0 }
             .sorted { ($0.unread, $1.id.rawValue) > ($1.unread, $0.id.rawValue) }
         for output in slowest {

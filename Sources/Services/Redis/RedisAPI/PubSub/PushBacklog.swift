@@ -32,6 +32,9 @@ final class PushBacklog: MemoryBudget, Sendable {
 
     var used: Int { copied.reduce(payloads.value + replies.value) { $0 + $1.value } }
 
+    /// The bytes that slow clients must give up, so that a quarter of the room beside the replies is free.
+    var excess: Int { used - replies.value - (bytesMax - replies.value) / 4 * 3 }
+
     /// Charges bytes that were copied for the clients of a loop.
     func charge(_ bytes: Int, loop: Int) { copied[loop].add(bytes) }
     func copied(on loop: Int) -> Int { copied[loop].value }
