@@ -92,6 +92,21 @@ enum JobSamples {
                 "entry-wait-for-any",
                 .step(StepRequest(id: id, name: "w", .wait(JobToken(rawValue: 7), until: .at(9)), events: ["a", "b"]))
             ),
+            (
+                "entry-spawn",
+                .step(
+                    StepRequest(
+                        id: id, name: "pay",
+                        .spawn(JobToken(rawValue: 7), jobs: [.make(), .keyed("k", limit)], queue: "mail")))
+            ),
+            (
+                "entry-join",
+                .step(
+                    StepRequest(
+                        id: id, name: "paid", .wait(JobToken(rawValue: 7), until: .at(9)), events: JobStep.joinEvents))
+            ),
+            ("entry-debounce", .enqueue(EnqueueRequest(queue: "mail", jobs: [.debounced("1")]))),
+            ("entry-delete-queue", .deleteQueue("mial")),
             ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
             ("entry-group-claim", .group(DurableLogCall(group: 8, .claim))),
             ("entry-group-append", .group(DurableLogCall(group: 15, .append(.sample)))),
@@ -104,7 +119,12 @@ enum JobSamples {
         let timing = ScheduleTiming(
             number: 1, revision: 2, last: 3, cron: "@daily", zone: "UTC", skipsMissed: true, isPaused: false, size: 4)
         let scheduled = ScheduleDetails(name: name, schedule: schedule, isPaused: true, createdAt: time, lastTick: time)
+        var parent = details
+        parent.children = ChildCounts()
+        parent.children?.dead = 3
         return [
+            ("answer-parent", .job(parent)),
+            ("answer-leftovers", .leftovers(QueueLeftovers(schedules: 2, keysUntil: time))),
             ("answer-job-plan", .job(details)), ("answer-queues-rules", .queues([figures, queue])),
             ("answer-schedules", .schedules([scheduled])), ("answer-timings", .timings([timing])),
             ("answer-key", .key(KeyFigures(limit: limit, running: 1, waiting: 2, recent: 3))),

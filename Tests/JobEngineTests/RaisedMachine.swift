@@ -20,6 +20,17 @@ final class RaisedMachine {
         try transact { try machine.raise() }
     }
 
+    /// A machine with the tables of version 9.
+    static func withFamilies(_ path: String? = nil) throws -> RaisedMachine {
+        let jobs = try RaisedMachine(path)
+        try jobs.transact { try jobs.machine.raiseFamilies() }
+        return jobs
+    }
+
+    func details(of id: JobID) throws -> JobDetails? {
+        if case .job(let details) = try machine.details(of: id) { details } else { nil }
+    }
+
     func transact<Value>(_ body: () throws -> Value) throws -> Value {
         try machine.begin()
         let value = try body()
@@ -83,6 +94,14 @@ final class RaisedMachine {
 }
 
 extension NewJob {
+    /// It waits for 1 s, and for 3 s in all.
+    static func debounced(_ payload: String, type: String = "send", key: String = "k") -> NewJob {
+        make(type, payload) {
+            $0.start = .after(1_000)
+            $0.unique = UniqueKey(key: key, until: .debounced(max: 3_000))
+        }
+    }
+
     static func keyed(_ key: String, _ limit: JobLimit) -> NewJob {
         make(key) {
             $0.plan = JobPlan()

@@ -88,6 +88,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     case soundRing = "a crash leaves a ring that can be replayed"
     case keptResults = "a saved result never changes"
     case waitsEndOnce = "a wait ends once"
+    case exactJoins = "a join ends exactly when all children have finished"
+    case newestPayload = "the last debounced payload runs"
     case busyWorkers = "no worker waits beside a job that it could take"
     case leaseGrace = "a new leader ends no lease for ten seconds"
 

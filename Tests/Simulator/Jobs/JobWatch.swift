@@ -53,6 +53,7 @@ final class JobWatch {
     private var dueAt: [[UInt8]: SimulatedTime] = [:]
     /// The outcome of each step, as it was first answered.
     private var outcomes: [JobID: [String: JobStep]] = [:]
+    private var families = FamilyWatch()
     private var rewinds: [LogIndex] = []
     /// The highest term of a history that a restore has undone. Nil: there was no restore.
     private var lostTerm: Term?
@@ -120,6 +121,7 @@ final class JobWatch {
         let command: JobCommand = serial % 4 == 1 ? .many([request]) : .enqueue(request)
         begin(command, world)
         if key != nil { begin(command, after: 20_000, world) }
+        if serial % 5 == 0 { begin(FamilyWatch.opening(serial), world) }
     }
 
     private func begin(_ command: JobCommand, after time: UInt64, _ world: JobWorld) {
@@ -133,6 +135,7 @@ final class JobWatch {
         (lostTerm, leader.term) = (leader.term, .zero)
         (requests, answers, states, jobs, tokens) = ([:], [:], [:], [:], [:])
         (acknowledged, completed, outcomes) = ([], [], [:])
+        families = FamilyWatch()
     }
 
     private func begin(_ command: JobCommand?, _ world: JobWorld) {
@@ -170,8 +173,11 @@ final class JobWatch {
             acknowledged.insert(all[0].id)
             if request.jobs[0].start != .now { delayed.insert(all[0].id) }
             lastEnqueuedAt = world.now
+            if let next = families.next(after: request.jobs[0]) { begin(next, world) }
+        case (.configure(let queue, _), _): work(.deleteQueue(queue), world)
         case (_, .leased(let jobs)):
-            for job in jobs {
+            for job in jobs where job.type == "parent" { work(FamilyWatch.spawn(job), world) }
+            for job in jobs where job.type != "parent" {
                 let save = StepRequest(id: job.id, name: "charge", .save(job.token, result: serial.littleEndianBytes))
                 work(job.payload[0] % 5 == 0 ? .step(save) : Self.completion(of: job.id, job.token), world)
             }
@@ -204,6 +210,10 @@ final class JobWatch {
         }
         if let event = step.event, let notification = outcomes[id]?[event] {
             check(step.result == notification.result, .waitsEndOnce, world, "\(step) is not \(notification)")
+        }
+        guard !request.concernsChildren else {
+            if let next = families.next(after: request, step) { work(next, world) }
+            return
         }
         let hasEvents = id.milliseconds.isMultiple(of: 2)
         switch request.action {
@@ -269,6 +279,7 @@ final class JobWatch {
             let twin = jobs.updateValue(job.id, forKey: job.payload) ?? job.id
             check(twin == job.id, .doneOnce, world, "one request has made the jobs \(twin) and \(job.id)")
             tokens[job.id] = job.token
+            check(families.noteLease(of: job), .exactJoins, world, "job \(job.id) runs after its parent's join")
         }
     }
 
@@ -278,6 +289,10 @@ final class JobWatch {
         check(world.now.since(lastAnswerAt) < 5_000_000, .progress, world, "no answer since \(lastAnswerAt)")
         let missing = acknowledged.subtracting(tokens.keys).subtracting(mayDelayJobs ? delayed : []).sorted()
         check(missing.isEmpty, .keptJobs, world, "never delivered: \(missing)")
+        let sleepers = families.sleepers(completed: completed, tokens: tokens)
+        check(sleepers.isEmpty, .exactJoins, world, "never woken: \(sleepers)")
+        let lost = mayDelayJobs ? [] : families.lostPayloads(delivered: jobs)
+        check(lost.isEmpty, .newestPayload, world, "never delivered: \(lost)")
         let homes = world.machines[0].configuration.copies
         let isWhole = homes.allSatisfy { world.machines[$0].process?.replica != nil }
         let isRight = isWhole && latest.members.voters.count == (homes.count == 2 ? 1 : 3)
