@@ -34,7 +34,7 @@ final class ImportRun {
         defer { progress.end() }
         try refuseRedisCluster()
         try refuseSameServer()
-        guard try extras == .keep || source.keyCount() > 0 else {
+        if extras != .keep, try source.keyCount() == 0 {
             let message = "the source \(source.url) has no keys, so --delete-extra would empty the target"
             throw CommandFailure(kind: .negative, message: message)
         }

@@ -17,6 +17,7 @@ extension Metrics {
         APIRoute(Route(.get, "/v1/metrics/figures", .getFigures, .anywhere(LiveStreams.once))),
         APIRoute(Route(.get, "/v1/metrics/stream", .streamFigures, .anywhere(LiveStreams.handle))),
         APIRoute(Route(.get, "/v1/metrics/timeline", .getTimeline, .anywhere(TimelineHandlers.handle))),
+        RedisSummary.route,
         APIRoute(Route(.get, "/api/admin/metrics", .getMetricsSummary, .anywhere(MetricsHandlers.summary))),
         APIRoute(Route(.get, "/api/health", .getHealth, .anywhere(HealthHandlers.health))),
         APIRoute(Route(.get, "/", .getPage, .anywhere(PlainPage.handle))),

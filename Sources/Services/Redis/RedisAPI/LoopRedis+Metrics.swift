@@ -8,16 +8,27 @@ extension LoopRedis {
         reading.families += commandFamilies + pubsubFamilies
     }
 
+    /// Adds this loop's new commands and errors to the node's sums, so that a look at the cluster wakes no loop.
+    func shareTraffic() {
+        guard exchange(&resp.hasNewCalls, with: false) || executor.statistics.errorCount != sharedTraffic.errors else {
+            return
+        }
+        let traffic = (commands: resp.callCount, errors: executor.statistics.errorCount)
+        executor.redis.traffic.add(
+            commands: traffic.commands &- sharedTraffic.commands, errors: traffic.errors &- sharedTraffic.errors)
+        sharedTraffic = traffic
+    }
+
     private var commandFamilies: [MetricFamily] {
         let counts = resp.counts
-        var commands = MetricFamily("tribe_resp_commands_total", .counter, "Redis commands run.")
+        var commands = MetricFamily(MetricName.respCommands, .counter, "Redis commands run.")
         for (command, row) in zip(CommandTable.shared.rows, counts.rows) where row.calls > 0 {
             commands.add(row.calls, ("command", command.name))
         }
         var errors = MetricFamily("tribe_resp_errors_total", .counter, "Redis errors returned, by code.")
         for (code, count) in counts.errors.sorted(by: { $0.key < $1.key }) { errors.add(count, ("error", code)) }
         return [
-            gauge("tribe_resp_connections", "Open connections of the Redis protocol by loop.", resp.clients.count),
+            gauge(MetricName.respConnections, "Open connections of the Redis protocol by loop.", resp.clients.count),
             commands, errors,
         ]
     }

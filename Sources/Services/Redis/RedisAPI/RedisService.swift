@@ -13,6 +13,7 @@ package actor RedisService: NodeService {
     nonisolated let scripts = ScriptControl()
     nonisolated let keyEvents: KeyEventSwitch
     nonisolated let singleNodeCalls = SingleNodeCalls()
+    nonisolated let traffic = RedisTraffic()
     package nonisolated let loop: EventLoop
     private let latestClientID = Atomic<UInt64>(0)
     private let writesByUpstash = Atomic<UInt64>(0)
@@ -34,11 +35,13 @@ package actor RedisService: NodeService {
     private var isStopped = false
 
     package static let settings = [KeyEventSwitch.setting]
-    package static let questions: [PeerQuestion] = [.subscribers]
+    package static let questions: [PeerQuestion] = [.subscribers, .slowCommands]
     package static let messages: [FrameType] = [.publish]
 
+    package static let routes: [APIRoute] = upstashRoutes + [SlowCommands.route]
+
     /// Besides these the Upstash front has every path whose first segment is a command, and takes other methods too.
-    package static let routes: [APIRoute] = UpstashBase.allCases.flatMap { base -> [APIRoute] in
+    private static let upstashRoutes: [APIRoute] = UpstashBase.allCases.flatMap { base -> [APIRoute] in
         let routes: [Route<RouteHandler>] = [
             Route(.post, base == .plain ? "/" : base.rawValue, .runCommand(base), .fallback),
             Route(.post, base.rawValue + "/pipeline", .runPipeline(base), .fallback),
@@ -116,7 +119,7 @@ package actor RedisService: NodeService {
         let isRefusing = recentRefusals.areRepeated(now: now) || endedScripts.scriptWarning(now: now) != nil
         var conditions = MetricFamily.conditions
         conditions.add(isRefusing ? 1 : 0, ("name", "commands_refused"))
-        return [conditions]
+        return [conditions] + traffic.families(member: cluster.node.identity.id)
     }
 
     package var growthWarnings: [String] { singleNodeCalls.warning.map { [$0] } ?? [] }
@@ -125,7 +128,10 @@ package actor RedisService: NodeService {
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,
         completion: @escaping @Sendable ([UInt8]) -> Void
     ) {
-        loop.run { completion(await self.answerSubscribers(payload)) }
+        loop.run { [node = cluster.node] in
+            completion(
+                question == .slowCommands ? await SlowCommands.json(of: node) : await self.answerSubscribers(payload))
+        }
     }
 
     package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {

@@ -57,4 +57,7 @@ package enum MetricName {
     package static let memoryUsageRatio = "tribe_memory_usage_ratio"
     package static let pushFailing = "tribe_push_failing"
     package static let pushWebPage = "tribe_push_web_page"
+    package static let respCommands = "tribe_resp_commands_total"
+    package static let respConnections = "tribe_resp_connections"
+    package static let respTraffic = "tribe_resp_traffic_total"
 }

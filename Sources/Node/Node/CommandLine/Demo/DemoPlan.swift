@@ -84,6 +84,8 @@ struct DemoPlan: Equatable {
               redis-cli -p \(first.resp) GET greeting
               tribe status --url \(url(of: first))
 
+            The dashboard is at \(url(of: first))
+
             Ctrl-C stops \(nodes.count == 1 ? "it" : "all of them").
 
             """

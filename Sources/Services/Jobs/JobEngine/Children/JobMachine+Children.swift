@@ -30,8 +30,8 @@ extension JobMachine {
     /// A parent that waits in such a queue would block its own children.
     func isOrdered(_ queue: QueueID) -> Bool { automation?.rules[queue]?.isOrdered == true }
 
-    /// Wakes the parents whose children have all finished. It runs at the end of an entry, because the callers of `move`
-    /// hold positions and rows that they have yet to write.
+    /// Wakes the parents whose children have all finished. It runs at the end of an entry, because the callers of
+    /// `move` hold positions and rows that they have yet to write.
     func endJoins() throws(DatabaseFault) {
         guard let families, !families.finished.isEmpty else { return }
         let parents = families.finished

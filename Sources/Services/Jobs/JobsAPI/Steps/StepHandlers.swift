@@ -111,8 +111,8 @@ enum StepHandlers {
         }
     }
 
-    /// Only children and waits for several events need a protocol gate, but a node without peers opens one for any step.
-    /// A gate never shuts again, so a request for a job that does not exist must not open it.
+    /// Only children and waits for several events need a protocol gate, but a node without peers opens one for any
+    /// step. A gate never shuts again, so a request for a job that does not exist must not open it.
     private static func passGate(_ request: StepRequest, _ call: JobExchange) async throws {
         let gate: ProtocolGate = request.concernsChildren ? .families : .stepEvents
         guard !call.isOpen(gate) else { return }

@@ -8,6 +8,7 @@ import Web
 /// kind is limited, so that none of them crowds out the others.
 struct TimelineReadings {
     private var former: Totals?
+    private var redisRates = RedisRates()
 
     private static let nodesMax = 20
     private static let queuesMax = 25
@@ -26,7 +27,9 @@ struct TimelineReadings {
     }
 
     mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: UInt64) -> [Timeline.Reading] {
-        Self.ofApplication(figures) + Self.ofServices(figures) + jobRates(figures, at: wall)
+        let traffic = figures.families.samples(of: MetricName.respTraffic)
+        let redis = redisRates.take(traffic, members: figures.nodes.keys.map(\.text), at: wall)
+        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobRates(figures, at: wall)
             + [Timeline.Reading("score", Double(health.score))]
     }
 

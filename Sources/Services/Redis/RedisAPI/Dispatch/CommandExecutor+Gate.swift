@@ -4,8 +4,8 @@ import RedisCommands
 import Settings
 import Web
 
-// A node of 0.7.0 cannot read a JSON document, so the commands that create one wait for the protocol gate. The node that
-// takes the command checks it, since a gate that is open anywhere proves that all nodes are new enough.
+// A node of 0.7.0 cannot read a JSON document, so the commands that create one wait for the protocol gate. The node
+// that takes the command checks it, since a gate that is open anywhere proves that all nodes are new enough.
 extension CommandExecutor {
     /// Whether the command may run only after `openGate`.
     @inline(__always)

@@ -9,6 +9,7 @@ final class CommandStatistics: @unchecked Sendable {
 
     /// The counts since the node started. Their `calls` stay zero.
     private(set) var counts: CommandCounts
+    private(set) var errorCount: UInt64 = 0
     private var foreignCodeCount = 0
 
     /// Scripts make up their own codes, often from a key. Beyond these limits such an error counts as `ERR`.
@@ -38,6 +39,7 @@ final class CommandStatistics: @unchecked Sendable {
     }
 
     private func count(_ error: CommandError) {
+        errorCount &+= 1
         var code = error.code
         if counts.errors[code] == nil, !Self.ownCodes.contains(code) {
             let fits = foreignCodeCount < Self.foreignCodesMax && code.utf8.count <= Self.codeBytesMax

@@ -32,7 +32,7 @@ extension CommandTable {
         json("arrindex", -4, [.readonly], "Finds a value in arrays.", JSONCommands.findInArray),
         json("arrlen", -2, [.readonly], "Returns the lengths of arrays.", JSONCommands.arrayLength),
         json(
-            "arrpop", -2, [.write, .copiesData], "Removes and returns an element of arrays.", JSONCommands.popFromArray),
+            "arrpop", -2, [.write, .copiesData], "Takes elements out of arrays.", JSONCommands.popFromArray),
         json("arrtrim", 5, [.write], "Trims arrays to a range.", JSONCommands.trimArray),
         json("objkeys", -2, [.readonly], "Returns the names in objects.", JSONCommands.objectKeys),
         json("objlen", -2, [.readonly], "Counts the members of objects.", JSONCommands.objectLength),

@@ -79,17 +79,17 @@ enum SlowLogCommands {
         let error = CommandError("ERR count should be greater than or equal to -1")
         let count = list.count == 3 ? try list.arguments.integer(2, error) : countDefault
         guard count >= -1 else { throw error }
-        return .array(await gather(context).prefix(count < 0 ? .max : Int(clamping: count)).map(\.reply))
+        return .array(await gather(context.node).prefix(count < 0 ? .max : Int(clamping: count)).map(\.reply))
     }
 
-    static let length: StepsHandler = { context, _ in .integer(await gather(context).count) }
+    static let length: StepsHandler = { context, _ in .integer(await gather(context.node).count) }
 
     /// Returns up to `slowlog-max-len` entries from all loops, newest first.
-    private static func gather(_ context: CommandContext) async -> [SlowLogEntry] {
+    static func gather(_ node: NodeContext) async -> [SlowLogEntry] {
         // Avoids `Array(entries)`: without entries it writes to the shared empty array, which ThreadSanitizer reports
         // as a data race.
-        let found = await context.node.group.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
-        return Array(found.joined().sorted { $0.id > $1.id }.prefix(context.node.live.slowLogLength))
+        let found = await node.group.gather { LoopRedis.of($0).executor.slowLog.entries.map(\.self) }
+        return Array(found.joined().sorted { $0.id > $1.id }.prefix(node.live.slowLogLength))
     }
 
     static let reset: StepsHandler = { context, _ in

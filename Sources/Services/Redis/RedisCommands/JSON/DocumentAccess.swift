@@ -89,8 +89,8 @@ struct DocumentCall {
         self = call
     }
 
-    /// Runs `body` for each match of `kind`, and has nil for the others. A legacy path gets only the last result, and an
-    /// error if there is none.
+    /// Runs `body` for each match of `kind`, and has nil for the others. A legacy path gets only the last result, and
+    /// an error if there is none.
     mutating func each<Outcome>(
         _ kind: JSONValue.Kind?, _ arguments: Arguments, _ body: (inout Self, Node) throws(CommandError) -> Outcome
     ) throws(CommandError) -> [Outcome?] {

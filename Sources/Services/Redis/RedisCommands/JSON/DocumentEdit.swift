@@ -2,8 +2,8 @@ import Reactor
 
 /// The changes of one command, as splices of a document's text.
 ///
-/// All refer to the original text, so no change shifts another. A splice within replaced or removed text is dropped, and
-/// so is the repetition that a duplicate match causes.
+/// All refer to the original text, so no change shifts another. A splice within replaced or removed text is dropped,
+/// and so is the repetition that a duplicate match causes.
 struct DocumentEdit {
     let document: JSONDocument
     /// An array or an object is added, so the result's depth has to be checked.

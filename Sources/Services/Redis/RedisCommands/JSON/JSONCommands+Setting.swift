@@ -102,7 +102,8 @@ extension JSONCommands {
 }
 
 extension JSONDocument {
-    /// Replaces the matches. If there are none, it adds the member that the path names, provided that its object exists.
+    /// Replaces the matches. If there are none, it adds the member that the path names, provided that its object
+    /// exists.
     fileprivate func setting(
         _ value: JSONDocument, at path: DocumentPath, _ matches: [Node], _ budget: inout DocumentBudget
     ) throws(CommandError) -> DocumentEdit {

@@ -1,7 +1,7 @@
 import Reactor
 
-// Documents are stored as **canonical text**: no white space, no repeated names, and only the escapes that JSON demands.
-// Numbers keep their spelling, and members their order.
+// Documents are stored as **canonical text**: no white space, no repeated names, and only the escapes that JSON
+// demands. Numbers keep their spelling, and members their order.
 extension JSONDocument {
     /// Reads a client's JSON. Of repeated names the last value counts, in the place of the first.
     init(argument: Span<UInt8>) throws(CommandError) {

@@ -222,7 +222,7 @@ package final class NodeCluster: @unchecked Sendable {
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
         case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, .groups,
-            .keyCount, nil:
+            .keyCount, .slowCommands, nil:
             completion([])
         }
     }

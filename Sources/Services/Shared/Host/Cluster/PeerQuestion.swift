@@ -30,6 +30,8 @@ package enum PeerQuestion: UInt8, CaseIterable {
     case groups = 14
     /// Asks for the node's `KeyCount` of a database. Needs gate 11.
     case keyCount = 15
+    /// Asks for the node's slow log. See `SlowCommands`.
+    case slowCommands = 16
 
     package var payload: [UInt8] { [rawValue] }
 

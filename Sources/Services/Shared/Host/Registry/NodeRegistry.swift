@@ -36,7 +36,7 @@ package final class NodeRegistry: @unchecked Sendable {
         // An earlier mark names the original's address, where this one would name another copy's.
         guard !view.isCopied else { return }
         logger.warning(
-            "all addresses are new, so this may be a copy: pushes and schedules are paused unless the former ones return",
+            "all addresses are new, so this may be a copy: pushes and schedules are paused unless the old ones return",
             metadata: ["moved": "\(change.text)"])
 
         // With the oldest possible version, a node that starts late cannot undo `tribe jobs resume`.

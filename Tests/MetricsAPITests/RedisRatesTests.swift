@@ -1,0 +1,27 @@
+import MetricsEngine
+import Testing
+import Web
+
+@testable import MetricsAPI
+
+struct RedisRatesTests {
+    @Test func aMemberThatRestartsOrMissesALookCausesNoJump() {
+        var rates = RedisRates()
+        var wall: UInt64 = 1_000_000
+        func look(_ commands: [String: Int], after time: UInt64 = 5_000) -> Double? {
+            var family = MetricFamily(MetricName.respTraffic, .counter, "")
+            for (member, count) in commands where count > 0 {
+                family.add(count, ("member", member), ("kind", "commands"))
+            }
+            wall += time
+            return rates.take(family.samples, members: Array(commands.keys), at: wall).first?.value.rounded()
+        }
+
+        #expect(look(["a": 9_000, "b": 0]) == nil)
+        #expect(look(["a": 9_010, "b": 10]) == 240)
+        #expect(look(["a": 9_011, "b": 10], after: 1_000) == nil)
+        #expect(look(["b": 15]) == 60)
+        #expect(look(["a": 9_500, "b": 15]) == 0)
+        #expect(look(["a": 5, "b": 15], after: 10_000) == 30)
+    }
+}
