@@ -83,6 +83,16 @@ const pointsMin = 7
 /** The values of a line, all null if there is no such line. */
 export const line = (name, past = live.hour) => past?.lines[name] ?? (past?.times ?? []).map(() => null)
 
+const pointsPerMinute = 6
+
+/** The average of a line in the last minute. Null if it has no value there. */
+export function lastMinute(name) {
+  const values = line(name)
+    .slice(-pointsPerMinute)
+    .filter((value) => value != null)
+  return values.length > 0 ? values.reduce((sum, value) => sum + value) / values.length : null
+}
+
 /** The growth of a counter per minute. `read` gets it from a document. Null if there is not enough data yet. */
 export function perMinute(read) {
   const [first, last] = [recent[0], recent.at(-1)]

@@ -185,14 +185,19 @@ export function ask({ title, text, fields = [], action, tone = '', submit }) {
       event.preventDefault()
       finish(null)
     }
+    let isSubmitting = false
     const onsubmit = async (event) => {
       event.preventDefault()
+      if (isSubmitting) return
+      isSubmitting = true
       const values = Object.fromEntries(new FormData(event.target))
       try {
         await submit?.(values)
         finish(values)
       } catch (error) {
         dialog.open ? draw(error) : tell(error.message, 'bad')
+      } finally {
+        isSubmitting = false
       }
     }
     // The double click that opens a dialog must not also confirm it.

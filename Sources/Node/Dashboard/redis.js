@@ -6,6 +6,9 @@ const elementsMax = 50
 /** Fewer elements are loaded if their average size would exceed this together. */
 const bytesMax = 1 << 20
 const scansMax = 20
+/** A document can only be read whole, and indenting multiplies its size. */
+export const documentBytesMax = 256 << 10
+export const documentType = 'ReJSON-RL'
 
 const fromBase64 = (text) => Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0))
 const decoded = (value) =>
@@ -78,6 +81,8 @@ export const types = {
   }
 }
 
+export const typeName = (type) => (type === documentType ? 'JSON document' : (types[type]?.name ?? 'String'))
+
 /** `{ type, size, ttl }` of each key: bytes of memory, and seconds or null. */
 export async function describe(database, keys, signal) {
   const questions = keys.flatMap((key) => [['TYPE', key], ['MEMORY', 'USAGE', key], ['TTL', key]])
@@ -100,6 +105,14 @@ export async function elementsOf(database, key, { type, size }, signal) {
 export async function stringOf(database, key, signal) {
   const [size, bytes] = await commands(database, [['STRLEN', key], ['GETRANGE', key, 0, bytesMax - 1]], signal)
   return { size, bytes }
+}
+
+/** A document's text, or null if it is too large. The node indents it, so numbers and members stay as written. */
+export async function documentOf(database, key, { size }, signal) {
+  if (size > documentBytesMax) return null
+  const [bytes] = await commands(database, [['JSON.GET', key, 'INDENT', '  ', 'NEWLINE', '\n', 'SPACE', ' ']], signal)
+  if (!bytes) throw new Problem(404, 'Not found')
+  return new TextDecoder().decode(bytes)
 }
 
 /** A page of keys in the shape of `GET /v1/cache`. It may be short before the end. */

@@ -5,10 +5,22 @@ import { get, Problem, query, request, segment } from '../api.js'
 import { ago, bytes, count, full, percent, plural, seconds, span } from '../format.js'
 import { live, line, perMinute, Resource } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
-import { commands, describe, elementsOf, scan, stringOf, textOf, types } from '../redis.js'
+import {
+  commands,
+  describe,
+  documentBytesMax,
+  documentOf,
+  documentType,
+  elementsOf,
+  scan,
+  stringOf,
+  textOf,
+  typeName,
+  types
+} from '../redis.js'
 import { ask, attempt, button, empty, field, figure, meter, problem, section, table, tell } from '../parts.js'
-import { contentOf } from '../value.js'
-import { databaseTable, stopDatabases } from './databases.js'
+import { contentOf, indentedJSON } from '../value.js'
+import { databaseTable, slowCommands, stopDatabases, traffic } from './databases.js'
 import { without } from './overview.js'
 
 const pageSize = 25
@@ -59,12 +71,14 @@ export const cache = {
   draw: () => [
     h.h1({ class: 'unseen' }, 'Cache'),
     live.now && summary(live.now),
+    traffic(),
     databaseTable(database),
     h.div(
-      { class: `split ${shownItem ? 'open' : ''}` },
-      h.div({ class: 'stack' }, search(), rankings(), groups(), keys()),
+      { class: `split ${shownItem ? 'open' : ''}`, key: 'keys' },
+      h.div({ class: 'stack' }, search(), keys(), rankings(), groups()),
       shownItem && details()
-    )
+    ),
+    slowCommands()
   ]
 }
 
@@ -81,6 +95,7 @@ function adopt(here) {
 async function load(key, signal) {
   const [facts] = await describe(database, [key], signal)
   if (facts.type === 'none') throw new Problem(404, 'Not found')
+  if (facts.type === documentType) return { ...facts, text: await documentOf(database, key, facts, signal) }
   if (facts.type in types) return { ...facts, ...(await elementsOf(database, key, facts, signal)) }
   if (database !== '0') return { ...facts, ...(await stringOf(database, key, signal)) }
   const response = await request('GET', `/v1/cache/${segment(key)}`, undefined, signal)
@@ -248,7 +263,7 @@ function keys() {
                     )
                   : h.code({ title: 'Binary key, in base64' }, row.key64)
             },
-            { name: 'Type', cell: (row) => (row.type ? (types[row.type]?.name ?? 'String') : '–') },
+            { name: 'Type', cell: (row) => (row.type ? typeName(row.type) : '–') },
             { name: 'Size', number: true, cell: (row) => bytes(row.size) },
             {
               name: 'Written',
@@ -299,7 +314,7 @@ function details() {
       gone ? empty('This key does not exist, or has expired.') : (problem(entry.problem) ?? empty('Loading…'))
     )
   }
-  found.content ??= found.rows ? structureOf(found) : contentOf(found.bytes)
+  found.content ??= found.rows ? structureOf(found) : found.bytes ? contentOf(found.bytes) : documentContent(found)
   const { kind, view } = found.content
   const erase = () =>
     database === '0' ? request('DELETE', `/v1/cache/${segment(shownItem)}`) : commands(database, [['DEL', shownItem]])
@@ -355,6 +370,13 @@ function changeExpiry() {
   const fields = [{ name: 'ttl', label: 'Expires in', value, hint: 'Such as 30s, 10m or 7d. Empty: never.' }]
   ask({ title: 'Change the expiry', text: key, action: 'Save', fields, submit })
 }
+
+const documentContent = ({ type, text }) => ({
+  kind: typeName(type),
+  view: text
+    ? indentedJSON(text)
+    : empty(`Documents over ${bytes(documentBytesMax)} are not shown. Read a part with JSON.GET and a path.`)
+})
 
 function structureOf({ type, length, rows }) {
   const columns = types[type].columns.map((name, index) => ({ name, cell: (row) => cellOf(row[index]) }))

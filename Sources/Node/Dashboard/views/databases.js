@@ -1,10 +1,11 @@
-// The table of the Redis databases that are in use.
+// The Redis databases that are in use, their traffic and their slow commands.
 
 import { h } from '../dom.js'
 import { get, query } from '../api.js'
-import { bytes, count } from '../format.js'
-import { live, Resource } from '../live.js'
-import { meter, section, state, table } from '../parts.js'
+import { bytes, count, full, milliseconds } from '../format.js'
+import { lastMinute, line, live, Past, Resource } from '../live.js'
+import { empty, figure, meter, problem, rangeSelector, section, state, table } from '../parts.js'
+import { plot } from '../plot.js'
 import { commands } from '../redis.js'
 
 /**
@@ -22,21 +23,28 @@ const INDEX_BYTES = 23
 
 /** The figures that the live document lacks, by what they are of. @type {Map<string, Resource>} */
 const resources = new Map()
+const past = new Past()
 
 export function stopDatabases() {
   for (const resource of resources.values()) resource.stop()
   resources.clear()
+  past.choose('1h')
 }
 
 /**
- * Starts loading at the first use. Figures from before a failure would pass for current ones.
+ * Starts loading at the first use.
  * @param {string} name
  * @param {(signal: AbortSignal) => Promise<any>} load
  * @param {number} interval
  */
-function loaded(name, load, interval) {
+function resourceOf(name, load, interval) {
   if (!resources.has(name)) resources.set(name, new Resource(load, interval))
-  const resource = resources.get(name)
+  return resources.get(name)
+}
+
+/** A resource's data. Figures from before a failure would pass for current ones. */
+function loaded(name, load, interval) {
+  const resource = resourceOf(name, load, interval)
   return resource.problem ? null : resource.data
 }
 
@@ -105,4 +113,89 @@ export function databaseTable(chosen) {
       table('Databases in use', columns, marked, (row) => row.number)
     )
   )
+}
+
+// MARK: Traffic
+
+/** The summary and the slow log each wake every loop of every node. */
+const gatherInterval = 10_000
+
+const withoutMissing = (answer) => answer?.missing.length > 0 && `without ${answer.missing.join(', ')}`
+
+export function traffic() {
+  const summary = resourceOf('summary', (signal) => get('/v1/metrics/redis', signal), gatherInterval)
+  const found = summary.problem ? null : summary.data
+  return section(
+    'Redis traffic',
+    {
+      key: 'traffic',
+      class: 'card traffic',
+      note: withoutMissing(found),
+      actions: rangeSelector(past.range, (range) => past.choose(range))
+    },
+    h.div(
+      h.dl(
+        figure('Commands', count(lastMinute('redisCommands')), 'per minute'),
+        figure('Errors', count(lastMinute('redisErrors')), 'per minute'),
+        figure('Connections', count(found?.connections))
+      ),
+      problem(past.problem) ??
+        h.div(
+          { class: 'pair' },
+          chart('Commands per minute', { name: 'commands', values: line('redisCommands', past.data) }),
+          chart('Errors per minute', { name: 'errors', values: line('redisErrors', past.data), tone: 'bad' })
+        )
+    ),
+    h.div(
+      h.h3('Most frequent commands ', h.small('since the nodes started')),
+      found?.commands.length > 0
+        ? h.ol(found.commands.map(({ name, calls }) => h.li(h.code(name.toUpperCase()), h.span(count(calls)))))
+        : (problem(summary.problem) ?? empty(found ? 'None yet.' : 'Loading…'))
+    )
+  )
+}
+
+function chart(title, shown) {
+  const times = past.data?.times ?? []
+  return times.length > 1 && h.div(h.h3(title), plot({ title, times, lines: [shown], format: count, top: 10 }))
+}
+
+// MARK: Slow commands
+
+const slowColumns = [
+  { name: 'Time', class: 'more', cell: ({ time }) => h.time({ datetime: time }, full(time)) },
+  { name: 'Duration', number: true, cell: ({ microseconds }) => milliseconds(microseconds / 1_000) },
+  {
+    name: 'Command',
+    class: 'rest',
+    cell: (row) => [
+      h.b(row.command),
+      h.small({ class: 'payload' }, row.arguments),
+      h.span({ class: 'phone zero' }, `${full(row.time)}, ${row.node}`)
+    ]
+  },
+  // The log has no database, so the key cannot be a link.
+  { name: 'Key', class: 'more', cell: ({ key }) => (key == null ? '–' : h.code({ class: 'name', title: key }, key)) },
+  { name: 'Node', class: 'more', cell: ({ node }) => node }
+]
+
+async function loadSlowLog(signal) {
+  try {
+    return await get('/v1/slowlog', signal)
+  } catch (error) {
+    // This token would be refused every time.
+    if (error.status === 403 && !signal.aborted) resources.get('slow').interval = 0
+    throw error
+  }
+}
+
+export function slowCommands() {
+  const log = resourceOf('slow', loadSlowLog, gatherInterval)
+  const card = (content) =>
+    section('Slow commands', { key: 'slow', class: 'card slow', note: withoutMissing(log.data) }, content)
+  if (log.problem?.status === 403) return card(empty('These need a token with the role admin and access to all keys.'))
+  if (log.problem || !log.data) return card(problem(log.problem) ?? empty('Loading…'))
+
+  const rows = log.data.items
+  return card(rows.length > 0 ? table('Latest slow commands', slowColumns, rows, () => null) : empty('None.'))
 }

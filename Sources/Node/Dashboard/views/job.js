@@ -2,9 +2,9 @@
 
 import { h } from '../dom.js'
 import { getExact, post, query, request, segment } from '../api.js'
-import { ago, bytes, full, milliseconds, span } from '../format.js'
-import { ask, attempt, button, empty, guarded, problem, section, state, stateIn } from '../parts.js'
-import { valueOf } from '../value.js'
+import { ago, bytes, exact, full, milliseconds, span } from '../format.js'
+import { ask, attempt, button, empty, guarded, problem, section, state, stateIn, tell } from '../parts.js'
+import { parseTyped, valueOf } from '../value.js'
 
 export const jobStates = {
   ready: ['idle', 'Ready'],
@@ -41,7 +41,7 @@ export async function loadJob(id, signal) {
   }
 }
 
-/** job: a `Resource`. back: the address of the list. changed: called after a retry, a cancellation or a deletion. */
+/** job: a `Resource`. back: the address of the list. changed: called after each action on the job. */
 export function jobDetails(job, back, changed) {
   const found = job.data
   const more = {
@@ -73,6 +73,7 @@ export function jobDetails(job, back, changed) {
           found.tags.map((tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag))
         )
     ),
+    found.children && children(found),
     h.h3('Payload', h.small(bytes(JSON.stringify(found.payload)?.length ?? 0))),
     valueOf(found.payload),
     found.stepsProblem && [h.h3('Steps'), problem(found.stepsProblem)],
@@ -111,7 +112,8 @@ function actions(job, back, changed) {
   return [
     canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
     !over && offer('Cancel', cancel, 'danger'),
-    found.state === 'dead' && offer('Delete…', remove, 'danger')
+    found.state === 'dead' && offer('Delete…', remove, 'danger'),
+    canCopy(found) && offer('Enqueue a copy…', () => enqueueCopy(found, changed))
   ]
 }
 
@@ -148,7 +150,7 @@ function openWait({ state: now, steps, attempts }) {
   return steps.findLast((step) => step.state === 'waiting')
 }
 
-const awaited = (wait) => wait.on?.join(' or ') ?? wait.name
+const awaited = (wait) => (wait.children ? 'its children' : (wait.on?.join(' or ') ?? wait.name))
 
 /** `waits for review, 3 days left`, or null without a wait. */
 function timeLeft(wait) {
@@ -167,6 +169,7 @@ const stepStates = {
   elapsed: ['idle', 'Elapsed'],
   failed: ['bad', 'Failed']
 }
+const joinStates = { ...stepStates, notified: ['good', 'Joined'] }
 
 function stepItems(job) {
   const steps = [...job.steps.map(withSavedFailure), ...unsavedFailures(job)]
@@ -195,17 +198,18 @@ function unsavedFailures({ steps, attempts }) {
 }
 
 /** gap: milliseconds since the step before, or null. */
-function stepItem({ name, state: now, at, runAt, result, on, event }, gap, isJobOver) {
+function stepItem({ name, state: now, at, runAt, result, on, event, children: isJoin }, gap, isJobOver) {
   const isOpen = now === 'waiting'
   return h.li(
     h.p(
       h.b(name),
-      isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(stepStates, now),
+      isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(isJoin ? joinStates : stepStates, now),
       h.time({ datetime: at, title: full(at) }, isOpen ? `since ${full(at)}` : ago(at)),
       isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`),
       !isOpen && gap !== null && h.span(`${milliseconds(gap)} after the previous step`)
     ),
     on && h.p({ class: 'awaited' }, `Events: ${on.join(', ')}.`, event && ` Ended by ${event}.`),
+    isJoin && h.p({ class: 'awaited' }, 'A wait for all children to finish.'),
     result !== undefined && valueOf(result)
   )
 }
@@ -242,4 +246,61 @@ function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
           )
       )
   )
+}
+
+// MARK: Children
+
+const childTones = { completed: 'good', dead: 'bad', cancelled: 'idle', unfinished: 'busy' }
+
+function children({ id, queue, children: counts }) {
+  const kinds = Object.keys(childTones).filter((kind) => counts[kind] > 0)
+  const total = kinds.reduce((sum, kind) => sum + counts[kind], 0)
+  const label = (kind) => `${exact(counts[kind])} ${kind}`
+  // The list takes one state, and unfinished jobs have five.
+  const href = (kind) => `#/jobs${query({ queue, tag: `parent:${id}`, state: isOver(kind) ? kind : null })}`
+  const link = (kind, more, text) => h.a({ key: kind, href: href(kind), class: childTones[kind], ...more }, text)
+  const part = (kind) => link(kind, { title: label(kind), tabindex: -1, style: { 'flex-grow': counts[kind] } })
+  const entry = (kind) => link(kind, {}, state(childTones[kind], label(kind)))
+  return h.div(
+    { class: 'children', key: 'children' },
+    h.h3('Children', h.small(exact(total))),
+    // The legend has the same links for keyboards and screen readers.
+    h.div({ class: 'bar', 'aria-hidden': 'true' }, kinds.map(part)),
+    h.p({ class: 'legend' }, kinds.map(entry))
+  )
+}
+
+// MARK: Copies
+
+/** A QStash message has a secret target, which a copy would lack. */
+const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTED'
+
+/** Tribe's own tags say where the original came from. */
+const originPattern = /^(parent|schedule|tick):/
+
+function enqueueCopy(job, changed) {
+  const { priority, maxAttempts, limit, onComplete, onDead } = job
+  const tags = job.tags.filter((tag) => !originPattern.test(tag))
+  const kept = { priority, maxAttempts, limit, onComplete, onDead, tags }
+  // One key for the dialog, so that a second try after a lost answer adds nothing. `randomUUID` would need HTTPS.
+  const headers = { 'idempotency-key': `copy-${crypto.getRandomValues(new Uint32Array(4)).join('-')}` }
+  const former = location.hash
+  const submit = async ({ type, queue, payload }) => {
+    const copy = { ...kept, type: type.trim(), queue: queue.trim(), payload: parseTyped(payload) }
+    // The key is brief, because a mistyped queue cannot be deleted while it has one.
+    const { id } = await (await request('POST', '/v1/jobs?keyFor=10m', copy, undefined, headers)).json()
+    tell(`The copy is enqueued in ${copy.queue}.`)
+    if (location.hash === former) location.hash = former.replace(job.id, id)
+    changed()
+  }
+
+  const fields = [
+    { name: 'type', label: 'Type', value: job.type, required: true },
+    { name: 'queue', label: 'Queue', value: job.queue, required: true },
+    { name: 'payload', label: 'Payload', value: JSON.stringify(job.payload, null, 2), rows: 10, class: 'payload' }
+  ]
+  const text =
+    'The copy runs all steps anew. It keeps the priority, number of attempts, tags, limit and follow-ups, ' +
+    'and gets the default timeout and backoff. The original stays as it is.'
+  return ask({ title: 'Enqueue a copy', text, action: 'Enqueue', fields, submit })
 }

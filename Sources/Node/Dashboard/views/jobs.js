@@ -6,7 +6,6 @@ import { ago, full } from '../format.js'
 import { live, page, Resource } from '../live.js'
 import { button, empty, field, section, stateIn, table } from '../parts.js'
 import { jobDetails, jobStates, loadJob } from './job.js'
-import { toneOf } from './overview.js'
 import { queueTable } from './queues.js'
 import { gaps, scheduleTable } from './schedules.js'
 import { selection, selectionColumn, sweeps } from './sweeps.js'
@@ -43,9 +42,11 @@ let searched = null
 export const jobs = {
   title: 'Jobs',
   trouble: () => {
-    const issues = live.now.health.issues.filter(({ check }) => check === 'jobs').length
+    const issues = live.now.health.issues.filter(({ check, rule }) => check === 'jobs' || rule?.includes('jobs'))
     const dead = live.now.queues.reduce((sum, queue) => sum + queue.deadRecently, 0)
-    return [issues + dead, toneOf('jobs')]
+    // The jobs behind `dead-jobs` are counted one by one.
+    const others = issues.filter(({ rule }) => rule !== 'dead-jobs' || dead === 0)
+    return [others.length + dead, issues.some(({ severity }) => severity !== 'warning') ? 'bad' : 'warn']
   },
   open(here) {
     adopt(here)

@@ -3,7 +3,7 @@
 import { h } from '../dom.js'
 import { query, segment } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
-import { endedAlerts, firingIn, live, line, Past, perMinute } from '../live.js'
+import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
 import { errorList, loadErrors } from './errors.js'
@@ -146,7 +146,8 @@ function charts({ metrics, queues, queuesComplete, cache }, shown) {
   const completed = perMinute((document) =>
     document.queuesComplete ? document.queues.reduce((total, queue) => total + queue.completedTotal, 0) : null
   )
-  const ofJobs = (value, note) => (queuesComplete ? { value, note } : { value: 'Unknown', note: 'not all queues answer' })
+  const ofJobs = (value, note) =>
+    queuesComplete ? { value, note } : { value: 'Unknown', note: 'not all queues answer' }
   return [
     {
       title: 'Requests per minute',
@@ -193,9 +194,20 @@ function charts({ metrics, queues, queuesComplete, cache }, shown) {
       lines: [one('completed', 'jobsCompleted'), one('failed', 'jobsFailed', 'bad')],
       format: count,
       top: 10
+    },
+    hasRedisTraffic(shown) && {
+      title: 'Redis commands per minute',
+      value: count(lastMinute('redisCommands')),
+      note: `${plural(Math.round(lastMinute('redisErrors')), 'error')} per minute`,
+      lines: [one('commands', 'redisCommands'), one('errors', 'redisErrors', 'bad')],
+      format: count,
+      top: 10,
+      isWide: true
     }
-  ]
+  ].filter(Boolean)
 }
+
+const hasRedisTraffic = (shown) => ['redisCommands', 'redisErrors'].some((name) => line(name, shown).some(Boolean))
 
 /** Names the nodes whose figures are missing; false if there are none. */
 export function without({ members }) {
@@ -218,7 +230,7 @@ function plots(now) {
     without(now) && h.p({ class: 'partial' }, `Counted ${without(now)}.`),
     charts(now, shown).map((chart) =>
       h.article(
-        { class: 'card chart', key: chart.title },
+        { class: `card chart ${chart.isWide ? 'wide' : ''}`, key: chart.title },
         h.h3(chart.title),
         h.p({ class: 'value' }, chart.value, h.small(chart.note)),
         times.length > 1 && plot({ ...chart, times, alerts })

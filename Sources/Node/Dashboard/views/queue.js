@@ -76,7 +76,8 @@ function summary(found) {
         { class: 'actions' },
         queueActions(found, shown),
         retryButton(found),
-        purges.map((purge) => purgeButton(found, purge))
+        purges.map((purge) => purgeButton(found, purge)),
+        button('Delete queue…', () => deleteQueue(name), { class: 'danger', key: 'delete' })
       )
     ),
     h.dl({ class: 'facts counts' }, Object.entries(jobStates).map(amount)),
@@ -122,6 +123,21 @@ function purgeButton({ name, counts }, { label, noun, states, rest }) {
     await sweep(total, () => post(`/v1/queues/${segment(name)}/purge`, { states }), noun, 'deleted')
   }
   return total > 0 && button(label, confirm, { class: 'danger', key: label })
+}
+
+/** @param {string} name */
+function deleteQueue(name) {
+  const former = location.hash
+  const submit = async () => {
+    await request('DELETE', `/v1/queues/${segment(name)}`).catch((error) => {
+      // Someone else has deleted it meanwhile.
+      if (error.status !== 404) throw error
+    })
+    tell(`The queue ${name} has been deleted.`)
+    if (location.hash === former) location.hash = '#/jobs'
+  }
+  const text = 'It must have no jobs or schedules. The next enqueue creates it anew, without its limits or push target.'
+  ask({ title: `Delete the queue ${name}?`, text, action: 'Delete', tone: 'danger', submit })
 }
 
 /** @typedef {{ jobs: number, more: boolean, diedBy?: string }} SweepAnswer */
