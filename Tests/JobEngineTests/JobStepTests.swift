@@ -132,6 +132,7 @@ private struct NaiveSteps {
         let hasLease =
             !before.state.isSettled && before.token.rawValue != 0 && [.running, .lost].contains(before.ending)
         switch request.action {
+        case .spawn: preconditionFailure("JobChildrenTests has the model of children")
         case .wait(before.token, _) where before.isParked && isOpen: break
         case .save(let token, _) where token != before.token || !hasLease,
             .wait(let token, _) where token != before.token || !hasLease:

@@ -42,5 +42,8 @@ struct PushFailures {
         }
     }
 
-    mutating func keep(where isPushedHere: (String) -> Bool) { errors = errors.filter { isPushedHere($0.key) } }
+    mutating func keep(where isPushedHere: (String) -> Bool) {
+        errors = errors.filter { isPushedHere($0.key) }
+        webPages = webPages.filter { isPushedHere($0.key) }
+    }
 }

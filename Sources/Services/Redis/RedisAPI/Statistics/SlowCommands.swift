@@ -11,6 +11,8 @@ enum SlowCommands {
     /// For each node, and for the answer.
     private static let itemsMax = 100
     private static let argumentBytesMax = 200
+    /// An answer to a peer must fit into one frame, and an escaped byte takes six.
+    private static let answerBytesMax = 56 << 10
 
     private static let list: APIRoute.Handler = { service, exchange, _ in
         let head = exchange.head
@@ -34,7 +36,16 @@ enum SlowCommands {
     static func json(of node: NodeContext) async -> [UInt8] {
         let entries = await SlowLogCommands.gather(node).prefix(itemsMax)
         var json = JSONWriter()
-        json.array { json in for entry in entries { json.object { write(entry, node: node.identity.id, to: &$0) } } }
+        var size = 0
+        json.array { json in
+            for entry in entries {
+                var item = JSONWriter()
+                item.object { write(entry, node: node.identity.id, to: &$0) }
+                size += item.span.count + 1
+                guard size <= answerBytesMax else { return }
+                json.raw(item.span)
+            }
+        }
         return json.bytes
     }
 

@@ -84,7 +84,8 @@ struct DocumentEdit {
             }
         }
         out.append(span: source.span.extracting(at...))
-        if mayDeepen { _ = try JSONDocument(text: out) }
+        // A node takes two bytes at least.
+        if mayDeepen || out.count >= 2 * DocumentLimits.nodesMax { _ = try JSONDocument(text: out) }
         return out
     }
 }

@@ -3,6 +3,10 @@ import Reactor
 /// Limits on JSON documents and their paths. A document's size is limited like that of any value.
 enum DocumentLimits {
     static let depthMax = 128
+    /// Values and member names. Each takes 12 bytes of tape while a command runs.
+    static let nodesMax = 1 << 22
+    /// A path may have this many more matches than its document has nodes, which only duplicates can cause.
+    static let spareMatchesMax = 50_000
     static let pathBytesMax = 4 << 10
     /// Filters and parentheses within each other.
     static let filterDepthMax = 32
@@ -11,7 +15,7 @@ enum DocumentLimits {
 
     static var reader: JSONLimits {
         JSONLimits(
-            depthMax: depthMax, nodesMax: JSONNode.indexMax - 1, bytesMax: Int(UInt32.max), repeatedNames: .leftToFields
+            depthMax: depthMax, nodesMax: nodesMax, bytesMax: Int(UInt32.max), repeatedNames: .leftToFields
         )
     }
 }

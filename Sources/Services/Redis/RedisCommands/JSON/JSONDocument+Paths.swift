@@ -70,6 +70,7 @@ extension JSONDocument {
             let limit = end.map(place) ?? (step > 0 ? bounds.upperBound : bounds.lowerBound)
             for index in stride(from: first, to: limit, by: step) { found.append(elements[index]) }
         }
+        guard found.count <= nodes.count + DocumentLimits.spareMatchesMax else { throw .tooManySteps }
         // Each match costs the command some work later on.
         try budget.spend(1 + 2 * (found.count - before))
     }
