@@ -14,7 +14,6 @@ export function queueTable(queues) {
   // Counts from before an outage would pass for current ones.
   const rows = queues.problem ? [] : (queues.data?.items ?? [])
   const trouble = gaps(queues, 'queues')
-  const shownState = (queue) => queueState(queue, figures.get(queue.name))
   const shownRate = (member) => (queue) => count(rate(queue.name, member))
   const oldest = ({ name, counts }) =>
     counts.ready > 0 && figures.has(name) ? span(figures.get(name).oldestSeconds) : '–'
@@ -39,11 +38,10 @@ export function queueTable(queues) {
               name: 'Queue',
               cell: (queue) => [
                 h.a({ href: `#/queue/${segment(queue.name)}`, class: 'name' }, queue.name),
-                h.span({ class: 'phone' }, shownState(queue)),
                 rulesOf(queue)
               ]
             },
-            { name: 'State', class: 'more', cell: shownState },
+            { name: 'State', cell: (queue) => queueState(queue, figures.get(queue.name)) },
             of('ready'),
             { name: 'Oldest', number: true, class: 'more', cell: oldest },
             { class: 'more', ...of('leased') },
