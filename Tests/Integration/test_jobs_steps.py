@@ -121,7 +121,8 @@ def behind_shut_gates():
         first.stop()
         (data(first) / "registry").unlink()
         with closing(sqlite3.connect(data(first) / "jobs-00.sqlite")) as database:
-            database.executescript("DROP TABLE steps; DROP TABLE children; DROP TABLE families; PRAGMA user_version = 4;")
+            database.executescript("DROP TABLE children; DROP TABLE families;")
+            database.executescript("DROP TABLE steps; PRAGMA user_version = 4;")
         first.start()
         yield cluster
 
