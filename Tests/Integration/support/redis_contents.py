@@ -48,6 +48,7 @@ def contents(server, database: int = 0, pattern: str = "*") -> dict:
             b"zset": lambda key: [(member, float(score))
                                   for member, score in pairs(call("ZRANGE", key, 0, -1, "WITHSCORES")).items()],
             b"stream": lambda key: stream_contents(call, key),
+            b"ReJSON-RL": lambda key: call("JSON.GET", key),
         }
         assert call("SELECT", database) == OK
         return {key: readers[call("TYPE", key).text](key) for key in call("KEYS", pattern)}

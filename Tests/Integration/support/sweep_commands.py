@@ -19,6 +19,7 @@ SEEDS = {
     "set": ["SADD $ a b c"],
     "sorted-set": ["ZADD $ 1 a 1 b 1 c"],
     "geo": ["GEOADD $ 13.4 52.5 a 13.5 52.6 b"],
+    "json": ['JSON.SET $ . {"number":1,"flag":true,"text":"a","list":[1,2]}'],
     "hyperloglog": ["PFADD $ a b"],
     "stream": ["XADD $ 1-1 a 1", "XADD $ 2-1 a 2", "XGROUP CREATE $ group 0",
                "XREADGROUP GROUP group reader COUNT 1 STREAMS $ >"],
@@ -73,6 +74,11 @@ XREADGROUP GROUP group reader STREAMS $stream >; XACK $stream group 1-1; XPENDIN
 XCLAIM $stream group other 0 1-1; XAUTOCLAIM $stream group other 0 0
 XGROUP CREATE $stream other 0; XGROUP SETID $stream group 0; XGROUP DESTROY $stream group
 XGROUP CREATECONSUMER $stream group other; XGROUP DELCONSUMER $stream group reader; XINFO CONSUMERS $stream group
+
+JSON.SET $new . {}; JSON.SET $json .number 2; JSON.MSET $json .number 2 $new . 1; JSON.MERGE $json . {"flag":null}
+JSON.MGET $json $json2 .list; JSON.TOGGLE $json .flag; JSON.NUMINCRBY $json .number 1; JSON.NUMMULTBY $json .number 2
+JSON.STRAPPEND $json .text "b"; JSON.STRLEN $json .text; JSON.ARRAPPEND $json .list 3; JSON.ARRINSERT $json .list 0 3
+JSON.ARRINDEX $json .list 2; JSON.ARRLEN $json .list; JSON.ARRPOP $json .list; JSON.ARRTRIM $json .list 0 0
 
 BLPOP $list $list2 1; BLPOP $new 0.001; BRPOP $list $list2 1; BLMPOP 1 2 $list $list2 LEFT
 BLMOVE $list $list2 LEFT RIGHT 1; BRPOPLPUSH $list $list2 1; WAIT 1 1

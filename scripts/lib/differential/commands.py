@@ -182,7 +182,12 @@ LEFT_OUT = {
     "errors in a Redis that is no cluster; transcripts and test_redis_cluster.py have it") | dict.fromkeys(
     ["role", "sentinel", "sentinel|get-master-addr-by-name", "sentinel|help", "sentinel|master", "sentinel|masters",
      "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves"],
-    "for Sentinel clients; test_redis_sentinel.py has it")
+    "for Sentinel clients; test_redis_sentinel.py has it") | dict.fromkeys(
+    ["json.arrappend", "json.arrindex", "json.arrinsert", "json.arrlen", "json.arrpop", "json.arrtrim", "json.clear",
+     "json.debug", "json.debug|help", "json.debug|memory", "json.del", "json.forget", "json.get", "json.merge",
+     "json.mget", "json.mset", "json.numincrby", "json.nummultby", "json.objkeys", "json.objlen", "json.resp",
+     "json.set", "json.strappend", "json.strlen", "json.toggle", "json.type", "module", "module|help", "module|list"],
+    "Redis has JSON from 8.0 on; test_redis_json.py has it")
 
 # Not called while it might change what others do in the same block.
 RARE = {"flushall": 0.02, "flushdb": 0.02, "exec": 0.1, "discard": 0.1, "command|list": 0.1, "client|list": 0.3,
