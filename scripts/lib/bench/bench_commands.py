@@ -1,7 +1,7 @@
 """Server CPU for pipelines of everyday commands beside Redis, in database 0 and in durable database 8.
 
 One node with one loop. For database 8, both servers sync each write. The result has the median and the worst rows;
-all rows go to standard error.
+all rows go to standard error. The compared Redis has no JSON, so those rows are held against Tribe's GET and SET.
 """
 import argparse
 import sys
@@ -13,13 +13,14 @@ import report
 from bench_groups import SYNCING, durable
 from bench_resp import BenchmarkError
 from bench_types import GROUP, Part
-from command_rows import ROWS, Call, Row, large_values
+from command_rows import CREATE_DOCUMENT, ROWS, Call, Row, large_values
 from report import Target, median
 from resp_client import Error, RESPConnection
 from servers import Redis, Tribe
 
 DATABASES = (0, GROUP)
 RATIO_MAX = 10
+BASELINE_RATIO_MAX = 3
 WORST_SHOWN = 5
 # Background work after the large values were written must not count for the first rows.
 REST_SECONDS = 3
@@ -35,14 +36,15 @@ class Cost:
 
     row: Row
     tribe: float
-    redis: float
+    # Of Redis, or of the row's baseline.
+    reference: float
 
     @property
     def ratio(self) -> float:
-        return self.tribe / self.redis
+        return self.tribe / self.reference
 
     def cells(self) -> list[str]:
-        return [self.row.label, f"{self.ratio:,.1f}", f"{self.tribe:,.1f}", f"{self.redis:,.1f}"]
+        return [self.row.label, f"{self.ratio:,.1f}", f"{self.tribe:,.1f}", f"{self.reference:,.1f}"]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -57,11 +59,13 @@ def measure(arguments: argparse.Namespace) -> Part:
     chosen = [row for row in ROWS if any(row.begins_with(start) for start in arguments.rows)]
     if not chosen:
         raise BenchmarkError(f"no row begins with one of {arguments.rows}")
+    chosen += [row.baseline for row in chosen if row.baseline and row.baseline not in chosen]
 
     tables = []
     targets = []
     for database in DATABASES if arguments.database is None else [arguments.database]:
-        costs = sorted(compare(database, chosen, arguments.runs), key=lambda cost: -cost.ratio)
+        measured = sorted(compare(database, chosen, arguments.runs), key=lambda cost: -cost.ratio)
+        costs = [cost for cost in measured if not cost.row.baseline]
         header = [f"database {database}", "times Redis' CPU", "Tribe, µs", "Redis, µs"]
         print(report.table(header, [cost.cells() for cost in costs]), end="\n\n", file=sys.stderr)
 
@@ -70,6 +74,12 @@ def measure(arguments: argparse.Namespace) -> Part:
         if worst := next((cost for cost in costs if not cost.row.is_known_slow), None):
             name = f"database {database}, worst but for the known ones: {worst.row.label}"
             targets.append(Target(name, worst.ratio, RATIO_MAX, is_max=True))
+
+        if own := [cost for cost in measured if cost.row.baseline]:
+            header = [f"database {database}", "times Tribe's GET or SET", "JSON, µs", "GET or SET, µs"]
+            tables.append(report.table(header, [cost.cells() for cost in own]))
+            targets += [Target(f"database {database}: {cost.row.label}", cost.ratio, BASELINE_RATIO_MAX, is_max=True)
+                        for cost in own]
     return "\n\n".join(tables), targets
 
 
@@ -78,7 +88,7 @@ def compare(database: int, chosen: list[Row], runs: int) -> list[Cost]:
         ours = measure_server(cluster.nodes[0], database, chosen, runs)
     with Redis(options=SYNCING if database == GROUP else None) as redis:
         theirs = measure_server(redis, database, chosen, runs)
-    return [Cost(row, ours[row], theirs[row]) for row in chosen]
+    return [Cost(row, ours[row], ours[row.baseline] if row.baseline else theirs[row]) for row in chosen]
 
 
 def measure_server(server: Tribe | Redis, database: int, chosen: list[Row], runs: int) -> dict[Row, float]:
@@ -90,6 +100,10 @@ def measure_server(server: Tribe | Redis, database: int, chosen: list[Row], runs
         time.sleep(REST_SECONDS)
 
         for row in with_preparations(chosen):
+            if row.baseline:
+                if isinstance(server, Redis):
+                    continue
+                run(connection, [CREATE_DOCUMENT])
             if row in chosen and chosen != ROWS:
                 print(f"{server.name}, process {server.pids[0]}: {row.text}", file=sys.stderr)
             figures = [microseconds_each(server, connection, row.calls(number)) for number in range(runs)]

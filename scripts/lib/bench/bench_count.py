@@ -21,8 +21,9 @@ from servers import REPOSITORY, TRIBE
 
 CLIENTS = 150
 BULLMQ = "BullMQ job"
+JOB_LIFE = "plain job"
 LONE = ", one client"
-ROWS = [*WORKLOADS, f"durable GET{LONE}", f"durable SET{LONE}", BULLMQ]
+ROWS = [*WORKLOADS, f"durable GET{LONE}", f"durable SET{LONE}", JOB_LIFE, BULLMQ]
 # Thousands of instructions with one loop on each node, by nodes and `replicas`. Other figures are only reported.
 GOALS = {
     (1, 3): {f"durable GET{LONE}": 65, BULLMQ: 950},
@@ -37,7 +38,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                      "rows use database 0, where SET is replicated unless --nodes or --replicas is 1.")
     parser.add_argument("--only", choices=ROWS, nargs="+", action="extend", metavar="ROW",
                         help=f"any of {', '.join(map(repr, ROWS))} (all)")
-    parser.add_argument("--depth", type=positive, default=1, help="requests in each pipeline; BullMQ ignores it (1)")
+    parser.add_argument("--depth", type=positive, default=1, help="requests in a pipeline; whole jobs ignore it (1)")
     parser.add_argument("--follower", action="store_true",
                         help="connect the clients of database 8 to a follower instead of the primary")
     parser.add_argument("--nodes", type=int, default=3, help="their figures are added up (3)")
@@ -115,6 +116,10 @@ def load(nodes: CountedCluster, name: str, arguments: argparse.Namespace) -> Ite
         # Finding the primary asks a node, which must not be counted.
         url = f"redis://127.0.0.1:{nodes.durable_node(arguments.follower).resp_port}/{DURABLE}"
         yield bullmq
+        return
+    if name == JOB_LIFE:
+        with nodes.job_lives(CLIENTS) as run:
+            yield run
         return
     clients = 1 if name.endswith(LONE) else client_count(arguments)
     with nodes.load(name.removesuffix(LONE), clients, arguments.depth, arguments.follower) as run:

@@ -2,6 +2,8 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from counted_cluster import DOCUMENT
+
 Call = list[str]
 
 ELEMENTS = 50_000
@@ -28,6 +30,8 @@ class Row:
     creates: str = ""
     # Exempt from the target: it logs a whole string (docs/durable-databases.md), or asks every loop.
     is_known_slow: bool = False
+    # For a command that the compared Redis lacks: the row of Tribe's own that it is held against.
+    baseline: "Row | None" = None
 
     @property
     def label(self) -> str:
@@ -42,9 +46,15 @@ class Row:
                 for number in range(run * self.count, (run + 1) * self.count)]
 
 
+SET = Row("SET string:# v EX 900", creates="string:")
+GET = Row("GET string:#")
+CREATE_DOCUMENT = ["JSON.SET", "document", "$", DOCUMENT]
+
 ROWS = [
-    Row("SET string:# v EX 900", creates="string:"),
-    Row("GET string:#"),
+    SET,
+    GET,
+    Row("JSON.SET document $.seats #", baseline=SET),
+    Row("JSON.GET document $.seats", baseline=GET),
     Row("MGET string:# string:1# string:2#"),
     Row("MSET pair:a# 1 pair:b# 2", creates="pair:"),
     Row("INCR counter:#"),

@@ -2,6 +2,7 @@
 import contextlib
 import hashlib
 import itertools
+import json
 import mmap
 import random
 import struct
@@ -27,6 +28,8 @@ KEYS = [f"key:{number:012}" for number in range(KEYS_COUNT)]
 DURABLE = 8
 VALUE = b"x" * 100
 JOB = b'{"type":"work","payload":"%b"}' % (b"x" * 1_022)
+# Its queue is free of the backlog that the row `enqueue` leaves.
+OWN_QUEUE_JOB = b'{"queue":"lives",' + JOB[1:]
 # Mixes reads and writes of several types, as the scripts of queue libraries do. The data does not grow.
 SCRIPT = b"""
 local value = redis.call('GET', KEYS[1])
@@ -37,6 +40,9 @@ return redis.call('HGET', KEYS[2], KEYS[1])
 """
 SCRIPT_DIGEST = hashlib.sha1(SCRIPT).hexdigest()
 FILL_HASH = encode("HSET", "hash", *(word for key in KEYS for word in (key, VALUE[:20])))
+# About 1 KiB, in 33 members. The JSON rows read and write the last one.
+DOCUMENT = json.dumps({f"member{number:02}": "x" * 18 for number in range(32)} | {"seats": 1}, separators=(",", ":"))
+FILL_DOCUMENT = encode("JSON.SET", "document", "$", DOCUMENT)
 
 
 class CountError(Exception):
@@ -76,6 +82,9 @@ WORKLOADS = {
     "HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0),
     "HGET": Workload(lambda key: encode("HGET", "hash", key), VALUE[:20]),
     "ZADD": Workload(lambda key: encode("ZADD", "ranking", random.randrange(10**6), key), 0),
+    "JSON.GET": Workload(lambda _: encode("JSON.GET", "document", "$.seats"), b"[1]", setup=(FILL_DOCUMENT,)),
+    "JSON.SET": Workload(lambda _: encode("JSON.SET", "document", "$.seats", random.randrange(10**6)), OK,
+                         setup=(FILL_DOCUMENT,)),
     "durable GET": Workload(lambda key: encode("GET", key), VALUE, DURABLE),
     "durable SET": Workload(lambda key: encode("SET", key, VALUE), OK, DURABLE),
     "durable HSET": Workload(lambda key: encode("HSET", "hash", key, VALUE[:20]), 0, DURABLE, (FILL_HASH,)),
@@ -188,6 +197,31 @@ class CountedCluster:
                         if found != workload.expected:
                             raise CountError(f"{name} is answered with {found!r}")
                 return rounds * clients * depth
+
+            yield run
+
+    @contextlib.contextmanager
+    def job_lives(self, clients: int) -> Iterator[Callable[[int], int]]:
+        """Like `load`, but counts jobs. In a round each client enqueues one, leases one, and completes it."""
+        with contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(Connection(node.port, timeout=self.patience))
+                           for node in itertools.islice(itertools.cycle(self.cluster.nodes), clients)]
+
+            def post(requests: list[tuple[str, bytes]]) -> list[bytes]:
+                for connection, (path, body) in zip(connections, requests, strict=True):
+                    connection.send(http("POST", path, body))
+                answers = [connection.read_response() for connection in connections]
+                if refused := [answer for answer in answers if answer.status >= 300]:
+                    raise CountError(f"{requests[0][0]} is answered with {refused[0]!r}")
+                return [answer.body for answer in answers]
+
+            def run(rounds: int) -> int:
+                for _ in range(rounds):
+                    post([("/v1/jobs", OWN_QUEUE_JOB)] * clients)
+                    leases = post([("/v1/queues/lives/lease", b'{"max":1}')] * clients)
+                    post([(f"/v1/jobs/{job['id']}/complete", json.dumps({"token": job["token"]}).encode())
+                          for lease in leases for job in json.loads(lease)["jobs"]])
+                return rounds * clients
 
             yield run
 
