@@ -149,11 +149,13 @@ export function traffic() {
     h.div(
       h.h3('Most frequent commands ', h.small('since the nodes started')),
       found?.commands.length > 0
-        ? h.ol(found.commands.map(({ name, calls }) => h.li(h.code(name.toUpperCase()), h.span(count(calls)))))
+        ? h.ol(found.commands.map(commandItem))
         : (problem(summary.problem) ?? empty(found ? 'None yet.' : 'Loading…'))
     )
   )
 }
+
+const commandItem = ({ name, calls }) => h.li(h.code(name.toUpperCase().replace('|', ' ')), h.span(count(calls)))
 
 function chart(title, shown) {
   const times = past.data?.times ?? []
