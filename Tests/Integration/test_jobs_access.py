@@ -38,6 +38,7 @@ def test_each_role_may_do_its_own(node):
         ("operator", "POST", "/v1/queues/mail/pause", 200), ("worker", "POST", "/v1/queues/mail/redrive", 200),
         ("worker", "POST", "/v1/queues/mail/purge", 403), ("reader", "POST", f"/v1/jobs/{job}/cancel", 403),
         ("worker", "POST", "/v1/cluster/jobs/begin", 403), ("worker", "POST", "/v1/cluster/jobs/recover", 403),
+        ("worker", "DELETE", "/v1/queues/mail", 403), ("reader", "POST", f"/v1/jobs/{job}/children", 403),
     ]:
         assert ask(node, name, method, path).status == status, (name, method, path)
 
@@ -53,6 +54,8 @@ def test_a_token_that_is_bound_to_queues_has_no_others(node):
         ("GET", f"/v1/jobs/{other}", {}), ("POST", f"/v1/jobs/{other}/cancel", {}),
         ("POST", f"/v1/jobs/{other}/complete", body), ("GET", "/v1/queues/orders", {}),
         ("GET", "/v1/jobs?queue=orders", {}), ("POST", "/v1/queues/orders/purge", {}),
+        ("POST", f"/v1/jobs/{other}/children", body | {"name": "a", "jobs": [{"type": "a"}]}),
+        ("DELETE", "/v1/queues/orders", {}),
     ]:
         expect_problem(ask(node, "mailer", method, path, content), 403, "forbidden")
     listed = ask(node, "mailer", "GET", "/v1/jobs").json()["items"]

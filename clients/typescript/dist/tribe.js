@@ -645,44 +645,45 @@ const n=objectOf({count:integerIn(1,1e9),per:spanBetween("1ms","30d")},"count","
 concurrency:integerIn(1,1e4),rate:n},"key")(e,t)&&Boolean(e.concurrency||e.rate)};const isBackoff=(e,t)=>objectOf({
 kind:oneOf("fixed","linear","exponential"),base:spanBetween("1ms","30d"),max:spanBetween("1ms","30d"),
 jitter:e=>typeof e==="number"&&e>=0&&e<=1})(e,t)&&backoffOf({backoff:e}).base<=backoffOf({backoff:e}).max;
-const isDebounce=(e,t)=>{const n=spanBetween("1ms","365d");return objectOf({key:isJobName,for:n,max:n},"key","for")(e,t
-)&&debounceTimesOf(e).quiet<=debounceTimesOf(e).max};const isForbidden=()=>false;const followUpRules=()=>({
-type:isJobName,payload:()=>true,priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),timeout:spanBetween("100ms","1d"),
-tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff});const payloadBytesOf=e=>e?utf8Of(JSON.stringify(
-e.payload??null)).length:0;function checkJob(n,t,e=""){const s=objectOf(followUpRules(),"type");objectOf({
-...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),onComplete:s,onDead:s,delay:spanBetween(0,`${delayMax}ms`
-),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({key:isJobName,until:oneOf("finished","started"
-,"window"),window:spanBetween("1ms","365d")},"key"),debounce:(e,t)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t)},
-"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead)>planBytesMax){throw new Refusal(422,"invalid_body"
-,`The follow-ups have more than ${planBytesMax} bytes.`)}if(payloadBytesOf(n)>payloadBytesMax){throw new Refusal(413,
-"payload_too_large",`The payload has more than ${payloadBytesMax} bytes.`)}}function checkChildren(e,o,i){if(utf8Of(
-JSON.stringify(e)).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",
-`The jobs have more than ${spawnBytesMax} bytes.`)}const c=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,
-debounce:isForbidden});e.forEach((e,t)=>{const{queue:n,tags:s,unique:r,debounce:a}=e;checkJob(e,i,`/jobs/${t}`);c({
-tags:s,unique:r,debounce:a},`/jobs/${t}`);if(n&&n!==o)throw new Refusal(409,"conflict",
-"A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n);objectOf({misfire:oneOf(
-"fire_once","skip")})({misfire:t},"");const s={tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,debounce:isForbidden};
-objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce},"/job");if(payloadBytesOf(e)>planBytesMax){
-throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}function checkLease({types:e,
-max:t,lease:n}){const s={types:e=>e.every(isJobName),max:integerIn(1,1e3),lease:spanBetween("100ms","1d")};objectOf(s)({
-types:e,max:t,lease:n},"")}function debounceTimesOf(e){const t=inMilliseconds(e.for,"for");return{quiet:t,
-max:e.max?inMilliseconds(e.max,"max"):10*t}}function backoffOf({backoff:e}){const[t,n]=[e?.base,e?.max].map(
-e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(jobDefaults.base,n??Infinity),max:n??Math.max(
-jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s}=backoffOf(t);const r={fixed:1,linear:e,
-exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}const stepBytesMax=1<<20;
-const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(409,"conflict",
-"A job keeps up to 1,000 steps, and 1 MiB of names and results.");function endWaitWith(e,t){t.state="notified";
-t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}class ImitatedSteps{
-steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(stepLabel(false,e));return{
-step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,{on:s,children:r}){if(t>n+delayMax
-)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,n);
-const o=a?.notifiedAt!==undefined;if(o&&(s||r))throw new Refusal(409,"conflict","This name was notified.");if(a)return a
-const[i]=this.list().filter(e=>e.notifiedAt!==undefined&&s?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(
-i&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}
-const c=t>n?"waiting":"elapsed";const u=this.put({name:e,state:c,until:t,...s&&{on:s},...r&&{children:r}});if(i
-)endWaitWith(i,u);return u}join(e,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(r&&s
-)endJoinWith(s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(e.name,t
-).state==="waiting");for(const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){if(!isJobName(t)
+const isDebounce=(e,t)=>{const n={key:isJobName,for:spanBetween("1ms","365d"),max:spanBetween(0,`${delayMax}ms`)};
+return objectOf(n,"key","for")(e,t)&&debounceTimesOf(e).quiet<=debounceTimesOf(e).max};const isForbidden=()=>false;
+const followUpRules=()=>({type:isJobName,payload:()=>true,priority:integerIn(0,9),maxAttempts:integerIn(1,1e3),
+timeout:spanBetween("100ms","1d"),tags:tagsUpTo(jobTagsMax-1),limit:isLimit,backoff:isBackoff});
+const payloadBytesOf=e=>e?utf8Of(JSON.stringify(e.payload??null)).length:0;function checkJob(n,t,e=""){const s=objectOf(
+followUpRules(),"type");objectOf({...followUpRules(),queue:isQueueName,tags:tagsUpTo(jobTagsMax),onComplete:s,onDead:s,
+delay:spanBetween(0,`${delayMax}ms`),runAt:e=>!n.delay&&timeOf(e)>=0&&timeOf(e)<=t+delayMax,unique:objectOf({
+key:isJobName,until:oneOf("finished","started","window"),window:spanBetween("1ms","365d")},"key"),debounce:(e,t
+)=>!n.unique&&!n.delay&&!n.runAt&&isDebounce(e,t)},"type")(n,e);if(payloadBytesOf(n.onComplete)+payloadBytesOf(n.onDead
+)>planBytesMax){throw new Refusal(422,"invalid_body",`The follow-ups have more than ${planBytesMax} bytes.`)}if(
+payloadBytesOf(n)>payloadBytesMax){throw new Refusal(413,"payload_too_large",
+`The payload has more than ${payloadBytesMax} bytes.`)}}function checkChildren(e,o,i){if(utf8Of(JSON.stringify(e)
+).length>spawnBytesMax){throw new Refusal(413,"payload_too_large",`The jobs have more than ${spawnBytesMax} bytes.`)}
+const c=objectOf({tags:tagsUpTo(jobTagsMax-1),unique:isForbidden,debounce:isForbidden});e.forEach((e,t)=>{const{queue:n,
+tags:s,unique:r,debounce:a}=e;checkJob(e,i,`/jobs/${t}`);c({tags:s,unique:r,debounce:a},`/jobs/${t}`);if(n&&n!==o
+)throw new Refusal(409,"conflict","A child belongs in its parent's queue.")})}function checkSchedule(e,t,n){checkJob(e,n
+);objectOf({misfire:oneOf("fire_once","skip")})({misfire:t},"");const s={tags:tagsUpTo(jobTagsMax-2),runAt:isForbidden,
+debounce:isForbidden};objectOf(s)({tags:e.tags,runAt:e.runAt,debounce:e.debounce},"/job");if(payloadBytesOf(e
+)>planBytesMax){throw new Refusal(422,"invalid_body",`/job/payload has more than ${planBytesMax} bytes`)}}
+function checkLease({types:e,max:t,lease:n}){const s={types:e=>e.every(isJobName),max:integerIn(1,1e3),
+lease:spanBetween("100ms","1d")};objectOf(s)({types:e,max:t,lease:n},"")}function debounceTimesOf(e){
+const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.max,"max"):10*t}}function backoffOf({
+backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
+jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
+}=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
+const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(
+409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");function endWaitWith(e,t){
+t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}
+class ImitatedSteps{steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(
+stepLabel(false,e));return{step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,{on:s,children:r}){if(
+t>n+delayMax)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,n);if(
+a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
+s&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");if(a)return a;const[o
+]=this.list().filter(e=>e.notifiedAt!==undefined&&s?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(
+o&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}
+const i=t>n?"waiting":"elapsed";const c=this.put({name:e,state:i,until:t,...s&&{on:s},...r&&{children:r}});if(o
+)endWaitWith(o,c);return c}join(e,t,n,s){const r=!this.findWait(e,n);const a=this.wait(e,t,n,{children:true});if(s&&(
+r||a.state==="waiting"))endJoinWith(s,a);return a}endJoins(e,t){const n=this.list().filter(e=>e.children&&this.findWait(
+e.name,t).state==="waiting");for(const s of n)endJoinWith(e,s);return n.length>0}notify(t,e,n,s){if(!isJobName(t)
 )throw new Refusal(422,"invalid_body",`/name cannot be ${JSON.stringify(t)}`);if(resultBytesOf(e)>resultMax
 )throw new Refusal(422,"invalid_body","/result has more than 64 KiB");const r=this.findWait(t,n);if(r?.on
 )throw new Refusal(409,"conflict","This wait ends with one of its events.");if(r?.children)throw new Refusal(409,
@@ -700,8 +701,8 @@ const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let las
 const attemptsMaxOf=e=>e.given.maxAttempts??jobDefaults.maxAttempts;const byTurn=(e,t
 )=>e.keepsPlace||t.keepsPlace?Number(!e.keepsPlace)-Number(!t.keepsPlace):priorityOf(t)-priorityOf(e)||e.runAt-t.runAt;
 const keyIn=(e,...t)=>JSON.stringify([e,...t]);const isUnfinished=e=>e.state==="waiting"||e.state==="leased";
-function childCountsOf({children:e}){const t=t=>e.filter(e=>e.state===t).length;return{completed:t("completed"),dead:t(
-"dead"),cancelled:t("cancelled")}}const joinResultOf=e=>e.children.some(isUnfinished)?undefined:childCountsOf(e);
+function childCountsOf({children:e=[]}){const t=t=>e.filter(e=>e.state===t).length;return{completed:t("completed"),
+dead:t("dead"),cancelled:t("cancelled")}}const joinResultOf=e=>e.children?.some(isUnfinished)?undefined:childCountsOf(e)
 const jobStates=["scheduled","ready","held","leased","retrying","completed","dead","cancelled"];
 const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(e=>e==="state"||e==="at");
 function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(isCondition))return t.if;
@@ -721,8 +722,8 @@ s);if(stateOf(r)==="scheduled")r.runAt=Math.min(l()+a,r.enqueuedAt+o);return r}f
 i.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}function add(e,t,n){checkRoomFor(1);
 const s=l();const r=inMilliseconds(t.debounce?.for??t.delay??0,"delay");const a=t.runAt?Date.parse(t.runAt):s+r;
 const o={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",enqueuedAt:s,runAt:Math.max(a,s),attempt:0,
-attempts:[],steps:new ImitatedSteps,children:[]};i.set(o.id,o);if(t.debounce)u.set(keyIn(e,t.type,t.debounce.key),o);
-takeUniqueKey(o);return o}function enqueueOnce({body:e,headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());
+attempts:[],steps:new ImitatedSteps};i.set(o.id,o);if(t.debounce)u.set(keyIn(e,t.type,t.debounce.key),o);takeUniqueKey(o
+);return o}function enqueueOnce({body:e,headers:t,query:n}){const s=JSON.parse(e);checkJob(s,l());
 const r=s.queue??jobDefaults.queue;const a=t["Idempotency-Key"];if(!isJobName(a))throw new Refusal(422,
 "invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const o=f.get(keyIn(r,a));if(o&&l()<o.until){if(o.body===e
 )return o.answer;throw new Refusal(422,"idempotency_key_reused",
@@ -746,13 +747,13 @@ payload:e.given.payload??null,tags:e.given.tags??[],attempt:e.attempt,maxAttempt
 return t}function end(e,t,n){e.state=t;e.finishedAt=l();e.keepsPlace=false;freeUniqueKey(e,"started","finished");if(
 e.parent)maybeWake(e.parent);const s={completed:e.given.onComplete,dead:e.given.onDead,cancelled:undefined}[t];if(!s
 )return;const r={payload:s.payload??null,parent:{id:e.id,state:t,attempt:e.attempt,...n}};add(e.queue,{...s,payload:r,
-tags:[...s.tags??[],`parent:${e.id}`]})}function maybeWake(e){const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&h(e
-))putBack(e,0)}function addChild(e,t){const n=add(e.queue,{...t,tags:[...t.tags??[],`parent:${e.id}`]});n.parent=e;
-e.children.push(n)}function saveStep(e,t,n){const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1
-e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e
-)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e)
-const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);
-return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=l()+t}
+tags:[...s.tags??[],`parent:${e.id}`]})}function maybeWake(e){if(e.state==="completed"||e.state==="cancelled")return;
+const t=joinResultOf(e);if(t&&e.steps.endJoins(t,l())&&h(e))putBack(e,0)}function addChild(e,t){const n=add(e.queue,{
+...t,tags:[...t.tags??[],`parent:${e.id}`]});n.parent=e;return n}function saveStep(e,t,n){const s=e.steps.save(t,n);if(
+s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);if(
+n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
+body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
+error:n.error});a(s,n);return answerWith(200)};function putBack(e,t){e.state="waiting";e.runAt=l()+t}
 const h=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const o=e=>stateOf(e
 )==="scheduled"&&e.steps.hasOpenWait(l());const p=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
@@ -766,44 +767,43 @@ e.attempt--;const n=inMilliseconds(t,"retryIn");putBack(e,n);e.keepsPlace=n===0&
 "GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{
 token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,saveStep(heldWith(n,t),s,r).step)},
 "POST /v1/jobs/*/children"({body:e},t){const{token:n,name:s,jobs:r}=JSON.parse(e);const a=heldWith(n,t);checkChildren(r,
-a.queue,l());checkRoomFor(r.length);const{step:o,isNew:i}=saveStep(a,s,{count:r.length});if(i)for(const c of r)addChild(
-a,c);return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,runAt:a,on:o,children:i
-}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=i?c.steps.join(s,u,
-l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:o});if(d.state==="waiting"){c.attempts.at(-1).outcome="released";
-Object.assign(c,{state:"waiting",runAt:d.until,attempt:c.attempt-1})}return answerWith(200,d)},"POST /v1/jobs/*/notify"(
-{body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o}=n.steps.notify(s,r,l(),[
-"completed","cancelled"].includes(n.state));if(o&&h(n))putBack(n,0);return answerWith(200,a)},"GET /v1/jobs"({query:n}){
-const e=[...i.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(n.get("queue")??e));
-return answerWith(200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({query:e},t){if(
-inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter",
+a.queue,l());checkRoomFor(r.length);const{step:o,isNew:i}=saveStep(a,s,{count:r.length});if(i)(a.children??=[]).push(
+...r.map(e=>addChild(a,e)));return answerWith(200,o)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,
+runAt:a,on:o,children:i}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");
+const d=i?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:o});if(d.state==="waiting"){c.attempts.at(-1
+).outcome="released";Object.assign(c,{state:"waiting",runAt:d.until,attempt:c.attempt-1})}return answerWith(200,d)},
+"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:o
+}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(o&&h(n))putBack(n,0);return answerWith(200,a)},
+"GET /v1/jobs"({query:n}){const e=[...i.values()].filter(({queue:e,given:t})=>t.tags?.includes(n.get("tag"))&&e===(
+n.get("queue")??e));return answerWith(200,{items:e.map(e=>({...r(e),state:stateOf(e)})),next:null})},"GET /v1/jobs/*"({
+query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,"invalid_parameter",
 "wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
-"waiting for a job to end");const s={unfinished:n.children.filter(isUnfinished).length,...childCountsOf(n)};
-return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,
-...n.children.length>0&&{children:s}})},"POST /v1/jobs/*/cancel"(e,t){const n=known(t);if(
-n.state==="completed"||n.state==="dead")throw p();if(n.state==="leased")n.attempts.at(-1).outcome="cancelled";end(n,
-"cancelled");return answerWith(200)},"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);
-const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw p();if(t.get("safe")==="true"&&(
-r.state==="completed"||o(r))){throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}
-if(h(r))r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}putBack(r,0);
-return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:o
-}=JSON.parse(e);checkSchedule(o,a,l());const{type:i,payload:c,options:u}=shownParts(o);d.set(keyIn(t,n),{id:n,cron:s,
-timeZone:r,type:i,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
-"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
-...i.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);
-return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
-const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
-const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){const c=[];const a=[];const s=[];const u=new Map;
-function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
-`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(i())}-${n}`}const e={
-"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
-throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
-s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
-`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&i(
-)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
-return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:o,body:e,until:i(
-)+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
-"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
-t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
+"waiting for a job to end");const s={unfinished:n.children?.filter(isUnfinished).length,...childCountsOf(n)};
+return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),result:n.result,attempts:n.attempts,...n.children&&{
+children:s}})},"POST /v1/jobs/*/cancel"(e,t){const n=known(t);if(n.state==="completed"||n.state==="dead")throw p();if(
+n.state==="leased")n.attempts.at(-1).outcome="cancelled";end(n,"cancelled");return answerWith(200)},
+"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);if(
+r.state==="leased"||s&&!isAsSeen(r,s))throw p();if(t.get("safe")==="true"&&(r.state==="completed"||o(r))){
+throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}if(h(r))r.steps.endOpenWaits();
+if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}putBack(r,0);return answerWith(200)},
+"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:o}=JSON.parse(e);checkSchedule(
+o,a,l());const{type:i,payload:c,options:u}=shownParts(o);d.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:i,payload:c,
+queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n
+)=>answerWith(d.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[...i.values()].filter(e=>e.state==="waiting"
+).map(shownJob),schedules:()=>[...d.values()],leaseNext(e){const[t]=due(e);return t&&{leased:lease(t),shown:shownJob(t),
+isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;
+const grantChannelsMax=32;const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:i}){
+const c=[];const a=[];const s=[];const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(
+n>=imitatedRecordsMax)throw notImitated(`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);
+return`${Math.floor(i())}-${n}`}const e={"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"]
+if(utf8Of(e).length>eventBytesMax){throw new Refusal(413,"payload_too_large",
+`The event has more than ${eventBytesMax} bytes.`)}if(s.length>eventKeyBytesMax){throw new Refusal(422,
+"invalid_parameter",`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);
+const a=u.get(r);if(a&&i()<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused",
+"This key was used with other data.");return answerWith(200,{id:a.id})}const o=record(c,{channel:n,data:JSON.parse(e)});
+u.set(r,{id:o,body:e,until:i()+eventKeyTime});return answerWith(200,{id:o})},"POST /v1/channels/*/revoke":(e,t
+)=>answerWith(200,{id:record(s,t)}),"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);
+const s=inMilliseconds(n,"ttl");if(t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
 `/ttl cannot be ${n}`);const r=new Date(i()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
 grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;

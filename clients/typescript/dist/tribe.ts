@@ -4085,8 +4085,8 @@ const isBackoff: Rule = (backoff, pointer) => objectOf({
 })(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
 
 const isDebounce: Rule = (debounce, pointer) => {
-  const span = spanBetween('1ms', '365d')
-  return objectOf({ key: isJobName, for: span, max: span }, 'key', 'for')(debounce, pointer)
+  const rules = { key: isJobName, for: spanBetween('1ms', '365d'), max: spanBetween(0, `${delayMax}ms`) }
+  return objectOf(rules, 'key', 'for')(debounce, pointer)
     && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
 }
 
@@ -4215,8 +4215,8 @@ class ImitatedSteps {
   wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
-    const wasNotified = found?.notifiedAt !== undefined
-    if (wasNotified && (on || children)) throw new Refusal(409, 'conflict', 'This name was notified.')
+    if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
+    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
     if (found) return found
 
     const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
@@ -4236,7 +4236,7 @@ class ImitatedSteps {
   join(name: string, until: number, now: number, counts: ChildCounts | undefined): ImitatedStep {
     const isNew = !this.findWait(name, now)
     const step = this.wait(name, until, now, { children: true })
-    if (isNew && counts) endJoinWith(counts, step)
+    if (counts && (isNew || step.state === 'waiting')) endJoinWith(counts, step)
     return step
   }
 
@@ -4317,7 +4317,8 @@ interface StoredJob {
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
   parent?: StoredJob
-  children: StoredJob[]
+  /** Set by its first spawn, even an empty one. */
+  children?: StoredJob[]
   token?: string
   /** The token of the last lease that saved a result. */
   savedWith?: string
@@ -4344,14 +4345,14 @@ const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([que
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
-function childCountsOf({ children }: StoredJob): ChildCounts {
+function childCountsOf({ children = [] }: StoredJob): ChildCounts {
   const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
   return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
 }
 
 /** Undefined while a child is unfinished. */
 const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
-  job.children.some(isUnfinished) ? undefined : childCountsOf(job)
+  job.children?.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -4428,7 +4429,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(), children: [],
+      attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
@@ -4527,14 +4528,15 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function maybeWake(parent: StoredJob): void {
+    if (parent.state === 'completed' || parent.state === 'cancelled') return
     const counts = joinResultOf(parent)
     if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
   }
 
-  function addChild(parent: StoredJob, given: NewJob): void {
+  function addChild(parent: StoredJob, given: NewJob): StoredJob {
     const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
     child.parent = parent
-    parent.children.push(child)
+    return child
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -4623,7 +4625,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) for (const child of children) addChild(parent, child)
+      if (isNew) (parent.children ??= []).push(...children.map((child: NewJob) => addChild(parent, child)))
       return answerWith(200, step)
     },
 
@@ -4660,10 +4662,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
-      const children = { unfinished: job.children.filter(isUnfinished).length, ...childCountsOf(job) }
+      const children = { unfinished: job.children?.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        ...job.children.length > 0 && { children },
+        ...job.children && { children },
       })
     },
 

@@ -37,7 +37,8 @@ interface StoredJob {
   attempts: JobDetails['attempts']
   steps: ImitatedSteps
   parent?: StoredJob
-  children: StoredJob[]
+  /** Set by its first spawn, even an empty one. */
+  children?: StoredJob[]
   token?: string
   /** The token of the last lease that saved a result. */
   savedWith?: string
@@ -64,14 +65,14 @@ const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([que
 
 const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
 
-function childCountsOf({ children }: StoredJob): ChildCounts {
+function childCountsOf({ children = [] }: StoredJob): ChildCounts {
   const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
   return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
 }
 
 /** Undefined while a child is unfinished. */
 const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
-  job.children.some(isUnfinished) ? undefined : childCountsOf(job)
+  job.children?.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -148,7 +149,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const runAt = given.runAt ? Date.parse(given.runAt) : enqueuedAt + delay
     const job: StoredJob = {
       id: nextSerial(), queue, given, idempotencyKey, state: 'waiting', enqueuedAt, runAt: Math.max(runAt, enqueuedAt),
-      attempt: 0, attempts: [], steps: new ImitatedSteps(), children: [],
+      attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
     if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
@@ -247,14 +248,15 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function maybeWake(parent: StoredJob): void {
+    if (parent.state === 'completed' || parent.state === 'cancelled') return
     const counts = joinResultOf(parent)
     if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
   }
 
-  function addChild(parent: StoredJob, given: NewJob): void {
+  function addChild(parent: StoredJob, given: NewJob): StoredJob {
     const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
     child.parent = parent
-    parent.children.push(child)
+    return child
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -343,7 +345,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) for (const child of children) addChild(parent, child)
+      if (isNew) (parent.children ??= []).push(...children.map((child: NewJob) => addChild(parent, child)))
       return answerWith(200, step)
     },
 
@@ -380,10 +382,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
-      const children = { unfinished: job.children.filter(isUnfinished).length, ...childCountsOf(job) }
+      const children = { unfinished: job.children?.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        ...job.children.length > 0 && { children },
+        ...job.children && { children },
       })
     },
 

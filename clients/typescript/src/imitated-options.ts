@@ -61,8 +61,8 @@ const isBackoff: Rule = (backoff, pointer) => objectOf({
 })(backoff, pointer) && backoffOf({ backoff }).base <= backoffOf({ backoff }).max
 
 const isDebounce: Rule = (debounce, pointer) => {
-  const span = spanBetween('1ms', '365d')
-  return objectOf({ key: isJobName, for: span, max: span }, 'key', 'for')(debounce, pointer)
+  const rules = { key: isJobName, for: spanBetween('1ms', '365d'), max: spanBetween(0, `${delayMax}ms`) }
+  return objectOf(rules, 'key', 'for')(debounce, pointer)
     && debounceTimesOf(debounce).quiet <= debounceTimesOf(debounce).max
 }
 

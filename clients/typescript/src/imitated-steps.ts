@@ -49,8 +49,8 @@ export class ImitatedSteps {
   wait(name: string, until: number, now: number, { on, children }: WaitCause): ImitatedStep {
     if (until > now + delayMax) throw new Refusal(422, 'invalid_body', 'A wait may last up to 3650 days.')
     const found = this.findWait(name, now)
-    const wasNotified = found?.notifiedAt !== undefined
-    if (wasNotified && (on || children)) throw new Refusal(409, 'conflict', 'This name was notified.')
+    if (found && found.children !== children) throw new Refusal(409, 'conflict', 'Another kind of wait has this name.')
+    if (on && found?.state === 'notified' && !found.on) throw new Refusal(409, 'conflict', 'This name was notified.')
     if (found) return found
 
     const [earliest] = this.list().filter(event => event.notifiedAt !== undefined && on?.includes(event.name))
@@ -70,7 +70,7 @@ export class ImitatedSteps {
   join(name: string, until: number, now: number, counts: ChildCounts | undefined): ImitatedStep {
     const isNew = !this.findWait(name, now)
     const step = this.wait(name, until, now, { children: true })
-    if (isNew && counts) endJoinWith(counts, step)
+    if (counts && (isNew || step.state === 'waiting')) endJoinWith(counts, step)
     return step
   }
 
