@@ -169,7 +169,7 @@ def test_schedules_targets_and_held_jobs_are_shown(browser, axe):
 def test_every_plot_can_be_read_as_a_table(browser, shop):
     page = open_page(browser, shop.port)
     click(page, "Show tables")
-    for view, count in (("overview", 6), ("cache", 2), ("cluster", 1)):
+    for view, count in (("overview", 6), ("cache", 4), ("cluster", 1)):
         show(page, view)
         page.wait(f"document.querySelectorAll('table.figures').length === {count}", f"{view} has tables")
         assert page.evaluate("document.querySelectorAll('.plot').length") == 0

@@ -228,6 +228,7 @@ def test_the_alert_about_failing_jobs_leads_to_their_errors(browser, node, clien
     page = open_page(browser, node.port)
     page.evaluate(f"{axe}; 0")
     wait_for_text(page, "View errors", ".verdict.bad")
+    wait_for_text(page, "1", 'nav [href="#/jobs"] .badge.bad')
     # The overview needs only the role read, which may not see a job's error.
     assert MARKUP not in page.evaluate("document.querySelector('main').textContent")
     judge(page, "overview/failing")
