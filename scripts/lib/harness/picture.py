@@ -13,8 +13,9 @@ from browser import Browser
 from cluster import Cluster
 from http_client import Connection
 from job_groups import wait_until_at_rest
+from resp_client import RESPConnection
 
-WIDTH, HEIGHT = 1280, 836
+WIDTH, HEIGHT = 1280, 1024
 # The page needs this many seconds of figures for its rates.
 WATCH_SECONDS = 30
 COLOURS = 64
@@ -28,8 +29,9 @@ QUEUES = {"mail": 4, "images": 2, "invoices": 1}
 
 
 class Shop:
-    def __init__(self, client: Connection):
+    def __init__(self, client: Connection, redis: RESPConnection):
         self.client = client
+        self.redis = redis
         self.chance = random.Random(1)
 
     def post(self, path: str, body: object) -> Any:
@@ -44,6 +46,7 @@ class Shop:
         self.report(round(60 * load), slowdown=load)
         self.read_products(round(12 * load))
         self.run_jobs(load)
+        self.redis.pipeline([["INCR", f"views:{product}"] for product in range(round(110 * load))])
 
     def report(self, requests: int, slowdown: float) -> None:
         chance = self.chance
@@ -78,14 +81,15 @@ class Shop:
 
 
 def take(cluster: Cluster, seconds: int, file: Path) -> None:
-    with Browser() as browser, Connection(cluster["n1"].port) as client:
-        shop, began = Shop(client), time.monotonic()
+    node = cluster["n1"]
+    with Browser() as browser, Connection(node.port) as client, RESPConnection(node.resp_port) as redis:
+        shop, began = Shop(client, redis), time.monotonic()
         page = browser.open("about:blank", WIDTH, HEIGHT)
         for second in range(seconds):
             time.sleep(max(0.0, began + second - time.monotonic()))
             shop.serve(second)
             if second == max(0, seconds - WATCH_SECONDS):
-                page.go(cluster["n1"].url)
+                page.go(node.url)
         page.wait("""document.querySelector('h1').textContent === 'All is well' && document.querySelector('.plot')
             && [...document.querySelectorAll('.value')].every((value) => /^\\d/.test(value.textContent))""",
                   "all is well, and every figure is there", 60)
