@@ -61,7 +61,7 @@ def test_commands_run_once_and_in_order(each_route, commands):
         assert [*redis.pipeline(commands), redis.call(*GET)] == counted([*commands, GET])
 
 
-@pytest.mark.parametrize("length", [5, 200])
+@pytest.mark.parametrize("length", [5, 600])
 def test_a_run_is_answered_while_its_next_command_is_still_arriving(each_route, length):
     for redis in each_route:
         redis.send(encode(*INCR) * length + encode(*INCR)[:9])
@@ -86,7 +86,8 @@ def test_another_kind_of_command_keeps_its_place_in_a_run(each_route, command, r
     ([("SET", "a", 1), ("GET", "large")] * 100, 4),
     ([("SET", "a", 1)] * 5 + [("GET", "large"), ("SET", "a", 1)] * 100, 4),
     ([("SET", f"key{number}", "x" * 5_000) for number in range(200)], 10),
-], ids=["short", "writes", "reads", "long reads between writes", "the same behind a run", "cut"])
+    ([("SET", f"key{number}", "x" * 400) for number in range(5_000)], 20),
+], ids=["short", "writes", "reads", "long reads between writes", "the same behind a run", "cut", "bulk load"])
 def test_plain_commands_share_their_syncs(cluster, commands, appends_max):
     owner = primary(cluster)
     with group(owner) as redis:

@@ -63,7 +63,7 @@ struct RaftRestTests {
         group.lost = number
         group.run(500)
         _ = group.bench.propose("x", to: "n1")
-        group.run(1_000)
+        group.run(RaftSettings().resendAfter + 500)
         #expect(group.bench.members.allSatisfy { $0.core?.committed == group.leader.log.lastIndex })
         group.run(2_000)
         #expect(group.leader.isResting && group.leader.hardState.term == term)

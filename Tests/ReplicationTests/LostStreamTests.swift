@@ -3,10 +3,11 @@ import Testing
 @testable import Replication
 
 struct LostStreamTests {
-    /// A copy that is voided in the middle of a comparison loses its stream in this way.
+    /// A copy that is voided in the middle of a comparison loses its stream in this way. An unchanged partition is
+    /// compared once a minute.
     @Test func aCopyWithoutItsStreamBecomesWholeAgainWithoutWrites() throws {
         let network = try ReplicaNetwork.settled()
         network.nodes[1].replica.source = nil
-        #expect(network.run(atMost: 15_000) { network.nodes[1].replica.isWhole })
+        #expect(network.run(atMost: 65_000) { network.nodes[1].replica.isWhole })
     }
 }

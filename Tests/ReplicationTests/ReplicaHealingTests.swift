@@ -331,7 +331,7 @@ struct ReplicaHealingTests {
         for key in 1...20 as ClosedRange<UInt64> { network.put(key, key: key, expiresIn: 100 * key) }
         network.run(for: 50)
         let moved = network.entriesMoved
-        network.run(for: 2_500)
+        network.run(for: 3_000)
         #expect(network[0].store.held.isEmpty && network[1].store.held.isEmpty)
         #expect(network.entriesMoved == moved)
     }
