@@ -294,7 +294,8 @@ class NaiveCall:
         start = self.index()
         stop = self.index() or None
         return self.read([list], lambda items: next(
-            (step for step in steps(items)[min(start, len(items) - 1):stop] if is_equal(items[step], wanted)), -1))
+            (step for step in steps(items)[min(start, len(items) - 1):stop]
+             if is_equal(items[step], wanted) and type(items[step]) is type(wanted)), -1))
 
     def json_set(self):
         value = self.argument(self.dice.value(1))

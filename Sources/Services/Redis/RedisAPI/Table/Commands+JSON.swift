@@ -66,7 +66,7 @@ extension CommandTable {
         "Describes modules.",
         subcommands: [
             Command(
-                "module|list", arity: 2, [.admin, .noScript], roles: .authenticated, .server, since: "4.0.0",
+                "module|list", arity: 2, [.noScript], roles: .authenticated, .server, since: "4.0.0",
                 "Names ReJSON, whose commands are built in.", .local { _, _ in .array([JSONModule.reply]) }),
             Command(
                 "module|help", arity: 2, [.loading, .stale], roles: .authenticated, .server, since: "5.0.0",

@@ -84,8 +84,9 @@ struct DocumentEdit {
             }
         }
         out.append(span: source.span.extracting(at...))
-        // A node takes two bytes at least.
-        if mayDeepen || out.count >= 2 * DocumentLimits.nodesMax { _ = try JSONDocument(text: out) }
+        // Each new node takes a byte at least.
+        let nodesAtMost = splices.reduce(document.nodes.count) { $0 + ($1.text?.count ?? 0) }
+        if mayDeepen || nodesAtMost > DocumentLimits.nodesMax { _ = try JSONDocument(text: out) }
         return out
     }
 }

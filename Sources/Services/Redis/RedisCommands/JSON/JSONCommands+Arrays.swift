@@ -52,7 +52,8 @@ extension JSONCommands {
             let end = stop == 0 ? elements.count : min(elements.place(stop), elements.count)
             for place in stride(from: elements.nearestPlace(start), to: end, by: 1)
             where try value.isEqual(0, to: elements[place], of: call.edit.document, &call.access.budget) {
-                return .integer(place)
+                // Unlike a filter, this keeps 3 and 3.0 apart.
+                if value.typeName(0) == call.document.typeName(elements[place]) { return .integer(place) }
             }
             return .integer(-1)
         }
