@@ -146,7 +146,7 @@ def test_a_node_that_has_lost_its_majority_changes_no_token(cluster):
     second.kill()
     assert run(first, "token", "revoke", "bound").returncode == 0
     third.kill()
-    wait_until(lambda: first.states()["n3"] != "alive", "n1 has noticed the broken link")
+    wait_until(lambda: "alive" not in first.changes("n3")[-1]["message"], "n1 has noticed the broken link")
     assert changes(first, "root") == [503] * 3
 
 
