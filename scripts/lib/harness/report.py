@@ -84,13 +84,13 @@ def write_section(document: str, name: str, text: str):
     file.write_text(with_shared_origin(f"{before}{begin}\n{condensed(text, before, version())}\n{end}{after}"))
 
 
-def write_result(document: str, name: str, is_good: bool, text: str):
-    """Puts verdict, commit and the first paragraph of `text` into the last cell of row `name` in a table of docs/."""
-    file = REPOSITORY / "docs" / document
+def write_result(command: str, is_good: bool, text: str) -> None:
+    """Puts verdict, commit and the first paragraph of `text` into the row of `command` in the page of results."""
+    file = REPOSITORY / "docs/internals/results.md"
     lines = file.read_text().splitlines()
-    rows = [number for number, line in enumerate(lines) if line.startswith(f"| `{name}` |")]
+    rows = [number for number, line in enumerate(lines) if line.startswith(f"| `{command}` |")]
     if len(rows) != 1:
-        raise RuntimeError(f"docs/{document} has {len(rows)} rows for {name}")
+        raise RuntimeError(f"{file} has {len(rows)} rows for {command}")
     summary = "" if text.startswith("|") else " " + " ".join(text.partition("\n\n")[0].split())
     verdict = "passed" if is_good else "**failed**"
     result = f"{verdict} on {version()} at `{revision()}`.{summary}"

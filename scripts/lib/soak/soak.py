@@ -1,5 +1,5 @@
-"""scripts/soak NAME: long proofs. Each prints what it found, notes its result in docs/internals/soak.md, and fails on
-a fault."""
+"""scripts/soak NAME: long proofs. Each prints what it found, notes its result in docs/internals/results.md, and fails
+on a fault."""
 import argparse
 import sys
 
@@ -47,7 +47,7 @@ def main() -> int:
     print(text)
     # A part of a proof does not stand for all of it.
     if not arguments.part:
-        report.write_result("internals/soak.md", arguments.name, is_clean, "|")
+        report.write_result(f"scripts/soak {arguments.name}", is_clean, "|")
     return 0 if is_clean else 1
 
 
