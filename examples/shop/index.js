@@ -43,7 +43,8 @@ async function setUpPush() {
   const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
   if (!keys?.ok) return false
   process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
-  const queues = { 'shop-mail': { rate: { count: 2, per: '1s' }, breaker: 'email' }, bookings: {} }
+  // The mail service takes two a second. At that very rate, one slow call would get a later mail refused.
+  const queues = { 'shop-mail': { rate: { count: 1, per: '1s' }, breaker: 'email' }, bookings: {} }
   for (const [name, rules] of Object.entries(queues)) {
     const body = new Blob([JSON.stringify({ push: { url: `${url}/api/jobs` }, ...rules })])
     if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
