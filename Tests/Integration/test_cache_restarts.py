@@ -8,7 +8,7 @@ from cache_snapshots import COUNT, ask_each_list, saving
 from cluster import tribe
 from resp_client import OK
 from servers import REPOSITORY
-from test_snapshot import client, folder, said
+from test_snapshot import client, folder, metric, said
 from waiting import wait_until
 
 LENGTH = 500
@@ -62,6 +62,8 @@ def test_the_copy_of_a_stopped_node_brings_no_deleted_list_back(cluster):
 def test_a_drained_node_saves_once_it_is_filled_again(cluster):
     for node in cluster.nodes:
         assert tribe("drain", node.id, "--url", node.url).returncode == 0
+        # A drain ends once the others have enough copies. The node drops its own a moment later.
+        wait_until(lambda node=node: metric(node, "tribe_cache_entries") == 0, f"{node.id} holds no entries", 20)
         assert node.stop() == 0 and saved_lists(node) == 0
         node.start()
         wait_until(lambda node=node: saved_lists(node) > COUNT / 3, f"{node.id} has saved its lists", 30)
