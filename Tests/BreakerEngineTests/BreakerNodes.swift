@@ -1,5 +1,6 @@
 import BreakerEngine
 import Cluster
+import Reactor
 import TestSupport
 
 /// Several nodes that share breakers, in one process and on a virtual clock. Messages arrive at once, unless the test
@@ -10,7 +11,7 @@ struct BreakerNodes {
     private var statuses: [NodeID: [String: BreakerStatus]] = [:]
     private var probes: [NodeID: [String: ProbeAllowance]] = [:]
     private var random: SeededRandom
-    private(set) var now: UInt64 = 1_000_000
+    private(set) var now: MonotonicTime = 1_000_000
     /// Nodes that are there, as all others see it.
     private var present: [NodeID] = []
     private let all: [NodeID]
@@ -68,7 +69,7 @@ struct BreakerNodes {
     // MARK: Time
 
     mutating func run(_ milliseconds: UInt64) {
-        for _ in 0..<(milliseconds / BreakerCore.tickTime) {
+        for _ in 0..<(milliseconds / BreakerCore.tickTime.milliseconds) {
             now += BreakerCore.tickTime
             for id in present where cores[id]!.isBusy {
                 step(id) { core, moment, random in core.tick(at: moment, using: &random) }
@@ -81,7 +82,7 @@ struct BreakerNodes {
     /// Reports calls at `node`.
     mutating func report(
         _ name: String, at node: NodeID, calls: UInt32, failures: UInt32, slow: UInt32 = 0, caller: UInt64 = 1,
-        retryAfter: UInt64 = 0, successes: UInt32? = nil
+        retryAfter: Interval = 0, successes: UInt32? = nil
     ) {
         var news = BreakerNews(epoch: verdict(name, at: node).epoch)
         let counts = CallCounts(calls: calls, failures: failures, slow: slow, successes: successes)
@@ -101,7 +102,7 @@ struct BreakerNodes {
     }
 
     mutating func settle(
-        _ probe: UInt32?, _ outcome: CallOutcome, of name: String, at node: NodeID, retryAfter: UInt64 = 0
+        _ probe: UInt32?, _ outcome: CallOutcome, of name: String, at node: NodeID, retryAfter: Interval = 0
     ) {
         var news = BreakerNews(epoch: verdict(name, at: node).epoch)
         if retryAfter > 0 { news.note(retryAt: now + retryAfter, errorClass: nil) }
@@ -141,7 +142,7 @@ struct BreakerNodes {
     private mutating func step(
         _ id: NodeID, _ body: (inout BreakerCore, Moment, inout SeededRandom) -> [BreakerCore.Directive]
     ) {
-        let moment = Moment(monotonic: now, wall: now + 1_700_000_000_000)
+        let moment = Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds + 1_700_000_000_000))
         for directive in body(&cores[id]!, moment, &random) { perform(directive, at: id) }
     }
 

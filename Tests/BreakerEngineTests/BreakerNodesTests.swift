@@ -1,4 +1,6 @@
 import BreakerEngine
+import Reactor
+import TestSupport
 import Testing
 
 /// Breakers over several nodes.
@@ -92,7 +94,7 @@ struct BreakerNodesTests {
         nodes.run(100)
         let verdict = nodes.verdict(name, at: nodes.ids[0])
         #expect(verdict.state == .open)
-        #expect((8_000...12_000).contains(verdict.until - nodes.now))
+        #expect((8_000...12_000).contains(verdict.until.since(nodes.now)))
     }
 
     @Test func aProbeThatIsNeverReportedHasFailedAfter30Seconds() {
@@ -190,7 +192,7 @@ struct BreakerNodesTests {
         var nodes = BreakerNodes(3)
         nodes.report(name, at: nodes.ids[0], calls: 19, failures: 19)
         nodes.run(500)
-        nodes.set(BreakerRules(resetAt: (nodes.now + 1_700_000_000_000) << 16))
+        nodes.set(BreakerRules(resetAt: (nodes.now + 1_700_000_000_000).milliseconds << 16))
         nodes.run(200)
         nodes.report(name, at: nodes.ids[1], calls: 19, failures: 19)
         nodes.run(500)

@@ -1,5 +1,6 @@
 import BreakerEngine
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -82,7 +83,7 @@ struct BreakerRecoveryTests {
         for _ in 0..<disturbances { run.disturb() }
         run.nodes.fates = []
         run.nodes.heal()
-        run.nodes.run(30_000 + run.settings.openForMax * 12 / 10)
+        run.nodes.run(30_000 + (run.settings.openForMax * 12 / 10).milliseconds)
 
         let ids = run.nodes.ids
         let pause = run.pick([500, 500, 3_000, 20_000, 180_000] as [UInt64])

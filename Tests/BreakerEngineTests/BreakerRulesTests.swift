@@ -1,4 +1,6 @@
 import BreakerEngine
+import Reactor
+import TestSupport
 import Testing
 
 struct BreakerRulesTests {
@@ -36,7 +38,9 @@ struct BreakerRulesTests {
         var nodes = BreakerNodes(3)
         nodes.report("busy", at: nodes.ids[0], calls: 20, failures: 20, retryAfter: 60_000)
         nodes.run(500)
-        for id in nodes.ids { #expect((59_000...60_000).contains(nodes.verdict("busy", at: id).until - nodes.now)) }
+        for id in nodes.ids {
+            #expect((59_000...60_000).contains(nodes.verdict("busy", at: id).until.since(nodes.now)))
+        }
     }
 
     @Test func anOverrideCountsAboveTheVerdictAndEndsAnOutage() {

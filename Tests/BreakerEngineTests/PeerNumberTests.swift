@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import BreakerEngine
@@ -15,7 +17,7 @@ struct PeerNumberTests {
     }
 
     @Test func aTimeThatNoClockShowsIsRefused() {
-        let bytes = BreakerMessage.reportsHead(now: .max).bytes
+        let bytes = BreakerMessage.reportsHead(now: .never).bytes
         #expect(throws: WireFault.invalid) { _ = try BreakerMessage(reading: bytes, now: 0) }
     }
 }

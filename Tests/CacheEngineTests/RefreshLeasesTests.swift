@@ -9,7 +9,7 @@ struct RefreshLeasesTests {
     private struct Shard {
         var leases: RefreshLeases
         var generator = SeededRandom(seed: 1)
-        var now: UInt64 = 1_000
+        var now: MonotonicTime = 1_000
         var stamps: UInt64 = 0
 
         init(_ limits: RefreshLeases.Limits = .init()) {
@@ -24,7 +24,8 @@ struct RefreshLeasesTests {
         }
 
         mutating func get(
-            _ key: String, _ waiter: UInt64, lease: Duration = .seconds(5), wait: UInt64 = 2_000, hasStale: Bool = false
+            _ key: String, _ waiter: UInt64, lease: Duration = .seconds(5), wait: Interval = 2_000,
+            hasStale: Bool = false
         ) -> RefreshLeases.Answer {
             let request = RefreshLeases.Request(
                 waiter: .init(waiter), lease: lease, waitUntil: now + wait, hasStale: hasStale)
@@ -51,7 +52,7 @@ struct RefreshLeasesTests {
             try leases.giveUp(token, on: key.utf8.span, at: moment(), using: &generator)
         }
 
-        mutating func tick(_ later: UInt64 = 0) -> [RefreshLeases.Directive] {
+        mutating func tick(_ later: Interval = 0) -> [RefreshLeases.Directive] {
             now += later
             return leases.tick(at: moment(), using: &generator)
         }

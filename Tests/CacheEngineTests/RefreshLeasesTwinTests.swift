@@ -8,8 +8,8 @@ import Testing
 private struct NaiveLeases {
     struct Waiter {
         let id: RefreshLeases.WaiterID
-        let lease: UInt64
-        let until: UInt64
+        let lease: Interval
+        let until: MonotonicTime
         /// Which of two deadlines at one instant was there first.
         let order: Int
     }
@@ -17,7 +17,7 @@ private struct NaiveLeases {
         let key: String
         var token: LeaseToken
         var grantedAt: Version
-        var expiresAt: UInt64
+        var expiresAt: MonotonicTime
         var order: Int
         var waiters: [Waiter] = []
     }
@@ -30,7 +30,7 @@ private struct NaiveLeases {
 
     var waiterCount: Int { flights.reduce(0) { $0 + $1.waiters.count } }
 
-    var wakeAt: UInt64? { flights.flatMap { [$0.expiresAt] + $0.waiters.map(\.until) }.min() }
+    var wakeAt: MonotonicTime? { flights.flatMap { [$0.expiresAt] + $0.waiters.map(\.until) }.min() }
 
     mutating func request(
         _ key: String, _ request: RefreshLeases.Request, at moment: RefreshLeases.Moment
@@ -40,25 +40,25 @@ private struct NaiveLeases {
         guard let index = flights.firstIndex(where: { $0.key == key }) else {
             guard flights.count < limits.leasesMax else { return otherwise }
             let token = LeaseToken(using: &generator)
-            let expiresAt = moment.now + UInt64(request.lease.milliseconds)
+            let expiresAt = moment.now + Interval(request.lease)
             flights.append(
                 Flight(key: key, token: token, grantedAt: moment.stamp, expiresAt: expiresAt, order: orders))
             return .granted(token)
         }
         if flights[index].waiters.isEmpty, flights[index].expiresAt <= moment.now {
-            return .granted(grant(index, lease: UInt64(request.lease.milliseconds), at: moment))
+            return .granted(grant(index, lease: Interval(request.lease), at: moment))
         }
         guard !request.hasStale, request.waitUntil > moment.now, waiterCount < limits.waitersMax,
             flights[index].waiters.count < limits.waitersPerKeyMax
         else { return otherwise }
         flights[index].waiters.append(
             Waiter(
-                id: request.waiter, lease: UInt64(request.lease.milliseconds), until: request.waitUntil,
+                id: request.waiter, lease: Interval(request.lease), until: request.waitUntil,
                 order: orders))
         return .waiting
     }
 
-    mutating func grant(_ index: Int, lease: UInt64, at moment: RefreshLeases.Moment) -> LeaseToken {
+    mutating func grant(_ index: Int, lease: Interval, at moment: RefreshLeases.Moment) -> LeaseToken {
         orders += 1
         flights[index].token = LeaseToken(using: &generator)
         flights[index].grantedAt = moment.stamp
@@ -87,7 +87,7 @@ private struct NaiveLeases {
         flights.map(\.key).filter { $0.hasPrefix(prefix) }.flatMap { passOn($0, at: moment) }
     }
 
-    func grantedAt(_ token: LeaseToken, _ key: String, now: UInt64) -> Version? {
+    func grantedAt(_ token: LeaseToken, _ key: String, now: MonotonicTime) -> Version? {
         flights.first { $0.key == key && $0.token == token && $0.expiresAt > now }?.grantedAt
     }
 
@@ -98,7 +98,7 @@ private struct NaiveLeases {
     mutating func tick(at moment: RefreshLeases.Moment) -> [RefreshLeases.Directive] {
         var directives: [RefreshLeases.Directive] = []
         for _ in 0..<limits.dueMax {
-            var due: [(at: UInt64, rank: Int, order: Int, key: String, waiter: RefreshLeases.WaiterID?)] = []
+            var due: [(at: MonotonicTime, rank: Int, order: Int, key: String, waiter: RefreshLeases.WaiterID?)] = []
             for flight in flights {
                 due.append((flight.expiresAt, 0, flight.order, flight.key, nil))
                 due += flight.waiters.map { ($0.until, 1, $0.order, flight.key, $0.id) }
@@ -129,7 +129,7 @@ private struct Duel {
     var leases: RefreshLeases
     var tokens: SeededRandom
     var naive: NaiveLeases
-    var now: UInt64 = 0
+    var now: MonotonicTime = 0
     var stamps: UInt64 = 0
     var lastWaiter: UInt64 = 0
     /// Every token ever granted, and its key.
@@ -154,7 +154,7 @@ private struct Duel {
     mutating func roll(_ range: Range<Int>) -> Int { Int.random(in: range, using: &numbers) }
 
     mutating func step(_ number: Int) {
-        now += UInt64(max(0, roll(-3..<4)))
+        now += .milliseconds(UInt64(max(0, roll(-3..<4))))
         stamps += 1
         let moment = RefreshLeases.Moment(now: now, stamp: Version(time: stamps, node: 1))
         let key = Self.keys[roll(0..<Self.keys.count)]
@@ -179,7 +179,7 @@ private struct Duel {
         lastWaiter += 1
         let request = RefreshLeases.Request(
             waiter: .init(lastWaiter), lease: .milliseconds(roll(1..<20 * scale)),
-            waitUntil: now + UInt64(roll(0..<20 * scale)),
+            waitUntil: now + .milliseconds(UInt64(roll(0..<20 * scale))),
             hasStale: roll(0..<5) == 0)
         keyOfWaiter[request.waiter] = key
         let answer = leases.request(key.utf8.span, request, at: moment, using: &tokens)

@@ -1,3 +1,5 @@
+import Reactor
+import TestSupport
 import Testing
 
 @testable import CacheEngine
@@ -27,8 +29,8 @@ import Testing
     @Test(arguments: [0, 1]) func theNextWaitIsWokenOnlyIfTheElementIsStillThere(left: Int) {
         var table = Self.table()
         _ = Self.push(1, &table)
-        #expect(table.wakeAt == WaitTable.followUpTime)
-        let wakes = table.tick(now: WaitTable.followUpTime) { _ in left }
+        #expect(table.wakeAt == .zero + WaitTable.followUpTime)
+        let wakes = table.tick(now: .zero + WaitTable.followUpTime) { _ in left }
         #expect(wakes.map(\.id) == (left == 0 ? [] : [2]))
     }
 
@@ -39,7 +41,7 @@ import Testing
         var woken = table
         let first = Self.push(1, &woken)
         #expect(first.map(\.id) == [3])
-        let expired = table.tick(now: WaitTable.waitTime) { _ in 0 }
+        let expired = table.tick(now: .zero + WaitTable.waitTime) { _ in 0 }
         #expect(expired == [WaitTable.Wake(id: 1, target: nil), WaitTable.Wake(id: 2, target: nil)])
         #expect(table.wakeAt == 500 + WaitTable.waitTime)
     }

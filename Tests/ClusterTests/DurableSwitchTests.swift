@@ -1,11 +1,15 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 struct DurableSwitchTests {
     private let second = NodeID("n2")!
     private let third = NodeID("n3")!
 
-    private func goal(_ core: inout DurableSwitch, _ one: DurableMode?, _ other: DurableMode?, at now: UInt64 = 0)
+    private func goal(
+        _ core: inout DurableSwitch, _ one: DurableMode?, _ other: DurableMode?, at now: MonotonicTime = 0
+    )
         -> DurableMode
     {
         (core.peers[second], core.peers[third]) = (one, other)

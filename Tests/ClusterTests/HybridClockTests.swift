@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -41,16 +42,17 @@ struct HybridClockTests {
     func stampsNeverGoBackWhenTheClockSteps(seed: UInt64) {
         var generator = SeededRandom(seed: seed)
         var clock = HybridClock(node: 3)
-        var now: UInt64 = 1_700_000_000_000
+        var now: WallTime = 1_700_000_000_000
         var last = Version.zero
         for step in 0..<20_000 {
             switch UInt64.random(in: 0..<10, using: &generator) {
-            case 0: now -= UInt64.random(in: 0...100_000, using: &generator)
-            case 1: now += UInt64.random(in: 0...100_000, using: &generator)
+            case 0: now -= .random(in: 0...100_000, using: &generator)
+            case 1: now += .random(in: 0...100_000, using: &generator)
             case 2:
-                let other = Version(time: now + UInt64.random(in: 0...600, using: &generator) << 16, node: 9)
+                let other = Version(
+                    time: now.milliseconds + UInt64.random(in: 0...600, using: &generator) << 16, node: 9)
                 _ = clock.merge(other, now: now)
-            default: now += UInt64.random(in: 0...1, using: &generator)
+            default: now += .random(in: 0...1, using: &generator)
             }
             let stamp = clock.stamp(now: now)
             #expect(stamp > last && stamp.time > last.time, "seed \(seed), step \(step)")
@@ -76,12 +78,12 @@ struct HybridClockTests {
         #expect(clock.latest == stamp.time)
     }
 
-    @Test(arguments: [(500, true), (501, false), (1 << 40, false)] as [(UInt64, Bool)])
-    func clockOverHalfASecondAheadIsRefused(ahead: UInt64, isAccepted: Bool) {
-        let now: UInt64 = 1_700_000_000_000
+    @Test(arguments: [(500, true), (501, false), (.milliseconds(1 << 40), false)] as [(Interval, Bool)])
+    func clockOverHalfASecondAheadIsRefused(ahead: Interval, isAccepted: Bool) {
+        let now: WallTime = 1_700_000_000_000
         var clock = HybridClock(node: 1)
         let before = clock.stamp(now: now)
-        let merged = clock.merge(Version(milliseconds: now + ahead, counter: 0xffff, node: 2), now: now)
+        let merged = clock.merge(Version(milliseconds: (now + ahead).milliseconds, counter: 0xffff, node: 2), now: now)
         #expect(merged == isAccepted)
         #expect((clock.latest > before.time) == isAccepted)
     }

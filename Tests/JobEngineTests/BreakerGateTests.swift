@@ -1,3 +1,5 @@
+import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -7,7 +9,7 @@ final class BreakerGateTests {
     private let jobs: RaisedMachine
     private var gate = BreakerGate()
     private var types: [UInt64: String] = [:]
-    private var now: UInt64 = 0
+    private var now: MonotonicTime = 0
     private var looks = 0
 
     init() throws { jobs = try RaisedMachine() }

@@ -1,5 +1,7 @@
 import Cluster
 import Raft
+import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -8,12 +10,12 @@ struct ClusterClockTests {
     private static let hour: Int64 = 3_600_000
     private static let start: Int64 = 1_800_000_000_000
 
-    private static func moment(_ monotonic: UInt64, error: Int64 = 0) -> Moment {
-        Moment(monotonic: monotonic, wall: UInt64(start + error) + monotonic)
+    private static func moment(_ monotonic: MonotonicTime, error: Int64 = 0) -> Moment {
+        Moment(monotonic: monotonic, wall: WallTime(milliseconds: UInt64(start + error) + monotonic.milliseconds))
     }
 
     /// `own` and `others`: by how much the clocks are wrong.
-    private static func clock(own: Int64, others: [Int64], nodes: Int, after time: UInt64) -> ClusterClock {
+    private static func clock(own: Int64, others: [Int64], nodes: Int, after time: MonotonicTime) -> ClusterClock {
         var clock = ClusterClock(startingAt: 0)
         clock.compare(with: others.map { start + $0 }, nodes: nodes, at: moment(time, error: own))
         return clock
@@ -30,7 +32,9 @@ struct ClusterClockTests {
     }
 
     @Test func termsGoByTheSlowestClockEvenBeforeAnyIsTrusted() {
-        #expect(Self.clock(own: Self.hour, others: [0], nodes: 3, after: 100).slowestStart == UInt64(Self.start))
+        #expect(
+            Self.clock(own: Self.hour, others: [0], nodes: 3, after: 100).slowestStart?.milliseconds
+                == UInt64(Self.start))
     }
 
     @Test func aNodeThatHearsNobodyWaitsThenIsCarefulThenTrustsItself() {
@@ -45,7 +49,7 @@ struct ClusterClockTests {
     }
 
     @Test func anUncheckedLeaderGoesOnFromTheLastEntryAndGivesDelaysADate() {
-        let status = JobDatabaseStatus(time: UInt64(Self.start))
+        let status = JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start)))
         let (clock, moment) = (Self.clock(own: Self.hour, others: [], nodes: 2, after: 5_000), Self.moment(5_000))
         var keeper = JobTimekeeper(Term(rawValue: 2), status, JobStoreSettings(), clock, at: moment)
         #expect(keeper.time(at: Self.moment(15_000), status, clock) == status.time + 10_000)
@@ -58,9 +62,11 @@ struct ClusterClockTests {
     }
 
     @Test func aTimeThatIsAheadIsSetBackAfterTenSeconds() {
-        let (status, settings) = (JobDatabaseStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
+        let (status, settings) = (
+            JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start + Self.hour))), JobStoreSettings()
+        )
         var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
-        let rewinds = [0, 9_000, 10_000].map { (time: UInt64) -> UInt64? in
+        let rewinds = [0, 9_000, 10_000].map { (time: MonotonicTime) -> WallTime? in
             let entry = keeper.dueEntry(at: Self.moment(time), status, settings, .machine)
             return if case .rewind(let rewind) = entry { rewind.time } else { nil }
         }
@@ -71,7 +77,9 @@ struct ClusterClockTests {
     /// An enqueue that waited for the leader is proposed in the term's first millisecond, which is also that of the
     /// last entry.
     @Test func aRewindDividesTheEntriesOfTheMillisecondInWhichTheGapWasNoticed() throws {
-        let (status, settings) = (JobDatabaseStatus(time: UInt64(Self.start + Self.hour)), JobStoreSettings())
+        let (status, settings) = (
+            JobDatabaseStatus(time: WallTime(milliseconds: UInt64(Self.start + Self.hour))), JobStoreSettings()
+        )
         var keeper = JobTimekeeper(Term(rawValue: 2), status, settings, .machine, at: Self.moment(0))
         _ = keeper.dueEntry(at: Self.moment(0), status, settings, .machine)
         let enqueuedAt = keeper.time(at: Self.moment(0), status, .machine)

@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import TestSupport
 import Testing
 
 @testable import JobEngine

@@ -5,7 +5,9 @@ import Testing
 @testable import JobEngine
 
 /// Milliseconds since 1970.
-func time(_ text: String) -> UInt64 { UInt64(try! Timestamp(rfc3339: text.utf8.span).milliseconds) }
+func time(_ text: String) -> WallTime {
+    WallTime(milliseconds: UInt64(try! Timestamp(rfc3339: text.utf8.span).milliseconds))
+}
 
 func zone(_ name: String) throws -> ZoneRules { try #require(ZoneRules.read([name])[name]) }
 
@@ -67,7 +69,7 @@ struct CronTests {
     func withAllHoursTicksFollowRealTimeAllYear(_ name: String) throws {
         let start = time("2027-01-01T00:00:00Z")
         let ticks = try Cron("*/30 * * * *").ticks(365 * 48, after: start, in: try zone(name))
-        #expect(ticks == (1...365 * 48).map { start + UInt64($0) * 1_800_000 })
+        #expect(ticks == (1...365 * 48).map { start + .milliseconds(UInt64($0) * 1_800_000) })
     }
 
     /// Files list transitions up to 2037 at most, and the rule on their last line takes over.

@@ -1,5 +1,6 @@
 import Cluster
 import JobEngine
+import TestSupport
 import Testing
 
 struct GrantedLeasesTests {

@@ -1,6 +1,7 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
 import TestSupport
 import Testing
 
@@ -168,7 +169,7 @@ struct JobBootstrapTests {
         network.talk()
         network.link([a, b, c])
         #expect(network.manifest(a) != nil && network.manifest(a) != network.manifest(b))
-        for now: UInt64 in [0, 2_000] {
+        for now: MonotonicTime in [0, 2_000] {
             let use: [NodeID: JobUse] = [a: .unused, b: .unused, c: .unused]
             network.perform(network.nodes[a]!.core.weigh(use, holders: [a], at: now), of: a)
         }

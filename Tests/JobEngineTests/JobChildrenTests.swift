@@ -23,7 +23,7 @@ struct JobChildrenTests {
         }
 
         @discardableResult
-        func join(for time: UInt64 = JobLimits.waitMax) throws -> JobAnswer {
+        func join(for time: Interval = JobLimits.waitMax) throws -> JobAnswer {
             let wait = StepRequest.Action.wait(parent.token, until: .after(time))
             return try jobs.apply(.step(StepRequest(id: parent.id, name: "paid", wait, events: JobStep.joinEvents)))
         }

@@ -30,7 +30,7 @@ final class JobDamageTests {
             .schedule(ScheduleRequest(ScheduleName(queue: "q", id: "s"), .put(schedule, isPaused: false, rules: nil))))
         try jobs.apply(.group(DurableLogCall(group: 8, .claim)), id: WriteID(high: 1, low: 1))
         for number: UInt64 in 1...3 {
-            var append = DurableAppend(epoch: jobs.time, number: number)
+            var append = DurableAppend(epoch: jobs.time.milliseconds, number: number)
             append.tail = [1, 2, 3]
             try jobs.apply(.group(DurableLogCall(group: 8, .append(append))), id: WriteID(high: 2, low: number))
         }

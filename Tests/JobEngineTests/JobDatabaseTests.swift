@@ -1,6 +1,7 @@
 import Cluster
 import Raft
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -8,7 +9,7 @@ import Testing
 struct JobDatabaseTests {
     private let copy: JobDatabase
     private let enqueue = JobCommand.enqueue(EnqueueRequest(queue: "mail", jobs: [.make()]))
-    private let start: UInt64 = 1_766_000_000_000
+    private let start: WallTime = 1_766_000_000_000
 
     init() throws { copy = try TestJobStore.opening(nil, .found).open(JobStoreSettings()) }
 
@@ -25,7 +26,7 @@ struct JobDatabaseTests {
     @Test func aRequestIsKnownAgainThoughTheNextLeadersClockIsHoursAhead() throws {
         let id = WriteID(high: 1, low: 1)
         let first = try apply(JobEntry(enqueue, id: id, time: start).bytes)
-        let later = start + 3 * 3_600_000
+        let later = start + .hours(3)
         #expect(try apply(JobEntry(enqueue, id: id, time: later).bytes) == first)
         for step: UInt64 in 1...12 { _ = try apply(JobEntry(enqueue, time: later + step * 10_000).bytes) }
         #expect(try apply(JobEntry(enqueue, id: id, time: later).bytes) != first, "but not for ever")

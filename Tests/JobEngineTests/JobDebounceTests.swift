@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -13,7 +14,7 @@ struct JobDebounceTests {
     @Test(arguments: 0..<20 as Range<UInt64>)
     func theNewestPayloadRunsAndNoSoonerThanNeeded(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
-        var waiting: (id: JobID, first: UInt64, due: UInt64, payload: [UInt8])?
+        var waiting: (id: JobID, first: WallTime, due: WallTime, payload: [UInt8])?
         for number in 0..<150 {
             try jobs.pass(.random(in: 1...700, using: &random))
             guard Int.random(in: 0..<3, using: &random) > 0 else {
@@ -27,7 +28,7 @@ struct JobDebounceTests {
 
             let job = NewJob.debounced("\(number)")
             let id = try jobs.enqueue([job])[0]
-            var held = waiting ?? (id, jobs.time, .max, [])
+            var held = waiting ?? (id, jobs.time, .never, [])
             #expect(try id == held.id && jobs.machine.findJob(id)?.size == job.payload.count)
             if held.due > jobs.time { held.due = min(jobs.time + 1_000, held.first + 3_000) }
             held.payload = job.payload

@@ -1,6 +1,7 @@
 import Cluster
 import Raft
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine

@@ -80,10 +80,10 @@ struct JobLimitTests {
     @Test func anHourBehindAnOpenBreakerSpendsNoAttempt() throws {
         try jobs.enqueue(Array(repeating: .make { $0.attemptsMax = 1 }, count: 50))
         var (gate, tried) = (BreakerGate(), 0)
-        for now in stride(from: 0 as UInt64, to: 3_600_000, by: 250) {
+        for now in stride(from: MonotonicTime.zero, to: 3_600_000, by: 250) {
             // Half open for two seconds of each minute.
-            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), of: now, at: now) { _ in
-                now % 60_000 < 2_000 ? .trickle : .none
+            let (request, turns) = gate.admit(LeaseRequest(queues: ["q"]), of: now.milliseconds, at: now) { _ in
+                now.milliseconds % 60_000 < 2_000 ? .trickle : .none
             }
             let leased = request.queues.isEmpty ? [] : try jobs.lease(request, request.max)
             _ = gate.settle(turns, taken: leased)
@@ -101,13 +101,14 @@ struct JobLimitTests {
         var random = SeededRandom(seed: seed)
         func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
         func limit() -> JobLimit {
-            let rate = JobRate(count: number(0...3) == 0 ? 40 : number(1...4), per: UInt64(number(50...900)))
+            let rate = JobRate(
+                count: number(0...3) == 0 ? 40 : number(1...4), per: .milliseconds(UInt64(number(50...900))))
             return [JobLimit(concurrency: number(1...3)), JobLimit(rate: rate), JobLimit(concurrency: 2, rate: rate)][
                 number(0...2)]
         }
         let limits = ["a": limit(), "b": limit(), "c": limit(), "": seed % 3 == 0 ? JobLimit() : limit()]
         try jobs.setRules { ($0.limit, $0.isOrdered) = (limits[""]!, seed % 4 == 0) }
-        var (ids, running, starts): ([JobID], [LeasedJob], [String: [UInt64]]) = ([], [], [:])
+        var (ids, running, starts): ([JobID], [LeasedJob], [String: [WallTime]]) = ([], [], [:])
         func work() throws {
             running.removeAll { $0.expiresAt <= jobs.time }
             while jobs.woken.remove("q") != nil {
@@ -129,7 +130,7 @@ struct JobLimitTests {
             case 0...4:
                 let key = ["a", "b", "c", "plain"][number(0...3)]
                 var job = limits[key].map { NewJob.keyed(key, $0) } ?? .make(key)
-                (job.timeout, job.attemptsMax, job.start) = (700, 2, .after(UInt64(number(0...1) * 90)))
+                (job.timeout, job.attemptsMax, job.start) = (700, 2, .after(.milliseconds(UInt64(number(0...1) * 90))))
                 ids += try jobs.enqueue(Array(repeating: job, count: number(1...3)))
             case 5...12 where !running.isEmpty:
                 let outcomes = [.failure(retryIn: 40), .release(after: 30), Settlement.Outcome.complete(result: nil)]
@@ -139,7 +140,7 @@ struct JobLimitTests {
                 running.removeAll { $0.id == id }
             case 14: try jobs.apply(.retry(id))
             case 15: try jobs.apply(.purge(queue: "q", states: [[.ready, .retrying, .dead][number(0...2)]]))
-            default: try jobs.pass(UInt64(number(0...200)))
+            default: try jobs.pass(.milliseconds(UInt64(number(0...200))))
             }
             try work()
         }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -7,7 +8,7 @@ import Testing
 /// The machine in memory, at times that the test sets.
 private final class MachineUnderTest {
     let machine: JobMachine
-    var time: UInt64 = 1_766_000_000_000
+    var time: WallTime = 1_766_000_000_000
 
     init() throws { machine = try JobMachine(try Database(nil), JobPartitionID(rawValue: 0)) }
 
@@ -17,7 +18,7 @@ private final class MachineUnderTest {
         return try machine.apply(command, id: id, at: time)
     }
 
-    func advance(by span: UInt64, leasesMayEnd: Bool = true) throws {
+    func advance(by span: Interval, leasesMayEnd: Bool = true) throws {
         time += span
         try machine.begin()
         _ = try machine.advance(to: time, leasesMayEnd: leasesMayEnd)
@@ -177,7 +178,7 @@ struct JobMachineTests {
     @Test(arguments: Backoff.Kind.allCases) func waitsGrowAsAskedAndVaryWithinTheirJitter(_ kind: Backoff.Kind) {
         let job = NewJob.make { $0.backoff.kind = kind }
         let head = JobHead(job)
-        let expected: [UInt64] =
+        let expected: [Interval] =
             switch kind {
             case .fixed: [15_000, 15_000, 15_000, 15_000]
             case .linear: [15_000, 30_000, 45_000, 3_600_000]

@@ -17,12 +17,12 @@ private struct JobCommands {
 
     mutating func chance(_ percent: Int) -> Bool { Int.random(in: 0..<100, using: &random) < percent }
     mutating func pick<Value>(_ values: [Value]) -> Value { values.randomElement(using: &random)! }
-    mutating func time(_ max: UInt64) -> UInt64 { UInt64.random(in: 0...max, using: &random) }
+    mutating func time(_ max: UInt64) -> Interval { .milliseconds(UInt64.random(in: 0...max, using: &random)) }
     mutating func job() -> (id: JobID, token: JobToken) {
         known.isEmpty ? (JobID(rawValue: 7), JobToken(rawValue: 1)) : pick(known.suffix(30))
     }
 
-    mutating func next(at now: UInt64) -> JobCommand {
+    mutating func next(at now: WallTime) -> JobCommand {
         switch Int.random(in: 0..<100, using: &random) {
         case 0..<35: return .enqueue(enqueue(at: now))
         case 35..<60: return .lease(lease())
@@ -41,20 +41,21 @@ private struct JobCommands {
         }
     }
 
-    private mutating func enqueue(at now: UInt64) -> EnqueueRequest {
+    private mutating func enqueue(at now: WallTime) -> EnqueueRequest {
         let jobs = (0..<Int.random(in: 1...3, using: &random)).map { _ in newJob(at: now) }
         var request = EnqueueRequest(queue: pick(Self.queues), jobs: jobs)
         if chance(20) {
-            request.idempotency = IdempotencyKey(key: pick(["k", "l"]), body: time(1), keptFor: 1 + time(3_000))
+            request.idempotency = IdempotencyKey(
+                key: pick(["k", "l"]), body: time(1).milliseconds, keptFor: 1 + time(3_000))
         }
         return request
     }
 
-    private mutating func newJob(at now: UInt64) -> NewJob {
-        var job = NewJob(type: pick(Self.types), payload: [UInt8](repeating: 7, count: Int(time(9))))
+    private mutating func newJob(at now: WallTime) -> NewJob {
+        var job = NewJob(type: pick(Self.types), payload: [UInt8](repeating: 7, count: Int(time(9).milliseconds)))
         if chance(30) { job.start = chance(50) ? .after(time(500)) : .at(now - 100 + time(500)) }
-        if chance(30) { job.priority = UInt8(time(9)) }
-        job.attemptsMax = UInt32(1 + time(3))
+        if chance(30) { job.priority = UInt8(time(9).milliseconds) }
+        job.attemptsMax = UInt32(1 + time(3).milliseconds)
         job.backoff.kind = pick(Backoff.Kind.allCases)
         (job.backoff.base, job.backoff.max, job.timeout) = (time(200), 900, 1 + time(400))
         if chance(30) {
@@ -67,7 +68,7 @@ private struct JobCommands {
     private mutating func lease() -> LeaseRequest {
         var request = LeaseRequest(queues: chance(70) ? [pick(Self.queues)] : ["c", "a", "none"])
         if chance(40) { request.types = chance(50) ? [pick(Self.types)] : ["z", "x"] }
-        request.max = 1 + Int(time(3))
+        request.max = 1 + Int(time(3).milliseconds)
         request.time = chance(50) ? 1 + time(300) : nil
         request.worker = pick(["w1", "w2"])
         return request
@@ -85,7 +86,7 @@ private struct JobCommands {
         return Settlement(id: id, token: token, outcome: outcome)
     }
 
-    mutating func filter(at now: UInt64) -> JobFilter {
+    mutating func filter(at now: WallTime) -> JobFilter {
         var filter = JobFilter()
         if chance(60) { filter.queue = pick(Self.queues) }
         if chance(70) { filter.state = pick(JobState.allCases) }
@@ -106,7 +107,7 @@ struct JobMachineTwinTests {
         try machine.raiseOrder()
         var twin = NaiveJobs(Self.partition)
         var commands = JobCommands(seed: seed)
-        var time: UInt64 = 1_766_000_000_000
+        var time: WallTime = 1_766_000_000_000
         var latest = JobToken(rawValue: 0)
         for step in 0..<800 {
             if commands.chance(60) { time += commands.time(commands.chance(5) ? 2_000 : 60) }
@@ -138,7 +139,8 @@ struct JobMachineTwinTests {
             let filter = commands.filter(at: twin.time)
             var (found, position): ([JobSummary], JobPosition?) = ([], nil)
             repeat {
-                let answer = try machine.answer(.list(filter, after: position, limit: 1 + Int(commands.time(20))))
+                let answer = try machine.answer(
+                    .list(filter, after: position, limit: 1 + Int(commands.time(20).milliseconds)))
                 guard case .jobs(let jobs, let next) = answer else { preconditionFailure("\(answer)") }
                 found += jobs
                 position = next

@@ -1,5 +1,7 @@
 import Cluster
 import JobEngine
+import Reactor
+import TestSupport
 import Testing
 
 private let a = NodeID("a")!
@@ -69,7 +71,7 @@ struct JobRequestTableTests {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
         table.unsent(1, at: 0)
-        #expect(table.tick(at: JobRequestTable.retryTime) == [.send(1, to: b)])
+        #expect(table.tick(at: .zero + JobRequestTable.retryTime) == [.send(1, to: b)])
         table.unsent(1, at: 500)
         #expect(table.tick(at: 1_000) == [.end(1, .late(mayStand: false))])
     }

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 @testable import JobEngine
 
@@ -6,7 +8,7 @@ import Cluster
 enum JobSamples {
     private static let id = JobID(rawValue: 0x0199_0000_0000_0103)
     private static let other = JobID(rawValue: 0x0199_0000_0000_0203)
-    private static let time: UInt64 = 1_766_000_000_000
+    private static let time: WallTime = 1_766_000_000_000
     private static let error = JobError(kind: "TypeError", message: "null is not an object", detail: "at line 1\n")
 
     private static var job: NewJob {

@@ -66,7 +66,7 @@ struct JobStepTests {
         try jobs.transact { try jobs.machine.rewind(rewind) }
         let deadline = (isWrong ? rewind.time : jobs.time) + 5_000
         #expect(try jobs.machine.steps?.all(of: job.id).map(\.step.until) == [deadline])
-        #expect(try jobs.machine.findJob(job.id)?.rank == deadline)
+        #expect(try jobs.machine.findJob(job.id)?.rank == deadline.milliseconds)
     }
 
     @Test(.optimisedOnly, arguments: 1...12 as ClosedRange<UInt64>) func randomCommandsAgreeWithANaiveModel(
@@ -89,7 +89,7 @@ struct JobStepTests {
             models[place].check(command, answers[0], before: before, after: after, at: copies[0].time)
             #expect(try copies[0].machine.answer(.steps(ids[place])) == .steps(models[place].steps))
             #expect(after.size == models[place].steps.reduce(new.payload.count) { $0 + $1.size })
-            let pause = UInt64.random(in: 0...300, using: &random)
+            let pause = Interval.random(in: 0...300, using: &random)
             for copy in copies { try copy.pass(pause) }
         }
         let settled = try ids.map(copies[0].machine.namedJob).filter { [.completed, .cancelled].contains($0.state) }
@@ -120,7 +120,7 @@ struct JobStepTests {
 private struct NaiveSteps {
     var steps: [JobStep] = []
 
-    mutating func check(_ command: JobCommand, _ answer: JobAnswer, before: JobRow, after: JobRow, at time: UInt64) {
+    mutating func check(_ command: JobCommand, _ answer: JobAnswer, before: JobRow, after: JobRow, at time: WallTime) {
         if case .retry = command, before.isParked {
             for place in steps.indices where steps[place].state == .waiting { end(place, .elapsed, at: time) }
         }
@@ -128,7 +128,7 @@ private struct NaiveSteps {
         let isResult = if case .save = request.action { true } else { false }
         let place = steps.firstIndex { $0.name == request.name && ($0.state == .done) == isResult } ?? steps.count
         let old = place < steps.count ? steps[place] : nil
-        let (isOpen, isLate) = (old?.state == .waiting, old?.until ?? .max <= time)
+        let (isOpen, isLate) = (old?.state == .waiting, old?.until ?? .never <= time)
         let hasLease =
             !before.state.isSettled && before.token.rawValue != 0 && [.running, .lost].contains(before.ending)
         switch request.action {
@@ -147,7 +147,8 @@ private struct NaiveSteps {
             }
             if steps[place].state == .waiting, steps[place].until! <= time { end(place, .elapsed, at: time) }
             let isWaiting = steps[place].state == .waiting
-            #expect(isWaiting ? after.isParked && after.rank == steps[place].until : after.state == .leased)
+            #expect(
+                isWaiting ? after.isParked && after.rank == steps[place].until?.milliseconds : after.state == .leased)
         case .notify where [.completed, .cancelled].contains(before.state) && (old == nil || isOpen && !isLate):
             #expect(answer == .refused(.conflict))
             return
@@ -159,7 +160,7 @@ private struct NaiveSteps {
         #expect(answer == .steps([steps[place]]))
     }
 
-    private mutating func end(_ place: Int, _ state: JobStep.State, _ result: [UInt8]? = nil, at time: UInt64) {
+    private mutating func end(_ place: Int, _ state: JobStep.State, _ result: [UInt8]? = nil, at time: WallTime) {
         (steps[place].state, steps[place].result, steps[place].at) = (state, result, time)
     }
 }

@@ -1,4 +1,6 @@
 import JobEngine
+import Reactor
+import TestSupport
 import Testing
 
 /// Workers that wait for jobs at their leader.
@@ -11,7 +13,8 @@ struct LeaseWaitersTests {
     private func waiters(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseWaiters {
         var waiters = LeaseWaiters()
         for id in 1...count {
-            waiters.enter(id, .init(queues: ["mail"], since: 100 + id, nodes: nodes, place: place))
+            waiters.enter(
+                id, .init(queues: ["mail"], since: MonotonicTime(milliseconds: 100 + id), nodes: nodes, place: place))
             #expect(waiters.wait(id) == false)
         }
         return waiters
@@ -20,7 +23,7 @@ struct LeaseWaitersTests {
     @Test func aWorkerThatLeavesWithoutItsJobPassesItOn() {
         var waiters = LeaseWaiters()
         for id: UInt64 in 1...2 {
-            waiters.enter(id, .init(queues: ["mail"], since: id))
+            waiters.enter(id, .init(queues: ["mail"], since: MonotonicTime(milliseconds: id)))
             #expect(waiters.wait(id) == false)
         }
         #expect(waiters.wake(ready(1)) == [1])
@@ -71,7 +74,7 @@ struct LeaseWaitersTests {
     @Test func aWorkerThatTakesManyIsOneForMany() {
         var waiters = LeaseWaiters()
         for id: UInt64 in 1...3 {
-            waiters.enter(id, .init(queues: ["mail"], max: 10, since: id))
+            waiters.enter(id, .init(queues: ["mail"], max: 10, since: MonotonicTime(milliseconds: id)))
             #expect(waiters.wait(id) == false)
         }
         #expect(waiters.wake(ready(15)) == [1, 2])

@@ -1,3 +1,6 @@
+import Reactor
+import TestSupport
+
 @testable import JobEngine
 
 // How jobs end, fail and get lost, as the rules tell it (Job rules 21 to 25).
@@ -61,7 +64,7 @@ extension NaiveJobs {
         jobs[place].ending = .running
     }
 
-    private mutating func fail(_ place: Int, _ error: JobError, _ retryIn: UInt64?, _ isFinal: Bool) -> Settled {
+    private mutating func fail(_ place: Int, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool) -> Settled {
         end(place, .failed, error)
         jobs[place].lost = 0
         queues[jobs[place].queue]!.failed += 1
@@ -90,7 +93,7 @@ extension NaiveJobs {
 
     // MARK: Time
 
-    mutating func advance(to time: UInt64) {
+    mutating func advance(to time: WallTime) {
         self.time = time
         for place in jobs.indices where jobs[place].at <= time {
             switch jobs[place].state {

@@ -1,5 +1,7 @@
 import Cluster
 import JobEngine
+import Reactor
+import TestSupport
 
 /// The machine's twin: all jobs in one array, looked through from end to end for each question.
 struct NaiveJobs {
@@ -9,13 +11,13 @@ struct NaiveJobs {
         var new: NewJob
         var state: JobState
         /// When it is due, loses its lease, became ready or ended.
-        var at: UInt64
+        var at: WallTime
         var attempt: UInt32 = 0
         var lost = 0
         var token = JobToken(rawValue: 0)
         var ending = JobAttempt.Ending.running
-        var lease: UInt64 = 0
-        var startedAt: UInt64 = 0
+        var lease: Interval = 0
+        var startedAt: WallTime = 0
         var worker = ""
         var progress: [UInt8]?
         var result: [UInt8]?
@@ -41,10 +43,10 @@ struct NaiveJobs {
     var jobs: [Job] = []
     var queues: [String: Queue] = [:]
     /// `until`: nil while the job holds it.
-    var unique: [Key: (job: JobID, until: UInt64?)] = [:]
-    var idempotent: [Key: (body: UInt64, until: UInt64, answer: [Enqueued])] = [:]
+    var unique: [Key: (job: JobID, until: WallTime?)] = [:]
+    var idempotent: [Key: (body: UInt64, until: WallTime, answer: [Enqueued])] = [:]
     var lastID: JobID?
-    var time: UInt64 = 0
+    var time: WallTime = 0
     let partition: JobPartitionID
     var defaultRetention = JobRetention()
 
@@ -121,7 +123,7 @@ struct NaiveJobs {
     }
 
     func holder(of key: Key) -> JobID? {
-        guard let held = unique[key], held.until ?? .max > time else { return nil }
+        guard let held = unique[key], held.until ?? .never > time else { return nil }
         return held.job
     }
 
@@ -158,7 +160,8 @@ struct NaiveJobs {
         let job = jobs[place]
         return LeasedJob(
             id: job.id, queue: job.queue, type: job.new.type, payload: job.new.payload, attempt: job.attempt,
-            attemptsMax: job.new.attemptsMax, token: job.token, expiresAt: job.at, enqueuedAt: job.id.milliseconds,
+            attemptsMax: job.new.attemptsMax, token: job.token, expiresAt: job.at,
+            enqueuedAt: WallTime(milliseconds: job.id.milliseconds),
             priority: job.new.priority, tags: job.new.tags)
     }
 
@@ -181,7 +184,8 @@ struct NaiveJobs {
     func summary(_ job: Job) -> JobSummary {
         JobSummary(
             id: job.id, queue: job.queue, type: job.new.type, state: job.state, priority: job.new.priority,
-            attempt: job.attempt, attemptsMax: job.new.attemptsMax, enqueuedAt: job.id.milliseconds, stateAt: job.at,
+            attempt: job.attempt, attemptsMax: job.new.attemptsMax,
+            enqueuedAt: WallTime(milliseconds: job.id.milliseconds), stateAt: job.at,
             tags: job.new.tags)
     }
 

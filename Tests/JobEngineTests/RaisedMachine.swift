@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -8,7 +9,7 @@ import Testing
 /// tables say that one is due, so a wake-up that they miss shows as a stall.
 final class RaisedMachine {
     let machine: JobMachine
-    private(set) var time: UInt64 = 1_798_761_600_000
+    private(set) var time: WallTime = 1_798_761_600_000
     /// Queues whose workers were woken since this was last cleared.
     var woken: Set<String> = []
     /// The wake-ups of each transaction, in order.
@@ -48,7 +49,7 @@ final class RaisedMachine {
         return try transact { try machine.apply(entry.command, id: id, at: time) }
     }
 
-    func pass(_ span: UInt64, afterTick: () throws -> Void = {}) throws {
+    func pass(_ span: Interval, afterTick: () throws -> Void = {}) throws {
         let end = time + span
         while true {
             let dues = try [JobState.scheduled, .retrying, .leased].map(machine.tables.nextDue)
@@ -111,5 +112,7 @@ extension NewJob {
 }
 
 extension Settlement.Outcome {
-    static func failure(retryIn: UInt64? = nil) -> Self { .fail(JobError(kind: "E"), retryIn: retryIn, isFinal: false) }
+    static func failure(retryIn: Interval? = nil) -> Self {
+        .fail(JobError(kind: "E"), retryIn: retryIn, isFinal: false)
+    }
 }

@@ -1,6 +1,7 @@
 import Cluster
 import Raft
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine
@@ -148,7 +149,7 @@ final class RaisedStepTests {
         #expect(try wait("w", on: ["a"]) == .refused(.upgradePending) && jobs.machine.steps == nil)
     }
 
-    @Test(arguments: [0, 5] as [UInt64]) func theEarliestNotificationWinsAndIsNotUsedUp(pause: UInt64) throws {
+    @Test(arguments: [0, 5] as [Interval]) func theEarliestNotificationWinsAndIsNotUsedUp(pause: Interval) throws {
         try start()
         try notify("b", [49])
         try jobs.pass(pause)

@@ -2,6 +2,7 @@ import Cluster
 import Foundation
 import Raft
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobEngine

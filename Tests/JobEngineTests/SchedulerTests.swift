@@ -7,17 +7,18 @@ import Testing
 struct SchedulerTests {
     private let jobs: RaisedMachine
     private let start = time("2027-01-01T00:00:00Z")
-    private static let (minute, hour): (UInt64, UInt64) = (60_000, 3_600_000)
+    private static let (minute, hour) = (Interval.minutes(1), Interval.hours(1))
 
     init() throws { jobs = try RaisedMachine() }
 
-    private func change(_ id: String, _ change: ScheduleRequest.Change, at now: UInt64) throws {
+    private func change(_ id: String, _ change: ScheduleRequest.Change, at now: WallTime) throws {
         var request = ScheduleRequest(ScheduleName(queue: "q", id: id), change)
         request.now = now
         try jobs.apply(.schedule(request))
     }
 
-    private func put(_ id: String, _ cron: String, in zone: String = "UTC", skips: Bool = false, at now: UInt64) throws
+    private func put(_ id: String, _ cron: String, in zone: String = "UTC", skips: Bool = false, at now: WallTime)
+        throws
     {
         var schedule = Schedule(cron: cron, zone: zone, job: .make(id, "\(now)"))
         schedule.skipsMissed = skips
@@ -34,7 +35,7 @@ struct SchedulerTests {
 
     /// Returns the number of entries that it took.
     @discardableResult
-    private func run(_ leader: inout Scheduler, at now: UInt64) throws -> Int {
+    private func run(_ leader: inout Scheduler, at now: WallTime) throws -> Int {
         try load(&leader)
         for entries in 0... {
             let firings = leader.due(at: now)
@@ -45,8 +46,8 @@ struct SchedulerTests {
     }
 
     /// Takes the jobs that were enqueued since the last call.
-    private func ticks() throws -> [String: [UInt64]] {
-        var ticks: [String: [UInt64]] = [:]
+    private func ticks() throws -> [String: [WallTime]] {
+        var ticks: [String: [WallTime]] = [:]
         while case let leased = try jobs.lease(), !leased.isEmpty {
             for job in leased { ticks[job.type, default: []].append(time(String(job.tags[1].dropFirst(5)))) }
         }
@@ -62,7 +63,7 @@ struct SchedulerTests {
             ("15,45 1,2 * * sun", "Australia/Lord_Howe"), ("@every 7h", "UTC"),
         ]
         for (cron, zone) in all { try put(zone, cron, in: zone, at: start) }
-        let end = start + 365 * 24 * Self.hour
+        let end = start + .days(365)
         let expected = try all.map { try Cron($0).ticks(1_300, after: start, in: try zone($1)).filter { $0 <= end } }
         var leaders = [Scheduler(), Scheduler()]
         for tick in Set(expected.joined()).sorted() {
@@ -71,12 +72,12 @@ struct SchedulerTests {
                 if Int.random(in: 0..<5, using: &random) == 0 { leaders[place] = Scheduler() }
                 if Int.random(in: 0..<20, using: &random) == 0 { try put("UTC", all[3].0, at: tick) }
                 let clocks = [
-                    tick - 1, tick - 30 * Self.minute, tick, tick + .random(in: 0...Self.minute, using: &random),
+                    tick - 1, tick - .minutes(30), tick, tick + .random(in: 0...Self.minute, using: &random),
                 ]
                 try run(&leaders[place], at: clocks.randomElement(using: &random)!)
             }
             // A pause of up to 14 minutes, which is less than the time between any two ticks.
-            try run(&leaders[0], at: tick + .random(in: 0...14 * Self.minute, using: &random))
+            try run(&leaders[0], at: tick + .random(in: 0 ... .minutes(14), using: &random))
         }
         let found = try ticks()
         for ((_, zone), ticks) in zip(all, expected) { #expect(found[zone] == ticks, "seed \(seed), \(zone)") }

@@ -20,7 +20,7 @@ final class TurnRun {
     /// Leases that their workers have not settled, expired ones included.
     private var leases: [LeasedJob] = []
     /// By key, and for the whole queue under "".
-    private var starts: [String: [UInt64]] = [:]
+    private var starts: [String: [WallTime]] = [:]
     private var seen: [JobRow] = []
     private var latestJob = JobID.lowest
     /// The follow-ups that each parent has triggered since its restart.
@@ -50,7 +50,7 @@ final class TurnRun {
             case 8: if !seats.isEmpty { try leave(pick(seats.keys.sorted()), with: []) }
             case 9...13: if !leases.isEmpty { try report(leases.remove(at: pick(Array(leases.indices)))) }
             case 14, 15: try operate()
-            default: try jobs.pass(pick([1, 40, 150, 400]), afterTick: settleDown)
+            default: try jobs.pass(.milliseconds(pick([1, 40, 150, 400])), afterTick: settleDown)
             }
             try settleDown()
         }
@@ -74,7 +74,9 @@ final class TurnRun {
 
     private func pick<Item>(_ items: [Item]) -> Item { items[Int(random.next() % UInt64(items.count))] }
 
-    private func rate() -> JobRate? { pick([nil, nil, JobRate(count: pick([1, 3]), per: pick([80, 500]))]) }
+    private func rate() -> JobRate? {
+        pick([nil, nil, JobRate(count: pick([1, 3]), per: .milliseconds(pick([80, 500])))])
+    }
 
     private func rows() throws -> [JobRow] { try select.all { JobRow($0)! } }
 
@@ -84,7 +86,7 @@ final class TurnRun {
 
     private func newJob() -> NewJob {
         .make(pick(Self.types)) { job in
-            (job.timeout, job.attemptsMax, job.priority) = (pick([120, 700]), 3, pick([0, 5, 9]))
+            (job.timeout, job.attemptsMax, job.priority) = (.milliseconds(pick([120, 700])), 3, pick([0, 5, 9]))
             job.start = pick([.now, .now, .after(90)])
             var plan = JobPlan()
             if let key = pick([nil, "x", "y"]) {
@@ -106,7 +108,9 @@ final class TurnRun {
         (request.types, request.max) = ([type], pick([1, 1, 2]))
         latestSeat += 1
         seats[latestSeat] = request
-        waiters.enter(latestSeat, .init(queues: ["q"], types: [type], max: request.max, since: latestSeat))
+        waiters.enter(
+            latestSeat,
+            .init(queues: ["q"], types: [type], max: request.max, since: MonotonicTime(milliseconds: latestSeat)))
         try look(latestSeat)
     }
 
@@ -200,7 +204,8 @@ final class TurnRun {
         guard !job.state.isSettled, try jobs.machine.findJob(job.id)?.state != .leased else { return }
         let hasRival = try rows().contains { other in
             let hasSlot =
-                other.state == .leased || other.rank == JobRank.front || (rules.isOrdered && other.state == .retrying)
+                other.state == .leased || other.rank == JobRank.front.milliseconds
+                || (rules.isOrdered && other.state == .retrying)
             let competes =
                 rules.effectiveLimit.concurrency != nil
                 || (job.extras.contains(.limit) && other.head.tags == job.head.tags)

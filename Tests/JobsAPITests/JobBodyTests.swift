@@ -1,5 +1,6 @@
 import JobEngine
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobsAPI

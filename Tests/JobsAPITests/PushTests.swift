@@ -1,5 +1,6 @@
 import JobEngine
 import Reactor
+import TestSupport
 import Testing
 
 @testable import JobsAPI
@@ -57,8 +58,8 @@ struct PushTests {
             ("2027-01-15T09:01:00+01:00", 60_000),
             ("999999999", 86_400_000), (String(repeating: "9", count: 400), 86_400_000), ("", nil), ("-1", nil),
             ("nan", nil), ("soon", nil),
-        ] as [(String, UInt64?)])
-    func aTargetMayNameItsDelayInManyWays(text: String, delay: UInt64?) {
+        ] as [(String, Interval?)])
+    func aTargetMayNameItsDelayInManyWays(text: String, delay: Interval?) {
         #expect(PushCall.delay(of: text, at: 1_800_000_000_000) == delay)
     }
 

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsAPI
@@ -23,13 +25,13 @@ struct AlertBookTests {
         /// `slack m1 firing`
         var got: [String] = []
 
-        mutating func pass(_ milliseconds: UInt64) {
+        mutating func pass(_ milliseconds: Interval) {
             now.monotonic += milliseconds
             now.wall += milliseconds
         }
 
         /// Runs an evaluation and writes its results to the registry, without sending anything.
-        mutating func evaluate(_ value: Double?, after time: UInt64 = 10_000) {
+        mutating func evaluate(_ value: Double?, after time: Interval = 10_000) {
             pass(time)
             evaluations += 1
             let figures = value.map { [AlertFigure("age", AlertBookTests.queue, $0)] } ?? []

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 import Web
@@ -32,7 +33,10 @@ struct AlertFiguresTests {
             let read = families(ready: second - drained, age: second - drained, done: drained, isPaused: isPaused)
             let input = AlertBook.Input(
                 rules: AlertRule.defaults, figures: figures.read(read, []), repeatInterval: .max, message: "m",
-                own: NodeID("n1")!, now: Moment(monotonic: UInt64(second) * 1_000, wall: UInt64(second) * 1_000))
+                own: NodeID("n1")!,
+                now: Moment(
+                    monotonic: MonotonicTime(milliseconds: UInt64(second) * 1_000),
+                    wall: WallTime(milliseconds: UInt64(second) * 1_000)))
             for case .store(let alert) in book.evaluate(input, []) where fired[alert.key.rule] == nil {
                 fired[alert.key.rule] = second / 60
             }

@@ -1,10 +1,12 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsAPI
 
 struct AlertHistoryTests {
-    private static func alert(since: UInt64, endedAt: UInt64? = nil, node: String = "n1") -> Alert {
+    private static func alert(since: WallTime, endedAt: WallTime? = nil, node: String = "n1") -> Alert {
         Alert(
             key: Alert.Key(rule: "late", labels: [], node: NodeID(node)!), summary: "Late", severity: .warning,
             since: since, value: 1, endedAt: endedAt)
@@ -16,7 +18,9 @@ struct AlertHistoryTests {
             [Self.alert(since: 1)], [Self.alert(since: 1, endedAt: 5)], [], [Self.alert(since: 30)],
             [Self.alert(since: 40)], [],
         ]
-        for (index, alerts) in looks.enumerated() { _ = history.see(alerts, now: UInt64(index * 10)) }
+        for (index, alerts) in looks.enumerated() {
+            _ = history.see(alerts, now: WallTime(milliseconds: UInt64(index * 10)))
+        }
         #expect(history.ended.map { [$0.since, $0.endedAt] } == [[40, 50], [30, 40], [1, 5]])
     }
 
@@ -32,7 +36,7 @@ struct AlertHistoryTests {
         var history = AlertHistory()
         history.add((1...2_500).map { Self.alert(since: $0, endedAt: $0) }, now: 3_000)
         #expect(history.ended.count == 2_000 && history.ended.last?.since == 501)
-        history.add([], now: AlertHistory.age + 2_500)
+        history.add([], now: .zero + AlertHistory.age + 2_500)
         #expect(history.ended.map(\.since) == [2_500])
     }
 }

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsAPI
@@ -12,7 +13,9 @@ struct AlertMemoryTests {
     private func input(_ series: String, _ value: Double, at second: UInt64) -> AlertBook.Input {
         AlertBook.Input(
             rules: AlertRule.defaults, figures: [AlertFigure(series, [], value)], repeatInterval: 3_600_000,
-            message: "m", own: n2, now: Moment(monotonic: second * 1_000, wall: second * 1_000))
+            message: "m", own: n2,
+            now: Moment(
+                monotonic: MonotonicTime(milliseconds: second * 1_000), wall: WallTime(milliseconds: second * 1_000)))
     }
 
     /// The alert begins at second 100, and its figure is 0 from then on.
@@ -26,7 +29,7 @@ struct AlertMemoryTests {
         for case .store(let alert) in book.evaluate(input(series, 20, at: 100), []) { alerts.append(alert) }
         let end = stride(from: 120, to: 300 as UInt64, by: 10).first { second in
             var calm = input(series, 0, at: second)
-            calm.steadyTime = (second - restartAt) * 1_000
+            calm.steadyTime = .milliseconds((second - restartAt) * 1_000)
             return !book.evaluate(calm, alerts).isEmpty
         }
         #expect(end == endsAt)
@@ -35,11 +38,12 @@ struct AlertMemoryTests {
     @Test func restartsCountForAQuarterOfAnHourAndAbsencesDoNot() {
         var memory = AlertMemory()
         for minute in 0...4 as ClosedRange<UInt64> {
-            let now = minute * 60_000
+            let now = MonotonicTime(milliseconds: minute * 60_000)
             memory.adopt([:], isEvaluator: true, at: now)
             memory.adopt([n1: BootID(rawValue: minute + 1), n2: BootID(rawValue: 1)], isEvaluator: false, at: now)
         }
-        #expect([5, 16, 19].map { memory.restartCount(of: n1, at: $0 * 60_000) } == [4, 3, 0])
+        #expect(
+            [5, 16, 19].map { memory.restartCount(of: n1, at: MonotonicTime(milliseconds: $0 * 60_000)) } == [4, 3, 0])
         #expect(memory.restartCount(of: n2, at: 300_000) == 0)
     }
 

@@ -1,5 +1,6 @@
 import Cluster
 import Reactor
+import TestSupport
 import Testing
 import Web
 
@@ -95,8 +96,8 @@ struct AlertMessageTests {
         var queue = AlertQueue()
         queue.add(message(.firing, queue: "mail"))
         queue.add(message(.firing, queue: "mail"))
-        var now: UInt64 = 0
-        for pause: UInt64 in [1_000, 2_000, 4_000] {
+        var now: MonotonicTime = 0
+        for pause: Interval in [1_000, 2_000, 4_000] {
             let next = queue.next(now: now)
             #expect(next?.id == "m1")
             #expect(queue.next(now: now) == nil)
@@ -110,6 +111,6 @@ struct AlertMessageTests {
         #expect(queue.next(now: now + 59_999) == nil)
         #expect(queue.next(now: now + 60_000) != nil)
         #expect(queue.finish(.taken, now: now)?.id == "m1")
-        #expect(queue.next(now: .max) == nil)
+        #expect(queue.next(now: .never) == nil)
     }
 }

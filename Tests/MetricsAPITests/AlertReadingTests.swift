@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsAPI
@@ -10,7 +12,7 @@ struct AlertReadingTests {
         var book = AlertBook()
         var alerts: [Alert] = []
         var sources = ["n1", "n2"]
-        var now: UInt64 = 0
+        var now: MonotonicTime = 0
         var isComplete = true
 
         /// Evaluates once a minute, and returns whether an alert fires after each value.
@@ -22,7 +24,7 @@ struct AlertReadingTests {
                     rules: [rule], figures: value.map { [AlertFigure(rule.series, labels, $0)] } ?? [],
                     sources: Set(sources.compactMap(NodeID.init)), isComplete: isComplete, repeatInterval: .max,
                     message: "m",
-                    own: NodeID("n1")!, now: Moment(monotonic: now, wall: now))
+                    own: NodeID("n1")!, now: Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)))
                 for directive in book.evaluate(input, alerts) {
                     switch directive {
                     case .store(let alert): alerts = alerts.filter { $0.key != alert.key } + [alert]

@@ -1,6 +1,7 @@
 import Cluster
 import MetricsEngine
 import Reactor
+import TestSupport
 import Testing
 import Web
 

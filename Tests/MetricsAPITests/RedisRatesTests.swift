@@ -1,4 +1,6 @@
 import MetricsEngine
+import Reactor
+import TestSupport
 import Testing
 import Web
 
@@ -7,8 +9,8 @@ import Web
 struct RedisRatesTests {
     @Test func aMemberThatRestartsOrMissesALookCausesNoJump() {
         var rates = RedisRates()
-        var wall: UInt64 = 1_000_000
-        func look(_ commands: [String: Int], after time: UInt64 = 5_000) -> Double? {
+        var wall: WallTime = 1_000_000
+        func look(_ commands: [String: Int], after time: Interval = 5_000) -> Double? {
             var family = MetricFamily(MetricName.respTraffic, .counter, "")
             for (member, count) in commands where count > 0 {
                 family.add(count, ("member", member), ("kind", "commands"))

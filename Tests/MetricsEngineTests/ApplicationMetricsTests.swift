@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -6,7 +7,9 @@ import Testing
 
 struct ApplicationMetricsTests {
     private static func moment(_ milliseconds: UInt64) -> Moment {
-        Moment(monotonic: milliseconds, wall: 1_700_000_000_000 + milliseconds)
+        Moment(
+            monotonic: MonotonicTime(milliseconds: milliseconds),
+            wall: WallTime(milliseconds: 1_700_000_000_000 + milliseconds))
     }
 
     private static func request(
@@ -99,7 +102,7 @@ struct ApplicationMetricsTests {
 
     @Test func ofAGaugeTheNewestValueOfAllNodesCounts() {
         let key = SeriesKey(.gauge, "depth")
-        func figures(_ value: Double, _ time: UInt64) -> [SeriesFigures] {
+        func figures(_ value: Double, _ time: WallTime) -> [SeriesFigures] {
             [SeriesFigures(key: key, total: Tally(count: 1), value: value, time: time)]
         }
         let merged = SeriesFigures.merged([figures(5, 2), figures(9, 1)])
@@ -108,14 +111,14 @@ struct ApplicationMetricsTests {
 }
 
 struct ErrorGroupsTests {
-    private static func group(_ kind: String, at time: UInt64) -> ErrorGroup {
+    private static func group(_ kind: String, at time: WallTime) -> ErrorGroup {
         ErrorGroup(kind: kind, route: "/", count: 1, first: time, last: time, example: "at \(time)")
     }
 
     @Test func errorsOfOneClassAndRouteAreOneGroup() {
         var groups = ErrorGroups()
         for (kind, time) in [("A", 5), ("B", 6), ("A", 7), ("A", 3)] as [(String, UInt64)] {
-            groups.add(Self.group(kind, at: time))
+            groups.add(Self.group(kind, at: WallTime(milliseconds: time)))
         }
         #expect(groups.all.map(\.kind) == ["A", "B"])
         #expect(groups.all[0] == ErrorGroup(kind: "A", route: "/", count: 3, first: 3, last: 7, example: "at 7"))
@@ -123,7 +126,9 @@ struct ErrorGroupsTests {
 
     @Test func theGroupSeenLongestAgoMakesRoom() {
         var groups = ErrorGroups()
-        for time in 1...UInt64(ErrorGroups.groupsMax + 1) { groups.add(Self.group("\(time)", at: time)) }
+        for time in 1...UInt64(ErrorGroups.groupsMax + 1) {
+            groups.add(Self.group("\(time)", at: WallTime(milliseconds: time)))
+        }
         groups.add(Self.group("too old", at: 1))
         #expect(groups.all.count == ErrorGroups.groupsMax)
         #expect(groups.all.last?.kind == "2")

@@ -1,11 +1,13 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsEngine
 
 struct ErrorGroupWireTests {
     @Test func anErrorOfATimeThatHasNoDateIsRefused() {
-        let group = ErrorGroup(kind: "Timeout", route: "", count: 1, first: 0, last: .max, example: "")
+        let group = ErrorGroup(kind: "Timeout", route: "", count: 1, first: 0, last: .never, example: "")
         var writer = WireWriter()
         ErrorGroup.write([group], to: &writer)
         let bytes = writer.bytes

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import MetricsEngine
@@ -28,8 +30,8 @@ struct FailureRunTests {
         var now = Moment(monotonic: 0, wall: 0)
         for word in story.split(separator: " ") {
             let node = word.dropFirst().first!.wholeNumberValue!
-            let time = UInt64(word.dropFirst(3))! * 1_000
-            now = Moment(monotonic: time, wall: 1_700_000_000_000 + time)
+            let time = MonotonicTime(milliseconds: UInt64(word.dropFirst(3))! * 1_000)
+            now = Moment(monotonic: time, wall: WallTime(milliseconds: 1_700_000_000_000 + time.milliseconds))
             if word.first == "r" { nodes[node] = ApplicationMetrics(seriesMax: 10) }
             for event in Self.events[word.first!] ?? [] { nodes[node].record(event, at: now) }
             let all = SeriesFigures.merged(nodes.map(\.sharedSeries))
@@ -58,14 +60,17 @@ struct FailureRunTests {
     }
 
     private static func moment(hour: UInt64) -> Moment {
-        Moment(monotonic: hour * 3_600_000, wall: 1 + hour * 3_600_000)
+        Moment(
+            monotonic: MonotonicTime(milliseconds: hour * 3_600_000), wall: WallTime(milliseconds: 1 + hour * 3_600_000)
+        )
     }
 
     @Test func anErrorCreatesNoOperationAndOtherHasNoRun() {
         var store = ApplicationMetrics(seriesMax: 0)
         for time in [1, 20_000, 40_000] as [UInt64] {
             for event in [Self.error] + Self.events["5"]! {
-                store.record(event, at: Moment(monotonic: time, wall: time))
+                store.record(
+                    event, at: Moment(monotonic: MonotonicTime(milliseconds: time), wall: WallTime(milliseconds: time)))
             }
         }
         #expect(store.sharedSeries.map(\.key) == [.other(.request)] && store.sharedSeries[0].run == FailureRun())

@@ -1,15 +1,17 @@
 import Cluster
 import MetricsEngine
+import Reactor
+import TestSupport
 import Testing
 
 struct MetricHistoryTests {
-    private static let wall: UInt64 = 1_700_000_000_000
+    private static let wall: WallTime = 1_700_000_000_000
 
     @Test func pointsOfNodesWhoseClocksStartedApartLieUponEachOther() {
-        let points = [UInt64(40_000), 7_654_321, 99_999_999].flatMap { start in
+        let points = [MonotonicTime(milliseconds: 40_000), 7_654_321, 99_999_999].flatMap { start in
             var metrics = ApplicationMetrics(seriesMax: 1)
             for second in 0..<60 as Range<UInt64> {
-                let now = Moment(monotonic: start + second * 1_000, wall: Self.wall + second * 1_000)
+                let now = Moment(monotonic: start + .seconds(second), wall: Self.wall + .seconds(second))
                 metrics.record(.query(duration: 1), at: now)
             }
             return metrics.history(
@@ -18,13 +20,13 @@ struct MetricHistoryTests {
         let merged = HistoryPoint.merged(points, step: 10_000)
         #expect(merged.reduce(0) { $0 + $1.tally.count } == 180)
         #expect((6...8).contains(merged.count))
-        #expect(merged.allSatisfy { $0.time.isMultiple(of: 10_000) })
+        #expect(merged.allSatisfy { $0.time.milliseconds.isMultiple(of: 10_000) })
     }
 
     @Test func historyIsDroppedAfterAnHour() {
         var metrics = ApplicationMetrics(seriesMax: 1)
         metrics.record(.query(duration: 1), at: Moment(monotonic: 10_000, wall: Self.wall))
-        func count(after time: UInt64) -> Int {
+        func count(after time: Interval) -> Int {
             metrics.history(of: .queries, at: Moment(monotonic: 10_000 + time, wall: Self.wall + time)).count
         }
         #expect(count(after: 3_590_000) == 1)

@@ -1,10 +1,13 @@
 import Cluster
 import MetricsEngine
+import Reactor
 import Testing
 
 struct RecentSeriesTests {
     private static func moment(_ seconds: UInt64) -> Moment {
-        Moment(monotonic: 5_000_000 + seconds * 1_000, wall: 1_700_000_000_000 + seconds * 1_000)
+        Moment(
+            monotonic: MonotonicTime(milliseconds: 5_000_000 + seconds * 1_000),
+            wall: WallTime(milliseconds: 1_700_000_000_000 + seconds * 1_000))
     }
 
     private static func activity(_ events: [ApplicationEvent], at: UInt64 = 0, readAt: UInt64 = 10) -> RecentActivity {

@@ -1,6 +1,7 @@
 import MetricsEngine
 import Reactor
 import Synchronization
+import TestSupport
 import Testing
 
 struct TimelineFileTests {
@@ -36,7 +37,7 @@ struct TimelineFileTests {
         for number in 0...TimelineFile.alertsMax { file.keepAlert(Array("\(number)".utf8), endedAt: 1_000) }
         let full = await stored()
         #expect(full.count == TimelineFile.alertsMax && full.first == Array("1".utf8))
-        file.keepAlert(Array("new".utf8), endedAt: 1_001 + TimelineFile.minutesMax * 60_000)
+        file.keepAlert(Array("new".utf8), endedAt: WallTime(milliseconds: 1_001 + TimelineFile.minutesMax * 60_000))
         #expect(await stored() == [Array("new".utf8)])
         await Self.close(file)
     }

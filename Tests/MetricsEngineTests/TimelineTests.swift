@@ -1,18 +1,20 @@
 import MetricsEngine
+import Reactor
+import TestSupport
 import Testing
 
 struct TimelineTests {
     /// The start of a minute.
-    private static let start: UInt64 = 1_699_999_980_000
+    private static let start: WallTime = 1_699_999_980_000
 
-    private static func values(_ timeline: Timeline, _ line: String, at time: UInt64) -> [Double?] {
+    private static func values(_ timeline: Timeline, _ line: String, at time: WallTime) -> [Double?] {
         timeline.lastHour(at: time).lines.first { $0.name == line }?.values ?? []
     }
 
     @Test func tenSecondsBecomeOneValueAndGapsStayGaps() {
         var timeline = Timeline()
         for (second, value) in [(0, 10.0), (4, 20), (9, 60), (10, 5), (30, 7)] {
-            _ = timeline.record([.init("requests", value)], at: Self.start + UInt64(second) * 1_000)
+            _ = timeline.record([.init("requests", value)], at: Self.start + .seconds(UInt64(second)))
         }
         #expect(Self.values(timeline, "requests", at: Self.start + 39_999).suffix(5) == [nil, 30, 5, nil, 7])
     }
@@ -28,11 +30,11 @@ struct TimelineTests {
         var minutes: [Timeline.Minute] = []
         for second in 0..<125 {
             let readings: [Timeline.Reading] = [.init("a", Double(second / 60)), .init("b", Double(second), .highest)]
-            if let minute = timeline.record(readings, at: Self.start + UInt64(second) * 1_000) {
+            if let minute = timeline.record(readings, at: Self.start + .seconds(UInt64(second))) {
                 minutes.append(minute)
             }
         }
-        let first = Self.start / 60_000
+        let first = Self.start.milliseconds / 60_000
         #expect(
             minutes == [
                 Timeline.Minute(number: first, values: [.init(line: "a", value: 0), .init(line: "b", value: 59)]),
@@ -43,7 +45,8 @@ struct TimelineTests {
     @Test func savedMinutesAreRestoredAfterARestart() {
         let now = Self.start + 3_600_000
         let minutes = [0, 30, 59].map { age in
-            Timeline.Minute(number: now / 60_000 - age, values: [.init(line: "requests", value: Double(age))])
+            Timeline.Minute(
+                number: now.milliseconds / 60_000 - age, values: [.init(line: "requests", value: Double(age))])
         }
         var timeline = Timeline()
         timeline.restore(

@@ -1,4 +1,5 @@
 import Host
+import TestSupport
 import Testing
 
 struct BackupReaderTests {

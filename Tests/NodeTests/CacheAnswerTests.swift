@@ -13,8 +13,8 @@ import Testing
 
     @Test func aTimeToLiveBeyondTheLongestIsShownAsTheLongest() {
         let longest = CacheQuery.ttlMax
-        #expect(ttl(expiresAt: 5_000 + longest, now: 5_000) == #"{"ttl":"36500d"}"#)
-        #expect(ttl(expiresAt: 5_000 + longest, now: 4_999) == #"{"ttl":"36500d"}"#)
+        #expect(ttl(expiresAt: 5_000 + longest.milliseconds, now: 5_000) == #"{"ttl":"36500d"}"#)
+        #expect(ttl(expiresAt: 5_000 + longest.milliseconds, now: 4_999) == #"{"ttl":"36500d"}"#)
         #expect(ttl(expiresAt: 1 << 47, now: 0) == #"{"ttl":"36500d"}"#)
         #expect(ttl(expiresAt: 5_000, now: 6_000) == #"{"ttl":"0s"}"#)
     }

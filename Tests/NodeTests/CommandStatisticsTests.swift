@@ -72,7 +72,7 @@ struct CommandStatisticsTests {
     @Test func theRateLooksBackOverTheSamples() {
         let rate = CommandRate()
         #expect(rate.perSecond == 0)
-        for step in 0..<20 as Range<UInt64> { rate.add(calls: step * 50, at: step * 100) }
+        for step in 0..<20 as Range<UInt64> { rate.add(calls: step * 50, at: MonotonicTime(milliseconds: step * 100)) }
         #expect(rate.perSecond == 500)
     }
 }

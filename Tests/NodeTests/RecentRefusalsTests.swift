@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import RedisAPI
@@ -6,11 +8,13 @@ import Testing
 struct RecentRefusalsTests {
     @Test func aRefusalIsShownForAnHour() {
         var refusals = RecentRefusals()
-        for minute in [0, 30, 30] as [UInt64] { refusals.count("LMOVE", in: .zero, now: minute * 60_000) }
-        #expect(refusals.warning(now: 59 * 60_000)?.contains("LMOVE in database 0 (3).") == true)
-        #expect(refusals.warning(now: 60 * 60_000)?.contains("LMOVE in database 0 (2).") == true)
-        #expect(refusals.warning(now: 90 * 60_000) == nil)
-        #expect(refusals.areRepeated(now: 59 * 60_000) && !refusals.areRepeated(now: 60 * 60_000))
+        for minute in [0, 30, 30] as [UInt64] {
+            refusals.count("LMOVE", in: .zero, now: MonotonicTime(milliseconds: minute * 60_000))
+        }
+        #expect(refusals.warning(now: .zero + .minutes(59))?.contains("LMOVE in database 0 (3).") == true)
+        #expect(refusals.warning(now: .zero + .minutes(60))?.contains("LMOVE in database 0 (2).") == true)
+        #expect(refusals.warning(now: .zero + .minutes(90)) == nil)
+        #expect(refusals.areRepeated(now: .zero + .minutes(59)) && !refusals.areRepeated(now: .zero + .minutes(60)))
     }
 
     @Test func theMostFrequentCallsComeFirstAndTheListIsShort() throws {

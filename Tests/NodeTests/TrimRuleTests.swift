@@ -1,3 +1,5 @@
+import Reactor
+import TestSupport
 import Testing
 
 @testable import CacheAPI
@@ -5,9 +7,9 @@ import Testing
 struct TrimRuleTests {
     /// Sizes are in MiB, and times in milliseconds.
     enum Step {
-        case look(at: UInt64, used: Int, resident: Int, trims: Bool)
-        case skip(at: UInt64, used: Int)
-        case end(at: UInt64, used: Int, resident: Int)
+        case look(at: MonotonicTime, used: Int, resident: Int, trims: Bool)
+        case skip(at: MonotonicTime, used: Int)
+        case end(at: MonotonicTime, used: Int, resident: Int)
     }
 
     private static let grown: [Step] = [

@@ -1,6 +1,8 @@
 import Cluster
 import Raft
+import Reactor
 import Simulator
+import TestSupport
 
 /// Members of a group on a bench: time stands still, nothing is delivered and nothing gets to a disk unless a test says
 /// so.
@@ -29,7 +31,7 @@ struct RaftBench {
     var members: [Member] = []
     /// The messages in flight.
     var wire: [Letter] = []
-    var now: UInt64 = 1_000
+    var now: MonotonicTime = 1_000
     let settings: RaftSettings
 
     static func member(_ name: String, life: UInt64 = 1) -> RaftMember {
@@ -98,7 +100,7 @@ struct RaftBench {
     }
 
     /// Something happens to a member, and its shell does what follows.
-    mutating func with<Result>(_ name: String, _ body: (inout RaftCore, UInt64) -> Result) -> Result {
+    mutating func with<Result>(_ name: String, _ body: (inout RaftCore, MonotonicTime) -> Result) -> Result {
         let place = place(name)
         let result = body(&members[place].core!, now)
         work(place)

@@ -1,6 +1,8 @@
 import Cluster
 import Raft
+import Reactor
 import Simulator
+import TestSupport
 import Testing
 
 /// Tests leader election (Raft §5.2 and §5.4, thesis §3.10, §4.2.3, §6.2 and §9.6).
@@ -34,7 +36,7 @@ struct RaftElectionTests {
         bench.crash("n1")
         for name in ["n2", "n3"] { bench.with(name) { $0.linkLost(to: leader, isReset: true, at: $1) } }
         while bench.leaders.isEmpty, bench.now < start + 1_000 { bench.run(10) }
-        #expect(bench.now - start <= 100)
+        #expect(bench.now.since(start) <= 100)
     }
 
     /// The leader has died, and both survivors have sent their PreVotes before either has read the other's.
@@ -86,8 +88,8 @@ struct RaftElectionTests {
         let start = bench.now
         bench.crash("n1")
         while bench.leaders.isEmpty, bench.now < start + 2_000 { bench.run(10) }
-        #expect(bench.now - start <= 1_000)
-        #expect(bench.now - start >= 500)
+        #expect(bench.now.since(start) <= 1_000)
+        #expect(bench.now.since(start) >= 500)
     }
 
     /// Raft thesis §9.6.

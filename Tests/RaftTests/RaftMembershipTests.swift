@@ -1,7 +1,9 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
 import Simulator
+import TestSupport
 import Testing
 
 /// How a group gets other members (Raft thesis §4).

@@ -1,5 +1,7 @@
 import Cluster
 import Raft
+import Reactor
+import TestSupport
 import Testing
 
 struct RaftRestTests {
@@ -24,12 +26,14 @@ struct RaftRestTests {
             return group
         }
 
-        mutating func run(_ milliseconds: UInt64) {
-            for _ in 0..<milliseconds / 10 {
+        mutating func run(_ time: Interval) {
+            for _ in 0..<time.milliseconds / 10 {
                 bench.now += 10
                 for name in ["n1", "n2", "n3"] where !frozen.contains(name) {
                     if bench[name].core!.deadline <= bench.now { bench.with(name) { $0.tick(at: $1) } }
-                    if bench.now % RaftPulse.interval < 10, !withoutPulses.contains(name) { pulse(from: name) }
+                    if bench.now.milliseconds % RaftPulse.interval.milliseconds < 10, !withoutPulses.contains(name) {
+                        pulse(from: name)
+                    }
                 }
                 while let letter = bench.wire.first {
                     messages += 1

@@ -1,4 +1,5 @@
 import Raft
+import TestSupport
 import Testing
 
 /// A member that remembers more than the others, which were restored from older backups.

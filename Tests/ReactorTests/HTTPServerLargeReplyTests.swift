@@ -130,9 +130,9 @@ import Testing
         let server = try Self.server(Self.pattern(size), rateMin: 1 << 20)
         let client = try Self.readNothing(of: server, size)
         server.pass(milliseconds: 0)
-        server.pass(milliseconds: OutputPace.window + 1_000)
+        server.pass(milliseconds: (OutputPace.window + 1_000).milliseconds)
         #expect(server.connectionCount == 1)
-        server.pass(milliseconds: 2 * OutputPace.window + 2_000)
+        server.pass(milliseconds: (2 * OutputPace.window + 2_000).milliseconds)
         #expect(server.connectionCount == 0)
         client.socket.close()
     }

@@ -129,7 +129,7 @@ final class HTTPTestServer: Sendable {
         let limits = server.limits.output
         for loop in group.loops {
             loop.wait {
-                let now = loop.monotonicNow + milliseconds
+                let now = loop.monotonicNow + .milliseconds(milliseconds)
                 for connection in loop.connections.all {
                     connection.checkDeadlines(now: now, limits: limits)
                 }

@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import Reactor
@@ -6,20 +7,20 @@ import Testing
 private struct Peer {
     let limits: OutputLimits
     var pace = OutputPace()
-    private(set) var now: UInt64 = 1_000_000
+    private(set) var now: MonotonicTime = 1_000_000
     private(set) var taken: UInt64 = 0
 
-    init(rateMin: Int = 1_024, stillTime: UInt64 = 75_000) {
+    init(rateMin: Int = 1_024, stillTime: Interval = 75_000) {
         limits = OutputLimits(rateMin: rateMin, stillTime: stillTime)
         pace.rest(taken: 0)
     }
 
     /// Lets `seconds` pass while something waits; `take` says what the peer takes in the half second that ends after
     /// so many milliseconds. Returns after how many milliseconds it was found too slow.
-    mutating func read(seconds: UInt64, _ take: (UInt64) -> UInt64) -> UInt64? {
+    mutating func read(seconds: UInt64, _ take: (UInt64) -> UInt64) -> Interval? {
         for time in stride(from: UInt64(0), through: seconds * 1_000, by: 500) {
             taken += take(time)
-            if pace.isTooSlow(now: now, taken: taken, limits: limits) { return time }
+            if pace.isTooSlow(now: now, taken: taken, limits: limits) { return .milliseconds(time) }
             now += 500
         }
         return nil
@@ -57,7 +58,10 @@ private struct Peer {
         let limit = OutputPace.aheadMax / (64 << 10) * 1_000
         let found = peer.read(seconds: 60) { $0 == 0 ? 1 << 30 : 0 }
         // Five seconds are paid by the jump, then those that it is ahead, then two windows are slow.
-        #expect(found.map { (UInt64(limit)...UInt64(limit) + 4 * OutputPace.window).contains($0) } == true)
+        #expect(
+            found.map {
+                (UInt64(limit)...UInt64(limit) + (4 * OutputPace.window).milliseconds).contains($0.milliseconds)
+            } == true)
     }
 
     @Test func aPauseWithinAWindowHarmsNobody() {

@@ -14,7 +14,7 @@ final class ScriptedHandler: ConnectionHandler {
     func received(_ bytes: Span<UInt8>) { onBytes(self, bytes) }
     func receivedEnd() { onEnd(self) }
     func drained() { onDrained(self) }
-    func checkDeadlines(now: UInt64) {}
+    func checkDeadlines(now: MonotonicTime) {}
     func closed() { onClosed(self) }
 }
 

@@ -39,7 +39,7 @@ import Testing
         let half = Array(ticket.prefix(5 + Int(ticket[3]) << 8 + Int(ticket[4])))
         let other = Array(ticket.dropFirst(half.count))
         try #require(!other.isEmpty)
-        let layer = TLSLayer(engine: pair.client.engine, loop: loop, deadline: .max)
+        let layer = TLSLayer(engine: pair.client.engine, loop: loop, deadline: .never)
         layer.receive(half.span) { _ in }
 
         var gathered: OutputBuffer? = loop.outputPool.take()

@@ -1,3 +1,4 @@
+import Reactor
 import Replication
 import TestSupport
 import Testing

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Cache rule 40, between a loop of `a` that reads and the two loops of `b`.
@@ -12,7 +14,7 @@ struct ReadLeaseTests {
 
     init() { changeView(at: 0) }
 
-    private mutating func changeView(at now: UInt64) {
+    private mutating func changeView(at now: MonotonicTime) {
         let roster = ClusterLayout.roster(0..<2)
         let view = ReplicationView(
             own: CopyID(node: Self.a, boot: BootID(rawValue: 1)), order: PlacementOrder(of: roster), copies: 2,
@@ -20,15 +22,17 @@ struct ReadLeaseTests {
         reader.viewChanged(view, now: now)
     }
 
-    private func moment(_ time: UInt64) -> Moment { Moment(monotonic: time, wall: 1_000_000 + time) }
+    private func moment(_ time: MonotonicTime) -> Moment {
+        Moment(monotonic: time, wall: WallTime(milliseconds: 1_000_000 + time.milliseconds))
+    }
 
-    private mutating func grant(askedAt time: UInt64) throws -> ReadLeaseMessage {
+    private mutating func grant(askedAt time: MonotonicTime) throws -> ReadLeaseMessage {
         let (ask, now) = (reader.ask(0, at: moment(time)), time + 7_000)
         let grant = giver.received(try #require(ask).message, from: Self.a, mayGrant: true, now: now)
         return try #require(grant)
     }
 
-    private mutating func take(_ grant: ReadLeaseMessage, at now: UInt64) {
+    private mutating func take(_ grant: ReadLeaseMessage, at now: MonotonicTime) {
         _ = reader.received(grant, from: Self.b, mayGrant: true, now: now)
     }
 
@@ -38,6 +42,12 @@ struct ReadLeaseTests {
         #expect(reader.holds(Self.odd, from: 0, at: moment(299)))
         #expect(!reader.holds(Self.odd, from: 0, at: moment(300)))
         #expect(!reader.holds(Self.even, from: 0, at: moment(260)))
+    }
+
+    @Test mutating func aWallClockThatStepsBackEndsTheLease() throws {
+        take(try grant(askedAt: 100), at: 101)
+        #expect(reader.holds(Self.odd, from: 0, at: moment(102)))
+        #expect(!reader.holds(Self.odd, from: 0, at: Moment(monotonic: 102, wall: moment(99).wall)))
     }
 
     @Test mutating func aSuspendedMachineLosesItsLease() throws {

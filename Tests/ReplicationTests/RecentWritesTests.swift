@@ -1,10 +1,11 @@
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 import Testing
 
 struct RecentWritesTests {
-    private func receipt(_ id: UInt64, at time: UInt64 = 10_000) -> WriteReceipt {
+    private func receipt(_ id: UInt64, at time: WallTime = 10_000) -> WriteReceipt {
         WriteReceipt(id: WriteID(high: 0, low: id), executedAt: time, outcome: [UInt8(id)])
     }
 
@@ -13,7 +14,9 @@ struct RecentWritesTests {
     /// Cache rule 16 ◆: keeping the last id alone added twice after an overwrite.
     @Test func aRetryIsAnsweredAfterOtherWrites() {
         var recent = RecentWrites()
-        for number in 1...100 as ClosedRange<UInt64> { recent.insert(receipt(number), now: number) }
+        for number in 1...100 as ClosedRange<UInt64> {
+            recent.insert(receipt(number), now: MonotonicTime(milliseconds: number))
+        }
         #expect(recent.answer(to: id(1), issuedAt: 9_000) == .done(outcome: [1]))
         #expect(recent.answer(to: id(101), issuedAt: 9_000) == .unknown)
     }
@@ -23,8 +26,9 @@ struct RecentWritesTests {
         var recent = RecentWrites()
         let long = [UInt8](repeating: 2, count: WriteReceipt.longOutcomeBytesMax)
         for number in 1...10 as ClosedRange<UInt64> {
-            recent.insert(WriteReceipt(id: id(number), executedAt: 1, outcome: long), now: number)
-            recent.insert(receipt(100 + number), now: number)
+            recent.insert(
+                WriteReceipt(id: id(number), executedAt: 1, outcome: long), now: MonotonicTime(milliseconds: number))
+            recent.insert(receipt(100 + number), now: MonotonicTime(milliseconds: number))
         }
         #expect(recent.answer(to: id(2), issuedAt: 0) == .done(outcome: []))
         #expect(recent.answer(to: id(3), issuedAt: 0) == .done(outcome: long))
@@ -57,9 +61,11 @@ struct RecentWritesTests {
         var recent = RecentWrites()
         var refused = 0
         for number in 1...100_000 as ClosedRange<UInt64> {
-            let time = 10_000 + number / 100
+            let time = WallTime(milliseconds: 10_000 + number / 100)
             if recent.answer(to: id(number), issuedAt: time) != .unknown { refused += 1 }
-            recent.insert(WriteReceipt(id: id(number), executedAt: time, outcome: []), now: time)
+            recent.insert(
+                WriteReceipt(id: id(number), executedAt: time, outcome: []),
+                now: MonotonicTime(milliseconds: time.milliseconds))
         }
         #expect(refused == 0)
     }
@@ -69,21 +75,22 @@ struct RecentWritesTests {
         var random = SeededRandom(seed: seed)
         let countMax = Int.random(in: 1...300, using: &random)
         var recent = RecentWrites(countMax: countMax)
-        var twin: [(receipt: WriteReceipt, at: UInt64)] = []
-        var now: UInt64 = 0
+        var twin: [(receipt: WriteReceipt, at: MonotonicTime)] = []
+        var now: MonotonicTime = 0
         for _ in 0..<3_000 {
-            now += UInt64.random(in: 0...3, using: &random)
+            now += .random(in: 0...3, using: &random)
             let id = WriteID(high: .random(in: 0..<30, using: &random), low: .random(in: 0..<30, using: &random))
             let length = Int.random(in: 0...20, using: &random)
             let receipt = WriteReceipt(
-                id: id, executedAt: now, outcome: (0..<length).map { _ in .random(in: 0...9, using: &random) })
+                id: id, executedAt: WallTime(milliseconds: now.milliseconds),
+                outcome: (0..<length).map { _ in .random(in: 0...9, using: &random) })
             if !twin.contains(where: { $0.receipt.id == id }) {
                 if twin.count == countMax { twin.removeFirst() }
                 twin.append((receipt, now))
             }
             recent.insert(receipt, now: now)
             if Int.random(in: 0..<50, using: &random) == 0 {
-                let time = now - min(now, UInt64.random(in: 0...400, using: &random))
+                let time = now - .random(in: 0...400, using: &random)
                 recent.forget(before: time)
                 twin.removeAll { $0.at < time }
             }
@@ -91,7 +98,9 @@ struct RecentWritesTests {
             let known = twin.first { $0.receipt.id == asked }.map {
                 RecentWrites.Answer.done(outcome: $0.receipt.outcome)
             }
-            #expect(recent.answer(to: asked, issuedAt: .max / 2) == known ?? .unknown, "seed \(seed)")
+            #expect(
+                recent.answer(to: asked, issuedAt: WallTime(milliseconds: .max / 2)) == known ?? .unknown,
+                "seed \(seed)")
             #expect(recent.count == twin.count)
         }
     }
@@ -99,8 +108,10 @@ struct RecentWritesTests {
     @Test func firstTriesForAHotKeyAreNotTakenForForgottenRetries() {
         var recent = RecentWrites(countUsual: 10)
         for time in 10_000..<15_000 as Range<UInt64> {
-            #expect(recent.answer(to: id(time), issuedAt: time - 900) == .unknown)
-            recent.insert(WriteReceipt(id: id(time), executedAt: time, outcome: []), now: time)
+            #expect(recent.answer(to: id(time), issuedAt: WallTime(milliseconds: time - 900)) == .unknown)
+            recent.insert(
+                WriteReceipt(id: id(time), executedAt: WallTime(milliseconds: time), outcome: []),
+                now: MonotonicTime(milliseconds: time))
         }
         #expect(recent.count == 1_500)
         recent.insert(receipt(1), now: 20_000)
@@ -109,7 +120,10 @@ struct RecentWritesTests {
 
     @Test func aFullTableRefusesWhatItMayHaveForgotten() {
         var recent = RecentWrites(countMax: 2)
-        for number in 1...3 as ClosedRange<UInt64> { recent.insert(receipt(number, at: 10_000 + number), now: number) }
+        for number in 1...3 as ClosedRange<UInt64> {
+            recent.insert(
+                receipt(number, at: WallTime(milliseconds: 10_000 + number)), now: MonotonicTime(milliseconds: number))
+        }
         #expect(recent.count == 2)
         #expect(recent.answer(to: id(1), issuedAt: 9_990) == .forgotten)
         #expect(recent.answer(to: id(4), issuedAt: 10_501) == .forgotten)

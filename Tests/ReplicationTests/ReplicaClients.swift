@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 
 struct Request {
     enum Operation: Hashable {
@@ -13,10 +15,10 @@ struct Request {
     let key: UInt64
     let operation: Operation
     /// By the network's clock.
-    let startedAt: UInt64
+    let startedAt: MonotonicTime
     /// Milliseconds since 1970, by the coordinator's clock.
-    let issuedAt: UInt64
-    let deadline: UInt64
+    let issuedAt: WallTime
+    let deadline: WallTime
     var demand: Int?
 }
 
@@ -41,7 +43,7 @@ final class ReplicaClients {
         let outcome: UInt64
         let version: Version
         let copies: Int
-        let at: UInt64
+        let at: MonotonicTime
     }
 
     private struct Open {
@@ -49,8 +51,8 @@ final class ReplicaClients {
         let coordinator: NodeID
         var attempt: UInt64 = 0
         var askedNode: NodeID?
-        var nextAt: UInt64
-        var askedAt: UInt64 = 0
+        var nextAt: MonotonicTime
+        var askedAt: MonotonicTime = 0
         var wasSent = false
     }
 
@@ -70,7 +72,7 @@ final class ReplicaClients {
     @discardableResult
     func issue(
         _ operation: Request.Operation, key: UInt64, at place: Int, _ network: ReplicaNetwork,
-        copies demand: Int? = nil, within time: UInt64 = 5_000
+        copies demand: Int? = nil, within time: Interval = 5_000
     ) -> UInt64 {
         lastID += 1
         let wall = network.moment(at: network[place]).wall
@@ -139,7 +141,7 @@ final class ReplicaClients {
         }
     }
 
-    private var lastNow: UInt64 = 0
+    private var lastNow: MonotonicTime = 0
 
     // MARK: A node
 

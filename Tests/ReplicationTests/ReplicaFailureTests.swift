@@ -1,5 +1,7 @@
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Failures of other systems that must not happen here, each with its source, as far as one partition shows them.
@@ -90,8 +92,8 @@ struct ReplicaFailureTests {
         let start = network.now
         network.run(for: 16_000) {
             if network.now == start + 1_000 { network.pause(0, for: 10_000) }
-            if network.now % 50 == 0 {
-                network.clients.issue(.increment, key: 5, at: network.now % 100 == 0 ? 1 : 2, network)
+            if network.now.milliseconds % 50 == 0 {
+                network.clients.issue(.increment, key: 5, at: network.now.milliseconds % 100 == 0 ? 1 : 2, network)
             }
         }
         #expect(network.run(atMost: 6_000) { network.isSettled && network.clients.openCount == 0 })

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
 import TestSupport
@@ -33,7 +34,9 @@ struct ReplicaHealingTests {
         network.cut(away, 0)
         network.cut(away, 3 - away)
         network.run(for: 4_000)
-        #expect(network[away].replica.isServing && network[away].replica.mayHaveRival(at: .max - 1))
+        #expect(
+            network[away].replica.isServing
+                && network[away].replica.mayHaveRival(at: MonotonicTime(milliseconds: .max - 1)))
         _ = try network.write(.put(100), key: 1, at: away)
         _ = try network.write(.put(200), key: 2, at: 0)
         network.heal()
@@ -208,8 +211,8 @@ struct ReplicaHealingTests {
     }
 
     /// Cache rules 6, 18: a node that is no longer to leave is what it was, however far the leaving had come.
-    @Test(arguments: Array(stride(from: 1, to: 60, by: 4)) as [UInt64])
-    func aNodeThatIsNoLongerDrainedIsAnOwnerAgain(_ time: UInt64) throws {
+    @Test(arguments: stride(from: 1, to: 60, by: 4).map(Interval.milliseconds))
+    func aNodeThatIsNoLongerDrainedIsAnOwnerAgain(_ time: Interval) throws {
         let network = try ReplicaNetwork.settled(seed: 29)
         _ = try network.write(.put(1))
         network[0].isLeaving = true
@@ -328,7 +331,7 @@ struct ReplicaHealingTests {
     /// Cache rule 20: both sides expire up to one time before they compare.
     @Test func expiryCausesNoRepairsBetweenCopies() throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 100 }
-        for key in 1...20 as ClosedRange<UInt64> { network.put(key, key: key, expiresIn: 100 * key) }
+        for key in 1...20 as ClosedRange<UInt64> { network.put(key, key: key, expiresIn: .milliseconds(100 * key)) }
         network.run(for: 50)
         let moved = network.entriesMoved
         network.run(for: 3_000)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
 import TestSupport

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 extension ReplicaNetwork {
@@ -26,7 +28,7 @@ extension ReplicaNetwork {
         for node in serving where node.replica.record?.primary != node.copy {
             Issue.record("\(comment): \(node.id) serves in \(String(describing: node.replica.record)) at \(now)")
         }
-        var rivals: [Pair: UInt64] = [:]
+        var rivals: [Pair: MonotonicTime] = [:]
         for one in serving {
             for other in serving where one.id < other.id && !isCut(one.id, other.id) {
                 guard one.links[other.id] != nil, other.links[one.id] == one.links[other.id] else { continue }

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Helpers for writing scenarios.
@@ -23,7 +25,7 @@ extension ReplicaNetwork {
     }
 
     /// At the primary n0, which nobody is to answer.
-    func put(_ value: UInt64, key: UInt64, expiresIn time: UInt64) {
+    func put(_ value: UInt64, key: UInt64, expiresIn time: Interval) {
         let version = nodes[0].clock.stamp(now: moment.wall)
         let entry = NaiveReplicaStore.put(key, value, version, expires: moment.wall + time)
         _ = nodes[0].store.apply(entry)

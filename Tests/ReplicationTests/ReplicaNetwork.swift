@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
 import TestSupport
@@ -23,7 +24,7 @@ final class ReplicaNetwork {
     }
 
     struct Arrival {
-        let at: UInt64
+        let at: MonotonicTime
         let number: UInt64
         let event: Event
     }
@@ -36,9 +37,9 @@ final class ReplicaNetwork {
         var clock: HybridClock
         var gate: StallGate
         var isRunning = true
-        var pausedUntil: UInt64 = 0
+        var pausedUntil: MonotonicTime = 0
         /// When it last ran.
-        var ranAt: UInt64 = 0
+        var ranAt: MonotonicTime = 0
         /// How far the node's wall clock is ahead of the others', in milliseconds.
         var clockAhead = 0
         var isLeaving = false
@@ -48,7 +49,7 @@ final class ReplicaNetwork {
         var view: ReplicaView?
         var links: [NodeID: UInt64] = [:]
         var inbox: [Arrival] = []
-        var heardAt: [NodeID: UInt64] = [:]
+        var heardAt: [NodeID: MonotonicTime] = [:]
         var knownBoot: [NodeID: BootID] = [:]
         var isGone: Set<NodeID> = []
         var askedRound: [NodeID: UInt64] = [:]
@@ -82,17 +83,17 @@ final class ReplicaNetwork {
 
     let copies: Int
     var settings = ReplicationSettings()
-    private(set) var now: UInt64 = 10_000
+    private(set) var now: MonotonicTime = 10_000
     var random: SeededRandom
     private(set) var nodes: [Node] = []
     private(set) var order: [NodeID]
-    private var lastArrival: [Way: UInt64] = [:]
+    private var lastArrival: [Way: MonotonicTime] = [:]
     /// Since when.
-    private var cut: [Pair: UInt64] = [:]
+    private var cut: [Pair: MonotonicTime] = [:]
     private var held: [(way: Way, event: Event)] = []
     private var sequence: UInt64 = 0
     private var lastLink: UInt64 = 0
-    private var dialAt: [Pair: UInt64] = [:]
+    private var dialAt: [Pair: MonotonicTime] = [:]
     var lastToken: UInt64 = 0
     /// Called for each message. Returning true drops it.
     var loses: (ReplicationMessage, NodeID) -> Bool = { _, _ in false }
@@ -101,25 +102,25 @@ final class ReplicaNetwork {
     /// Whether answers on their way back to a coordinator are lost.
     var losesAnswers = false
     /// The time that each message takes on the bulk link, in milliseconds.
-    var transferTime: UInt64 = 0
+    var transferTime: Interval = 0
     /// Whether what a node publishes, and all that it sends from then on, is lost until `heal`.
     var silences: (PartitionRecord) -> Bool = { _ in false }
     private var silenced: Set<NodeID> = []
     /// Everything that was published, in order.
-    private(set) var published: [(at: UInt64, record: PartitionRecord)] = []
+    private(set) var published: [(at: MonotonicTime, record: PartitionRecord)] = []
     private var lastPublished: [CopyID: PartitionRecord] = [:]
     /// Pairs that hear each other and both serve.
-    var rivalsSince: [Pair: UInt64] = [:]
+    var rivalsSince: [Pair: MonotonicTime] = [:]
     /// Two nodes that ran did not hear each other for too long.
     private(set) var wasSplit = false
     private(set) var entriesMoved = 0
     private(set) var messagesSent = 0
     let clients = ReplicaClients()
-    private(set) var kills: [(at: UInt64, id: NodeID)] = []
+    private(set) var kills: [(at: MonotonicTime, id: NodeID)] = []
     /// Pauses in which others may take over.
-    private(set) var sleeps: [(at: UInt64, id: NodeID)] = []
+    private(set) var sleeps: [(at: MonotonicTime, id: NodeID)] = []
     /// When all was well, and on how many nodes everything was.
-    var settledAt: [(at: UInt64, holders: Int)] = []
+    var settledAt: [(at: MonotonicTime, holders: Int)] = []
 
     init(
         nodes count: Int = 3, copies: Int = 2, seed: UInt64 = 1,
@@ -133,7 +134,7 @@ final class ReplicaNetwork {
     }
 
     private func makeNode(_ id: NodeID, _ place: Int, _ kept: Kept? = nil) -> Node {
-        let boot = BootID(rawValue: now << 16 | UInt64(place))
+        let boot = BootID(rawValue: now.milliseconds << 16 | UInt64(place))
         let replica = PartitionReplica(
             partition: PartitionID(rawValue: 0), own: CopyID(node: id, boot: boot),
             view: ReplicaView(order: order, copies: copies, peers: []), settings: settings,
@@ -146,10 +147,10 @@ final class ReplicaNetwork {
         return node
     }
 
-    var moment: Moment { Moment(monotonic: now, wall: 1_000_000 + now) }
+    var moment: Moment { Moment(monotonic: now, wall: WallTime(milliseconds: 1_000_000 + now.milliseconds)) }
 
     func moment(at node: Node) -> Moment {
-        Moment(monotonic: now, wall: UInt64(Int(moment.wall) + node.clockAhead))
+        Moment(monotonic: now, wall: WallTime(milliseconds: UInt64(Int(moment.wall.milliseconds) + node.clockAhead)))
     }
 
     subscript(place: Int) -> Node { nodes[place] }
@@ -178,7 +179,7 @@ final class ReplicaNetwork {
         nodes[place].clockAhead = clockAhead
     }
 
-    func pause(_ place: Int, for time: UInt64) {
+    func pause(_ place: Int, for time: Interval) {
         nodes[place].pausedUntil = max(nodes[place].pausedUntil, now + time)
         if nodes[place].pausedUntil > now + 2_000 { sleeps.append((now, order[place])) }
     }
@@ -217,7 +218,7 @@ final class ReplicaNetwork {
 
     // MARK: Time
 
-    func run(for time: UInt64, each: () -> Void = {}) {
+    func run(for time: Interval, each: () -> Void = {}) {
         let end = now + time
         while now < end {
             now += 1
@@ -227,7 +228,7 @@ final class ReplicaNetwork {
     }
 
     /// False: it did not come about in time.
-    func run(atMost time: UInt64, until isMet: () -> Bool) -> Bool {
+    func run(atMost time: Interval, until isMet: () -> Bool) -> Bool {
         let end = now + time
         while now < end {
             if isMet() { return true }
@@ -238,13 +239,13 @@ final class ReplicaNetwork {
     }
 
     private func step() {
-        if now % 10 == 0 { connect() }
+        if now.milliseconds % 10 == 0 { connect() }
         for node in nodes where node.isRunning {
             guard isAwake(node) else { continue }
-            if now - node.ranAt > StallGate.stallMax { wake(node) }
+            if now.since(node.ranAt) > StallGate.stallMax { wake(node) }
             node.ranAt = now
             drain(node)
-            if now % 10 == 0 { look(node) }
+            if now.milliseconds % 10 == 0 { look(node) }
             if now >= node.replica.nextDeadline {
                 perform(node.replica.tick(&node.store, at: moment(at: node)), node)
             }
@@ -363,10 +364,10 @@ final class ReplicaNetwork {
                     Way(from: node.id, to: peer, lane: .control))
             }
         }
-        if now % 2_000 == 0 { tell(node) }
+        if now.milliseconds % 2_000 == 0 { tell(node) }
     }
 
-    private func silence(_ node: Node, _ peer: NodeID) -> UInt64 { now - min(node.heardAt[peer] ?? 0, now) }
+    private func silence(_ node: Node, _ peer: NodeID) -> Interval { now.since(node.heardAt[peer] ?? 0) }
 
     private func changeView(_ node: Node) {
         let peers = order.filter { $0 != node.id }.map { id in
@@ -440,7 +441,7 @@ final class ReplicaNetwork {
             held.append((way, event))
             return
         }
-        let delay = UInt64.random(in: way.lane == .bulk ? 1...8 : 1...3, using: &random)
+        let delay = Interval(milliseconds: UInt64.random(in: way.lane == .bulk ? 1...8 : 1...3, using: &random))
         let at = max(now + delay, lastArrival[way] ?? 0) + (way.lane == .bulk ? transferTime : 0)
         lastArrival[way] = at
         let receiver = node(way.to)
@@ -448,7 +449,7 @@ final class ReplicaNetwork {
         arrive(event, at: at, receiver)
     }
 
-    private func arrive(_ event: Event, at time: UInt64, _ node: Node) {
+    private func arrive(_ event: Event, at time: MonotonicTime, _ node: Node) {
         sequence += 1
         let arrival = Arrival(at: time, number: sequence, event: event)
         let place = node.inbox.lastIndex { $0.at <= time }.map { $0 + 1 } ?? 0

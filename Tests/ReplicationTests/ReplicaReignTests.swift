@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
 import TestSupport
@@ -45,8 +46,8 @@ struct ReplicaReignTests {
 
     /// Cache rule 3 ◆: a primary restarted within 300 ms read "primary: me" and served empty.
     /// Unnoticed: nobody has held it for unreachable.
-    @Test(arguments: [0, 5, 250] as [UInt64]) func aRestartedPrimaryDoesNotServeByItsOldRecord(
-        _ absence: UInt64
+    @Test(arguments: [0, 5, 250] as [Interval]) func aRestartedPrimaryDoesNotServeByItsOldRecord(
+        _ absence: Interval
     ) throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(7))
@@ -84,7 +85,7 @@ struct ReplicaReignTests {
         network.kill(0)
         let start = network.now
         #expect(network.run(atMost: 400) { network[1].replica.route(isRead: false) == .execute })
-        #expect(network.now - start >= 250)
+        #expect(network.now.since(start) >= 250)
         #expect(network[1].replica.record?.complete.contains(network[2].copy) == false)
     }
 
@@ -180,7 +181,7 @@ struct ReplicaReignTests {
         let network = try ReplicaNetwork.settled(nodes: 2)
         network.pause(1, for: 900)
         let id = network.clients.issue(.put(1), key: 1, at: 0, network)
-        var struckAt: UInt64?
+        var struckAt: MonotonicTime?
         let start = network.now
         network.run(for: 500) {
             if network[0].replica.record?.complete == [network[0].copy], struckAt == nil { struckAt = network.now }
@@ -188,7 +189,7 @@ struct ReplicaReignTests {
         }
         let answer = try #require(network.clients.result(of: id))
         #expect(answer.copies == 1)
-        #expect((250...280).contains(answer.at - start))
+        #expect((250...280).contains(answer.at.since(start)))
     }
 
     /// Cache rule 2 ◆: without the condition a dead primary's record comes back for ever.
@@ -253,7 +254,7 @@ struct ReplicaReignTests {
         #expect(network.run(atMost: 4_000) { network[1].replica.route(isRead: false) == .wait })
         let start = network.now
         #expect(network.run(atMost: 600) { network[1].replica.route(isRead: false) == .execute })
-        #expect(network.now - start <= 510)
+        #expect(network.now.since(start) <= 510)
         network.loses = { _, _ in false }
         #expect(network.run(atMost: 3_000) { network.isSettled })
     }
@@ -276,7 +277,7 @@ struct ReplicaReignTests {
         var wasStruck = false
         var isBack = false
         network.run(for: 1_500) {
-            network.clients.issue(.put(network.now), key: network.now % 50, at: 0, network)
+            network.clients.issue(.put(network.now.milliseconds), key: network.now.milliseconds % 50, at: 0, network)
             let isComplete = network[0].replica.record?.complete.contains(network[1].copy) ?? false
             wasStruck = wasStruck || !isComplete
             isBack = isBack || wasStruck && isComplete

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// A node's on-disk state for the partition.
@@ -37,7 +39,7 @@ extension ReplicaNetwork {
 }
 
 extension ReplicaNetwork.Node {
-    func take(_ kept: Kept, now: UInt64) {
+    func take(_ kept: Kept, now: WallTime) {
         store = kept.store
         let latest = store.held.values.map(\.version.time).max() ?? 0
         _ = clock.merge(Version(time: latest, node: 0), now: now)

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Where requests go, and what a node that stalled does with them: cache rules 9 to 12.
@@ -135,7 +137,7 @@ struct ReplicaRouteTests {
         let start = network.now
         let id = network.clients.issue(.put(2), key: 1, at: 2, network)
         #expect(network.run(atMost: 250) { network.clients.result(of: id) != nil })
-        #expect(network.now - start < 250)
+        #expect(network.now.since(start) < 250)
         #expect(network.clients.failed.isEmpty && network.clients.refused.isEmpty)
     }
 }

@@ -1,3 +1,4 @@
+import Reactor
 import Replication
 import Simulator
 import TestSupport
@@ -39,9 +40,9 @@ struct ReplicaSchedule {
             }
             if network.now >= nextFault {
                 fault(network, &random)
-                nextFault = network.now + UInt64.random(in: 300...3_000, using: &random)
+                nextFault = network.now + .random(in: 300...3_000, using: &random)
             }
-            network.run(for: UInt64.random(in: 5...200, using: &random)) { network.checkReigns(name) }
+            network.run(for: .random(in: 5...200, using: &random)) { network.checkReigns(name) }
             network.noteIfSettled()
         }
         network.heal()
@@ -70,7 +71,7 @@ struct ReplicaSchedule {
         switch Int.random(in: 0..<7, using: &random) {
         case 0: network.kill(place)
         case 1, 2: for place in 0..<count { network.start(place) }
-        case 3: network.pause(place, for: UInt64.random(in: 200...5_000, using: &random))
+        case 3: network.pause(place, for: .random(in: 200...5_000, using: &random))
         case 4: network.cut(place, (place + 1 + Int.random(in: 0..<count - 1, using: &random)) % count)
         case 5: network.heal()
         default:

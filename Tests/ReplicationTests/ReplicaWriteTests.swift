@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Simulator
+import TestSupport
 import Testing
 
 /// Stamps, copies and retries: cache rules 13 to 16.
@@ -77,7 +79,7 @@ struct ReplicaWriteTests {
         network.loses = { message, _ in if case .acknowledge = message.body { true } else { false } }
         let start = network.now
         let answer = try network.write(.put(1))
-        #expect(answer.copies == 1 && (250...280).contains(answer.at - start))
+        #expect(answer.copies == 1 && (250...280).contains(answer.at.since(start)))
     }
 
     /// Cache rule 14: a write waits for living nodes only, and for none where there is to be one copy.
@@ -87,7 +89,7 @@ struct ReplicaWriteTests {
         let network = try ReplicaNetwork.settled(nodes: nodes, copies: copies)
         let start = network.now
         let answer = try network.write(.put(1))
-        #expect(answer.copies == 1 && answer.at - start <= 1)
+        #expect(answer.copies == 1 && answer.at.since(start) <= 1)
     }
 
     /// Cache rule 14: explicit copies that do not come in time.

@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 import Testing
 
 /// Tests the view of the peers that a node gives its replicas, and when they may trust it. The node is n1 of three.
@@ -14,7 +16,9 @@ struct ReplicationCoreTests {
             RosterNode(id: NodeID("n\($0)")!, host: "127.0.0.1", peer: 7_400 + $0, http: 8_080, resp: 6_380)
         }, replicas: 2)
 
-    private static func moment(_ time: UInt64) -> Moment { Moment(monotonic: time, wall: 1_800_000_000_000 + time) }
+    private static func moment(_ time: MonotonicTime) -> Moment {
+        Moment(monotonic: time, wall: WallTime(milliseconds: 1_800_000_000_000 + time.milliseconds))
+    }
 
     private static func snapshot(
         linked: [Int], _ conditions: ClusterCondition..., astray: [NodeID] = []
@@ -47,7 +51,7 @@ struct ReplicationCoreTests {
     }
 
     /// Every pulse from one time to another.
-    private func run(_ core: inout ReplicationCore, _ times: StrideTo<UInt64>) -> [String] {
+    private func run(_ core: inout ReplicationCore, _ times: StrideTo<MonotonicTime>) -> [String] {
         times.flatMap { time in words(core.look(at: Self.moment(time)) + core.tick()) }
     }
 
@@ -86,7 +90,7 @@ struct ReplicationCoreTests {
         #expect(toldToLeave(core.adopt(Self.snapshot(linked: [1, 2]))) == false)
 
         #expect(toldToLeave(core.setLeaving(true)) == true)
-        let later = stride(from: UInt64(100), to: 21_000, by: 100).map { time in
+        let later = stride(from: MonotonicTime(milliseconds: 100), to: 21_000, by: 100).map { time in
             toldToLeave(core.look(at: Self.moment(time)) + core.tick())
         }
         #expect(later.contains(true) && !later.contains(false))
@@ -128,12 +132,14 @@ struct ReplicationCoreTests {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1, 2]))
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
-        let hour: UInt64 = 3_600_000
+        let hour: Interval = 3_600_000
         for (round, time) in stride(from: 5_000, to: 15_000, by: 100).enumerated() {
-            let moment = Moment(monotonic: UInt64(time), wall: Self.moment(UInt64(time)).wall + hour)
+            let moment = Moment(
+                monotonic: MonotonicTime(milliseconds: UInt64(time)),
+                wall: Self.moment(MonotonicTime(milliseconds: UInt64(time))).wall + hour)
             let directives = core.look(at: moment) + core.tick()
             #expect(words(directives) == (round == 0 ? ["mistrust"] : []))
-            answer(&core, directives, time: Self.moment(UInt64(time)).wall)
+            answer(&core, directives, time: Self.moment(MonotonicTime(milliseconds: UInt64(time))).wall)
             #expect(!core.isTrusted)
         }
         // Set right again, it asks anew.
@@ -142,7 +148,7 @@ struct ReplicationCoreTests {
     }
 
     /// Both peers answer what they were asked.
-    private func answer(_ core: inout ReplicationCore, _ directives: [ReplicationCore.Directive], time: UInt64) {
+    private func answer(_ core: inout ReplicationCore, _ directives: [ReplicationCore.Directive], time: WallTime) {
         for directive in directives {
             guard case .send(let message) = directive, message.type == .state,
                 case .ask(let round, _) = try? StateMessage(decoding: message.payload.span),

@@ -1,9 +1,11 @@
+import Reactor
 import Replication
+import TestSupport
 import Testing
 
 struct StaleWindowTests {
     @Test(arguments: [(2_500, false, false), (3_500, false, true), (60_000, true, false)])
-    func onlyALongStallBesideOtherNodesOpensIt(idle: UInt64, isAlone: Bool, isOpen: Bool) {
+    func onlyALongStallBesideOtherNodesOpensIt(idle: Interval, isAlone: Bool, isOpen: Bool) {
         var window = StaleWindow()
         window.stalled(for: idle, at: 100_000, isAlone: isAlone)
         #expect(window.isStale(since: 100_500) == isOpen)
@@ -24,7 +26,7 @@ struct StaleWindowTests {
         var window = StaleWindow()
         window.stalled(for: 10_000, at: 100_000, isAlone: false)
         window.trusted(at: 100_700)
-        for now: UInt64 in [105_000, 110_000] {
+        for now: MonotonicTime in [105_000, 110_000] {
             window.stalled(for: 600, at: now, isAlone: false)
             window.trusted(at: now + 10)
             #expect([80_000, 100_699, 100_700, now].map(window.isStale(since:)) == [true, true, false, false])

@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 import Testing
 
 struct StallGateTests {
@@ -16,7 +18,7 @@ struct StallGateTests {
     static let peers = ["a", "b"].map { NodeID($0)! }
 
     /// When the gate opens, if it is asked at these times and every 50 ms in between.
-    private func opening(_ gate: StallGate, linked: [NodeID] = peers, at times: [UInt64]) -> [UInt64] {
+    private func opening(_ gate: StallGate, linked: [NodeID] = peers, at times: [MonotonicTime]) -> [MonotonicTime] {
         var gate = gate
         let between = stride(from: 150, to: times.last ?? 0, by: 50)
         return (times + between).sorted().filter { gate.opens(linked: linked, now: $0) }

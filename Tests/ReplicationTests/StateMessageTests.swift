@@ -1,11 +1,13 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 import Testing
 
 struct StateMessageTests {
     private static let messages: [StateMessage] = [
         .ask(round: 7, hashes: (0..<UInt64(RecordTable.groupCount)).map { $0 &* .max }),
-        .answer(round: .max, isSound: true, time: 5), .answer(round: 0, isSound: false, time: .max),
+        .answer(round: .max, isSound: true, time: 5), .answer(round: 0, isSound: false, time: .never),
         .leaving(true), .leaving(false),
     ]
 

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Simulator
 import TestSupport
 

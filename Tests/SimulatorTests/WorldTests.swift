@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Simulator
 import TestSupport
 import Testing
@@ -102,7 +103,7 @@ struct WorldTests {
         let after = try toy(world, 1)
         #expect(before.received.values.first.map { $0.count }! <= 20)
         #expect(after.received.values.first.map { $0.count }! >= 68)
-        let gap = after.moments[before.moments.count].monotonic - before.moments.last!.monotonic
+        let gap = after.moments[before.moments.count].monotonic.since(before.moments.last!.monotonic)
         #expect((4_850...5_100).contains(gap))
     }
 
@@ -120,10 +121,10 @@ struct WorldTests {
     @Test func aSuspendedMachineSeesNoGapInItsMonotonicClock() throws {
         let world = run([Fault(start: 2_000, duration: 5_000, kind: .suspend(1))])
         let moments = try toy(world, 1).moments
-        let gaps = zip(moments.dropFirst(), moments).map { $0.monotonic - $1.monotonic }
+        let gaps = zip(moments.dropFirst(), moments).map { $0.monotonic.since($1.monotonic) }
         #expect(gaps.max()! <= 100)
-        #expect(try #require(moments.last).wall - moments[0].wall >= 19_800)
-        #expect(try #require(moments.last).monotonic - moments[0].monotonic <= 15_000)
+        #expect(try #require(moments.last).wall.since(moments[0].wall) >= 19_800)
+        #expect(try #require(moments.last).monotonic.since(moments[0].monotonic) <= 15_000)
     }
 
     @Test func aWallClockJumpsAndTheMonotonicOneDoesNot() throws {
@@ -136,7 +137,7 @@ struct WorldTests {
     @Test func aDriftingClockRunsFast() throws {
         let world = run([Fault(start: 0, duration: 20_000, kind: .drift(1, partsInAMillion: 20_000))])
         let moments = try toy(world, 1).moments
-        let elapsed = try #require(moments.last).monotonic - moments[0].monotonic
+        let elapsed = try #require(moments.last).monotonic.since(moments[0].monotonic)
         #expect((20_300...20_400).contains(elapsed))
     }
 

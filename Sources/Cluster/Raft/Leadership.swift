@@ -1,4 +1,5 @@
 internal import DequeModule
+import Reactor
 
 /// "Volatile state on leaders, reinitialized after election" (Raft, figure 2), and what a leader needs beyond the
 /// paper. On others it is empty.
@@ -9,7 +10,7 @@ struct Leadership: Hashable, Sendable {
     var firstIndex = LogIndex.zero
     /// The number of the last message sent to any follower.
     var number: UInt64 = 0
-    var beatAt: UInt64 = 0
+    var beatAt = MonotonicTime.zero
     /// Each follower is to get a message, whether there is anything to send or not.
     var isBeatDue = false
     var recent = RecentEntries()
@@ -20,11 +21,11 @@ struct Leadership: Hashable, Sendable {
     var calm: RaftCalm?
     var transfer: Transfer?
     /// When the preferred leader may be asked to lead again.
-    var transferAgainAt: UInt64 = 0
+    var transferAgainAt = MonotonicTime.zero
 
     struct Transfer: Hashable, Sendable {
         let to: RaftMember
-        let endsAt: UInt64
+        let endsAt: MonotonicTime
         /// It was told to lead.
         var isTold = false
     }

@@ -1,12 +1,14 @@
+package import Reactor
+
 // Members change one at a time (Raft thesis §4.1), and only once an entry of the leader's own term is committed:
 // without that, two changes of different leaders could meet, and their majorities share nobody (Ongaro's correction of
 // 2015).
 
 extension RaftCore {
     /// Says which members the group should have. Every member may be told; only a leader acts on it.
-    package mutating func adopt(_ target: RaftTarget?, at now: UInt64) {
+    package mutating func adopt(_ target: RaftTarget?, at now: MonotonicTime) {
         self.now = now
-        if target?.leader != self.target?.leader { leadership.transferAgainAt = 0 }
+        if target?.leader != self.target?.leader { leadership.transferAgainAt = .zero }
         if target != self.target { stir() }
         self.target = target
     }
@@ -40,7 +42,7 @@ extension RaftCore {
 
     /// A member has no store: it is new, or its file was damaged. A voter has forgotten its votes with the file, so it
     /// counts for nothing until it is a learner; only then does it get a snapshot (Job rule 39).
-    package mutating func lacksCopy(_ member: RaftMember, at now: UInt64) {
+    package mutating func lacksCopy(_ member: RaftMember, at now: MonotonicTime) {
         self.now = now
         guard let place = leadership.place(of: member) else { return }
         leadership.followers[place].loseAll()

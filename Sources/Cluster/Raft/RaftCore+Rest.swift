@@ -1,3 +1,5 @@
+package import Reactor
+
 // A group with nothing to do replaces its heartbeats and their answers by *pulses*, which the shell exchanges for all
 // groups together. A pulse says only "this copy is open, in this term, in the role that you know". It moves timers and
 // nothing else, so it can commit no entry and confirm no read.
@@ -7,7 +9,7 @@
 /// A sign of life from one member of a group.
 package struct RaftPulse: Hashable, Sendable {
     /// Milliseconds between two calls of `RaftCore.pulse`.
-    package static let interval: UInt64 = 250
+    package static let interval = Interval.milliseconds(250)
 
     package let logID: UInt64
     package let term: Term
@@ -30,14 +32,14 @@ struct RaftCalm: Hashable, Sendable {
 extension RaftCore {
     private static var calmPulsesMin: Int { 4 }
     /// Milliseconds for which a pulse counts: one may be late.
-    private static var pulseTime: UInt64 { 2 * RaftPulse.interval }
+    private static var pulseTime: Interval { 2 * RaftPulse.interval }
     /// Milliseconds by which pulses are further apart than heartbeats.
-    private static var pulseSlack: UInt64 { 150 }
+    private static var pulseSlack: Interval { .milliseconds(150) }
 
     package var isResting: Bool { leadership.calm?.isResting == true }
 
     /// Decides whether a leader rests, and returns the members that are to get a pulse.
-    package mutating func pulse(at now: UInt64) -> (pulse: RaftPulse, members: [RaftMember]) {
+    package mutating func pulse(at now: MonotonicTime) -> (pulse: RaftPulse, members: [RaftMember]) {
         self.now = now
         let pulse = RaftPulse(logID: logID, term: hardState.term)
         guard role == .leader else { return (pulse, standing.leader.map { [$0] } ?? []) }
@@ -56,7 +58,7 @@ extension RaftCore {
     }
 
     /// A follower bears the same stalls of its leader as with heartbeats, and stands no later.
-    package mutating func receive(_ pulse: RaftPulse, from member: RaftMember, at now: UInt64) {
+    package mutating func receive(_ pulse: RaftPulse, from member: RaftMember, at now: MonotonicTime) {
         self.now = now
         guard pulse == RaftPulse(logID: logID, term: hardState.term) else { return }
         if let place = leadership.place(of: member) {

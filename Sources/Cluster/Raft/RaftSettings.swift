@@ -1,24 +1,26 @@
+package import Reactor
+
 /// Times in milliseconds, sizes in bytes. All members of a group should have the same.
 package struct RaftSettings: Hashable, Sendable {
     /// A follower that has heard no leader for a time drawn between the two asks to be elected. A leader that has
     /// heard no majority for the longer one steps down.
-    package var silenceMin: UInt64 = 500
-    package var silenceMax: UInt64 = 750
+    package var silenceMin = Interval.milliseconds(500)
+    package var silenceMax = Interval.milliseconds(750)
     /// The same after the link to the leader was reset: its process has probably died.
-    package var resetWaitMax: UInt64 = 30
+    package var resetWaitMax = Interval.milliseconds(30)
     /// A candidate without a result tries again after a time drawn between the two, doubled with each attempt.
-    package var candidacyMin: UInt64 = 150
-    package var candidacyMax: UInt64 = 300
+    package var candidacyMin = Interval.milliseconds(150)
+    package var candidacyMax = Interval.milliseconds(300)
     /// Between two messages to a follower that has nothing to receive.
-    package var heartbeat: UInt64 = 100
+    package var heartbeat = Interval.milliseconds(100)
     /// Entries that were sent and not acknowledged for so long are sent again.
-    package var resendAfter: UInt64 = 2_000
+    package var resendAfter = Interval.seconds(2)
     /// A leadership transfer that takes longer is given up.
-    package var transferMax: UInt64 = 500
+    package var transferMax = Interval.milliseconds(500)
     /// Between two attempts to give the leadership back to the preferred leader.
-    package var transferInterval: UInt64 = 10_000
+    package var transferInterval = Interval.seconds(10)
     /// Entries are kept for a follower until it has been silent for so long. After that it may need a snapshot.
-    package var absenceMax: UInt64 = 750
+    package var absenceMax = Interval.milliseconds(750)
 
     /// Sent to one follower and not acknowledged.
     package var underWayMax = 4 << 20

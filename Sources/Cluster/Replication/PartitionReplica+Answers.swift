@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Dispatches messages from peers, and handles a copy's side of a session.
 extension PartitionReplica {
@@ -100,7 +101,7 @@ extension PartitionReplica {
         if comparison.wantsReceipts, mayKnowMore {
             sendReceipts(to: copy.node, over: comparison.mode == .pull ? .bulk : .control)
         }
-        _ = store.expire(through: comparison.time >> 16, leavesTombstones: comparison.leavesTombstones)
+        _ = store.expire(through: WallTime(hybrid: comparison.time), leavesTombstones: comparison.leavesTombstones)
         if store.digestRoot == comparison.root {
             confirmedAt = max(confirmedAt, comparison.time)
             let lane: LinkKind = comparison.mode == .pull ? .bulk : .control

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Chooses the primary's followers: the owners, stand-ins for owners that are away or lagging, and all complete copies
 /// (Cache rules 7, 14).
@@ -88,7 +89,7 @@ extension PartitionReplica {
             // A follower that is pulling a tree counts as healthy: a stand-in would have to pull the same tree.
             let follower = writes.followers.first { $0.copy.node == id }
             let isLagging =
-                follower.map { $0.isLagging && !$0.hasPulled(since: now - min(now, settings.sessionTime)) } ?? false
+                follower.map { $0.isLagging && !$0.hasPulled(since: now - settings.sessionTime) } ?? false
             targets.append(id)
             healthy += isLagging || peer.suspectSince != nil ? 0 : 1
         }
@@ -98,7 +99,7 @@ extension PartitionReplica {
         return targets
     }
 
-    func hasDeclined(_ id: NodeID) -> Bool { now < (reigning?.declined[id] ?? 0) }
+    func hasDeclined(_ id: NodeID) -> Bool { now < (reigning?.declined[id] ?? .zero) }
 
     /// Strikes all other copies once every owner is complete.
     private mutating func trim() {
@@ -106,7 +107,7 @@ extension PartitionReplica {
         guard case .serving = reigning?.phase, let record, owners.contains(own.node),
             owners.allSatisfy({ id in record.complete.contains { $0.node == id } })
         else { return }
-        strike(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? 0 <= now }))
+        strike(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? .zero <= now }))
     }
 
     /// Strikes the copy and stops its stream until it is admitted again.

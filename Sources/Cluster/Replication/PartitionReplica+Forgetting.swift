@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+import Reactor
 
 /// Drops copies that belong on other nodes, and forgets tombstones (Cache rules 18, 19).
 extension PartitionReplica {
@@ -107,7 +108,7 @@ extension PartitionReplica {
     mutating func forgetTombstonesIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         guard let reigning, case .serving = reigning.phase, store.tombstoneCount > 0 else { return }
         guard let forgetting = reigning.forgetting else {
-            if wall << 16 > floor { self.reigning?.forgetting = Forgetting(time: wall << 16) }
+            if wall.hybrid > floor { self.reigning?.forgetting = Forgetting(time: wall.hybrid) }
             return
         }
         if let since = forgetting.knownSince {

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// How well a node can serve the durable database of which a partition is the home (Group rule 9). For any other
 /// partition it is always `fit`.
@@ -32,7 +33,7 @@ extension PartitionReplica {
         reviewRefusal()
         switch reigning?.phase {
         case .serving:
-            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? 0, leaveTurnAt) else { return }
+            guard !hasUnawareCopies, now >= max(reigning?.nextYieldAt ?? .zero, leaveTurnAt) else { return }
             guard let heir = heirToBe else { return restAfterAllRefused() }
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
@@ -45,7 +46,9 @@ extension PartitionReplica {
 
     /// The milliseconds that a partition waits after a node has begun to leave. If all were handed over at once, each
     /// would be paused for the work of all.
-    package static func turnDelay(of partition: PartitionID) -> UInt64 { 50 + 6 * UInt64(partition.rawValue % 64) }
+    package static func turnDelay(of partition: PartitionID) -> Interval {
+        .milliseconds(50 + 6 * UInt64(partition.rawValue % 64))
+    }
 
     /// Whether any node would be a better primary than this one.
     private var seeksHeir: Bool { isHurried || fitness == .unable }
@@ -78,7 +81,8 @@ extension PartitionReplica {
         let leavesTombstones = expire(&store)
         send(
             .offer(
-                .init(session: lastNumber, root: store.digestRoot, time: wall << 16, leavesTombstones: leavesTombstones)
+                .init(
+                    session: lastNumber, root: store.digestRoot, time: wall.hybrid, leavesTombstones: leavesTombstones)
             ),
             to: heir.node)
     }
@@ -125,7 +129,7 @@ extension PartitionReplica {
         reigning?.nextYieldAt = min(due, soon)
     }
 
-    private var repetitionTime: UInt64 { 3 * settings.mistrustTime }
+    private var repetitionTime: Interval { 3 * settings.mistrustTime }
 
     /// Whether this node wants the role. Call it once for each offer.
     private mutating func wantsRole(of primary: CopyID) -> Bool {
@@ -144,7 +148,7 @@ extension PartitionReplica {
         _ offer: ReplicationMessage.Offer, from primary: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {
-        _ = store.expire(through: offer.time >> 16, leavesTombstones: offer.leavesTombstones)
+        _ = store.expire(through: WallTime(hybrid: offer.time), leavesTombstones: offer.leavesTombstones)
         guard wantsRole(of: primary), store.digestRoot == offer.root, source?.primary == primary, !isMistrusted else {
             send(.differs(session: offer.session), to: primary.node, in: reign)
             _ = checkStream(from: primary, in: reign)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Write receipts from other nodes: the outcomes of recent writes, which answer retries (Cache rule 16).
 ///

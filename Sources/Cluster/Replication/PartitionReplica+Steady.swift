@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+package import Reactor
 
 /// Shortcuts for one put while nothing else goes on in the partition. They leave the same state and send the same bytes
 /// as `wrote` with `flush`, `follow` and `acknowledged`, but skip the directives and the end of a step.
@@ -25,7 +26,7 @@ extension PartitionReplica {
     /// it declines, because `flush` bundles those into one batch.
     package mutating func wroteSteadily(
         _ record: ReplicaRecord, token: WriteToken, into frames: inout PeerOutbox, at moment: Moment
-    ) -> UInt64? {
+    ) -> MonotonicTime? {
         guard let reign = steadyReign(at: moment), isPrimary, writes.isQuiet, record.isOnePut else { return nil }
         append(record)
         let sequence = writes.sequence
@@ -65,14 +66,14 @@ extension PartitionReplica {
     package mutating func acknowledgedSteadily(
         _ position: StreamPosition, by copy: CopyID,
         into ended: inout [(token: WriteToken, end: WriteEnd)], at moment: Moment
-    ) -> UInt64? {
+    ) -> MonotonicTime? {
         guard steadyReign(at: moment) == position.reign, writes.areAllUsual,
             let index = writes.follower(copy.node), writes.followers[index].copy == copy,
             writes.followers[index].stream == position.stream, position.sequence <= writes.followers[index].sent
         else { return nil }
         writes.followers[index].acknowledge(position.sequence)
         writes.releaseHeld(into: &ended)
-        return max(now + 1, min(reviewAt, writes.pending.first?.patientUntil ?? .max))
+        return max(now + .milliseconds(1), min(reviewAt, writes.pending.first?.patientUntil ?? .never))
     }
 
     @inline(__always)
@@ -80,7 +81,7 @@ extension PartitionReplica {
         now = max(now, moment.monotonic)
         wall = moment.wall
         guard !isReviewDue, !isMistrusted, !wasFull, now < reviewAt else { return nil }
-        recent.forget(before: now - min(now, settings.memoryTime))
+        recent.forget(before: now - settings.memoryTime)
         return reignIfSteady
     }
 }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Structures
 
 /// Messages from one sender that are held back until this node has pulled the trees that they need.
@@ -19,7 +20,7 @@ struct Backlog: Sendable {
     /// The parts of the current pull that have arrived so far.
     var draft: (any ReplicaTree)?
     /// When the current pull began or last received a part, in monotonic milliseconds.
-    var heardAt: UInt64
+    var heardAt: MonotonicTime
 
     struct Pulled: Sendable {
         let version: Version
@@ -39,7 +40,7 @@ struct LentTree: Sendable {
     let version: Version
     let tree: any ReplicaTree
     /// When the node last asked for a part, in monotonic milliseconds. The tree is dropped `partTime` later.
-    var askedAt: UInt64
+    var askedAt: MonotonicTime
 }
 
 /// Structures that are too long to be sent unasked (Cache rules 26 to 29).

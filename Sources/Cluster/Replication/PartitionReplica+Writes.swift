@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+import Reactor
 
 /// The write path: the layer above executes a write, and the replica numbers it, streams it to all followers and
 /// releases its answer (Cache rules 8, 13, 14).

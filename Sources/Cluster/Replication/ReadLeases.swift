@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The read leases that one loop holds and has granted (Cache rule 40).
 ///
@@ -13,25 +14,25 @@ package import Cluster
 /// One lease covers all partitions between two loops, so its cost does not depend on their number.
 package struct ReadLeases: Sendable {
     /// Until when each peer may answer reads under this loop's grants, in monotonic milliseconds.
-    package private(set) var granted: [NodeID: UInt64] = [:]
+    package private(set) var granted: [NodeID: MonotonicTime] = [:]
     private let loop: UInt16
     private let loopCount: UInt16
-    private let time: UInt64
-    private let wait: UInt64
+    private let time: Interval
+    private let wait: Interval
     /// In the order of `ReplicationView.peers`.
     private var held: [Held] = []
     /// Grants for earlier asks are void, because the view has changed since. Monotonic milliseconds.
-    private var validFrom: UInt64 = 0
+    private var validFrom = MonotonicTime.zero
 
     private struct Held {
         let peer: NodeID
-        var nextAskAt: UInt64 = 0
+        var nextAskAt = MonotonicTime.zero
         /// For each of the peer's loops, the time of the last ask that it granted.
         var askedAt: [Moment?] = []
     }
 
     /// A loop asks each peer at most once in this many milliseconds, and only while it has reads.
-    package static let askInterval: UInt64 = 50
+    package static let askInterval = Interval.milliseconds(50)
 
     package init(loop: Int, loopCount: Int, settings: ReplicationSettings) {
         self.loop = UInt16(loop)
@@ -41,9 +42,9 @@ package struct ReadLeases: Sendable {
     }
 
     /// Ends all leases that this loop holds. Its grants stay in force.
-    package mutating func viewChanged(_ view: ReplicationView, now: UInt64) {
+    package mutating func viewChanged(_ view: ReplicationView, now: MonotonicTime) {
         held = view.peers.map { Held(peer: $0.id) }
-        validFrom = now + 1
+        validFrom = now + .milliseconds(1)
         granted = granted.filter { $0.value > now }
     }
 
@@ -56,7 +57,7 @@ package struct ReadLeases: Sendable {
     package func holds(_ partition: PartitionID, from giver: Int, at moment: Moment) -> Bool {
         let count = held[giver].askedAt.count
         guard count > 0, let asked = held[giver].askedAt[Int(partition.rawValue) % count] else { return false }
-        return moment.monotonic < asked.monotonic + time && moment.wall &- asked.wall < time
+        return moment.monotonic < asked.monotonic + time && (asked.wall..<asked.wall + time).contains(moment.wall)
     }
 
     /// The ask to send to the peer, or nil if none is due.
@@ -70,7 +71,7 @@ package struct ReadLeases: Sendable {
     ///
     /// - Parameter mayGrant: this loop trusts its state, and the sender is alive in its view.
     package mutating func received(
-        _ message: ReadLeaseMessage, from peer: NodeID, mayGrant: Bool, now: UInt64
+        _ message: ReadLeaseMessage, from peer: NodeID, mayGrant: Bool, now: MonotonicTime
     ) -> ReadLeaseMessage? {
         switch message {
         case .ask(let ask):

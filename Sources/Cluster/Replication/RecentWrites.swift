@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+package import Reactor
 
 /// The outcomes of a partition's writes in the last few seconds, so that a retry gets the first answer and does not run
 /// again (Cache rule 16). Followers know the same outcomes as the primary, because a write receipt travels with its
@@ -20,9 +21,9 @@ package struct RecentWrites: Sendable {
     private struct Head: Sendable {
         let id: WriteID
         /// Milliseconds since 1970, by the clock of the primary that ran the write.
-        let executedAt: UInt64
+        let executedAt: WallTime
         /// When the receipt was inserted here, in monotonic milliseconds.
-        let arrivedAt: UInt64
+        let arrivedAt: MonotonicTime
         /// The end offset of its outcome among all outcome bytes ever stored. It starts at the previous head's `end`.
         let end: UInt64
         let touched: TouchedKey
@@ -52,7 +53,7 @@ package struct RecentWrites: Sendable {
     /// size is a power of two, and `heads.count * 4 <= slots.count * 3`.
     private var slots: [UInt32] = []
     /// The latest `executedAt` of any receipt that was dropped early, or zero if none was.
-    private var forgottenThrough: UInt64 = 0
+    private var forgottenThrough = WallTime.zero
 
     package init(countUsual: Int = ReplicationLimits.receiptsUsual, countMax: Int = ReplicationLimits.receiptsMax) {
         precondition((1...1 << 20).contains(countMax))
@@ -66,18 +67,18 @@ package struct RecentWrites: Sendable {
     ///
     /// - Parameter issuedAt: when a node first took the request from its client, in milliseconds since 1970. That
     ///   node's clock is at most `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
-    package func answer(to id: WriteID, issuedAt: UInt64) -> Answer {
+    package func answer(to id: WriteID, issuedAt: WallTime) -> Answer {
         if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: place(slots[slot]))) }
         return mayHaveForgotten(issuedAt) ? .forgotten : .unknown
     }
 
     /// Whether `answer` would return `.unknown`.
-    package func isUnknown(_ id: WriteID, issuedAt: UInt64) -> Bool {
+    package func isUnknown(_ id: WriteID, issuedAt: WallTime) -> Bool {
         touched(by: id) == nil && !mayHaveForgotten(issuedAt)
     }
 
-    private func mayHaveForgotten(_ issuedAt: UInt64) -> Bool {
-        forgottenThrough != 0 && issuedAt <= forgottenThrough + HybridClock.aheadMax
+    private func mayHaveForgotten(_ issuedAt: WallTime) -> Bool {
+        forgottenThrough != .zero && issuedAt <= forgottenThrough + HybridClock.aheadMax
     }
 
     /// The key that a write changed. Nil if the write is not remembered.
@@ -87,7 +88,7 @@ package struct RecentWrites: Sendable {
     }
 
     /// Remembers a receipt, unless its id is already known. `now` is in monotonic milliseconds.
-    package mutating func insert(_ receipt: WriteReceipt, now: UInt64) {
+    package mutating func insert(_ receipt: WriteReceipt, now: MonotonicTime) {
         if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
         while heads.count == countMax
             || (heads.count >= countUsual && heads[0].arrivedAt + ReplicationLimits.receiptTimeMin <= now)
@@ -121,7 +122,7 @@ package struct RecentWrites: Sendable {
     }
 
     /// Drops the receipts that arrived before `time`, in monotonic milliseconds.
-    package mutating func forget(before time: UInt64) {
+    package mutating func forget(before time: MonotonicTime) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }
         if heads.count * 8 < slots.count { shrink() }

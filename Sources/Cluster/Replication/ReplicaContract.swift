@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// Identifies a write whose answer waits for copies. The layer above chooses the number.
 package struct WriteToken: Hashable, Sendable {
@@ -14,10 +15,10 @@ package enum AckDemand: Hashable, Sendable {
     /// One, if another node is alive. The write succeeds with fewer copies rather than fail.
     case usual
     /// At least this many. The write is refused if it does not have them by `deadline` (monotonic milliseconds).
-    case copies(Int, deadline: UInt64)
+    case copies(Int, deadline: MonotonicTime)
     /// One, by `deadline`, for a change of a structure (Cache rule 31). Treated as `usual` if the roster has fewer than
     /// three nodes, or the partition is to have only one copy.
-    case second(deadline: UInt64)
+    case second(deadline: MonotonicTime)
 }
 
 package enum WriteRefusal: CaseIterable, Sendable {

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 package import Structures
 
 /// The key that a write changed. One word is enough, because most writes change a single key.
@@ -26,7 +27,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
 package struct WriteReceipt: Hashable, Sendable {
     package let id: WriteID
     /// Milliseconds since 1970 by the clock of the primary that executed it.
-    package let executedAt: UInt64
+    package let executedAt: WallTime
     /// The answer, as the layer above encodes it.
     package let outcome: [UInt8]
     package let touched: TouchedKey
@@ -38,7 +39,7 @@ package struct WriteReceipt: Hashable, Sendable {
     /// The encoded size, not counting the four extra length bytes of a long outcome.
     var byteCount: Int { 34 + outcome.count }
 
-    package init(id: WriteID, executedAt: UInt64, outcome: [UInt8], touched: TouchedKey = .several) {
+    package init(id: WriteID, executedAt: WallTime, outcome: [UInt8], touched: TouchedKey = .several) {
         precondition(outcome.count <= Self.longOutcomeBytesMax, "an outcome of \(outcome.count) bytes")
         self.id = id
         self.executedAt = executedAt

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// A node's contents for one partition: entries, and tombstones for entries that were removed.
 ///
@@ -43,7 +44,7 @@ package protocol ReplicaStore: ~Copyable {
 
     /// Removes the entries that have expired by `wall`, in milliseconds since 1970, and returns their number.
     /// `leavesTombstones` asks for tombstones, because another node may hold older values (Cache rule 19).
-    mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int
+    mutating func expire(through wall: WallTime, leavesTombstones: Bool) -> Int
 
     /// Forgets the tombstones whose version's time is at most `time` (Cache rule 19).
     mutating func forgetTombstones(through time: UInt64)

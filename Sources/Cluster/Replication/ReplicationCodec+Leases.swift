@@ -41,7 +41,7 @@ extension ReplicationCodec {
 
     private static func readLease(_ kind: LeaseKind, _ reader: inout WireReader) throws(WireFault) -> ReadLeaseMessage {
         let ask = ReadLeaseMessage.Ask(
-            loop: try reader.number(), at: Moment(monotonic: try reader.number(), wall: try reader.number()))
+            loop: try reader.number(), at: Moment(monotonic: try reader.monotonicTime(), wall: try reader.time()))
         guard kind == .grant else { return .ask(ask) }
         let loop = try reader.number(UInt16.self)
         let loopCount = try reader.number(UInt16.self)

@@ -56,7 +56,7 @@ extension ReplicationCodec {
             let next = try start(&reader)
             let bytes = try reader.raw(Int(try reader.number(UInt32.self)))
             body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
-        case .poll: body = .poll(number: try reader.number(), until: try reader.number())
+        case .poll: body = .poll(number: try reader.number(), until: try reader.time())
         case .polled: body = .polled(try vote(&reader))
         }
         try reader.finish()
@@ -81,9 +81,9 @@ extension ReplicationCodec {
 
     private static func vote(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Vote {
         let vote = ReplicationMessage.Vote(
-            number: try reader.number(), until: try reader.number(), tenure: try reader.number(),
-            othersUntil: try reader.number())
-        guard vote.until < 1 << 48, vote.othersUntil < 1 << 48 else { throw .invalid }
+            number: try reader.number(), until: try reader.time(), tenure: try reader.number(),
+            othersUntil: try reader.time())
+        guard vote.until < .hybridEnd, vote.othersUntil < .hybridEnd else { throw .invalid }
         return vote
     }
 
@@ -171,7 +171,7 @@ extension ReplicationCodec {
     private static func upkeep(_ reader: inout WireReader) throws(WireFault) -> ReplicationMessage.Upkeep? {
         switch try reader.number(UInt8.self) {
         case 0: nil
-        case 1: .expire(through: try reader.number(), leavesTombstones: try reader.flag())
+        case 1: .expire(through: try reader.time(), leavesTombstones: try reader.flag())
         case 2: .forget(through: try reader.number())
         default: throw .invalid
         }
@@ -213,8 +213,8 @@ extension ReplicationCodec {
     static func receipt(_ reader: inout WireReader) throws(WireFault) -> WriteReceipt {
         let high = try reader.number(UInt64.self)
         let id = WriteID(high: high, low: try reader.number())
-        let executedAt = try reader.number(UInt64.self)
-        guard executedAt < 1 << 48 else { throw .invalid }
+        let executedAt = try reader.time()
+        guard executedAt < .hybridEnd else { throw .invalid }
         let touched = TouchedKey(rawValue: try reader.number())
         var length = Int(try reader.number(UInt16.self))
         if length == UInt16.max {

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 import Structures
 
 /// Encodes and decodes replication messages. The payload of a frame of type `replication` holds one or more messages,
@@ -105,9 +106,11 @@ package enum ReplicationCodec {
         case .compare(let comparison): write(comparison, to: &writer)
         case .equal(let number), .differs(let number), .dismiss(let number), .ready(let number):
             writer.append(number)
-        case .poll(let number, let until): for word in [number, until] { writer.append(word) }
+        case .poll(let number, let until): for word in [number, until.milliseconds] { writer.append(word) }
         case .polled(let vote):
-            for word in [vote.number, vote.until, vote.tenure, vote.othersUntil] { writer.append(word) }
+            for word in [vote.number, vote.until.milliseconds, vote.tenure, vote.othersUntil.milliseconds] {
+                writer.append(word)
+            }
         case .pull(let number, let keyHash, let start):
             writer.append(number)
             writer.append(keyHash)

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// A message between two nodes about one partition, sent in frames of type `replication`.
 ///
@@ -57,7 +58,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case pull(number: UInt64, keyHash: UInt64, start: Int)
         case part(Part)
         /// Asks for a lease on the partition's structures (Cache rule 30).
-        case poll(number: UInt64, until: UInt64)
+        case poll(number: UInt64, until: WallTime)
         case polled(Vote)
     }
 
@@ -66,11 +67,11 @@ package struct ReplicationMessage: Hashable, Sendable {
         /// The number of the poll that this answers.
         package var number: UInt64
         /// The end of the lease, in milliseconds since 1970. It is no later than the poll asked for.
-        package var until: UInt64
+        package var until: WallTime
         /// Changes whenever the voter recognises a different primary.
         package var tenure: UInt64
         /// The end of the last lease that the voter granted to an earlier primary.
-        package var othersUntil: UInt64
+        package var othersUntil: WallTime
     }
 
     /// The answer to a pull.
@@ -86,7 +87,7 @@ package struct ReplicationMessage: Hashable, Sendable {
     /// Maintenance that the primary runs on the whole partition. Followers repeat it to keep the same tombstones.
     package enum Upkeep: Hashable, Sendable {
         /// Removes the entries that have expired by `through`, in milliseconds since 1970, with or without tombstones.
-        case expire(through: UInt64, leavesTombstones: Bool)
+        case expire(through: WallTime, leavesTombstones: Bool)
         /// Drops the tombstones whose version has a time at or before `through`.
         case forget(through: UInt64)
     }

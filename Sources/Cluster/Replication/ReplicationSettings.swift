@@ -1,52 +1,54 @@
+package import Reactor
+
 /// The timeouts and intervals of replication, in milliseconds.
 package struct ReplicationSettings: Hashable, Sendable {
     /// The longest that a new primary waits to fetch data from other nodes (Cache rule 5).
-    package var fetchTime: UInt64 = 250
+    package var fetchTime = Interval.milliseconds(250)
     /// A write that demands no number of copies is answered after this long, with the copies it has (Cache rule 14).
-    package var acknowledgeTime: UInt64 = 250
+    package var acknowledgeTime = Interval.milliseconds(250)
     /// How long the heir in a handover has to confirm that it is ready.
-    package var offerTime: UInt64 = 250
+    package var offerTime = Interval.milliseconds(250)
     /// Each offer pauses the partition. So after `refusalTime` of refusals, a primary that can stay offers only this
     /// often.
-    package var refusedOfferInterval: UInt64 = 30_000
+    package var refusedOfferInterval = Interval.seconds(30)
     /// Longer than a node can be cold, so that it gets the role as soon as it is fit.
-    package var refusalTime: UInt64 = 75_000
+    package var refusalTime = Interval.seconds(75)
     /// How long a stand-in follows before it is also sent the older data (Cache rule 14).
-    package var fillAfter: UInt64 = 30_000
+    package var fillAfter = Interval.seconds(30)
     /// The interval between two comparisons of a copy (Cache rule 20).
-    package var compareInterval: UInt64 = 10_000
+    package var compareInterval = Interval.seconds(10)
     /// A session that hears nothing for this long is abandoned.
-    package var sessionTime: UInt64 = 2_000
+    package var sessionTime = Interval.seconds(2)
     /// After a session times out, the next one waits twice as long, up to this. Entries may be large and the link slow.
-    package var sessionTimeMax: UInt64 = 60_000
+    package var sessionTimeMax = Interval.minutes(1)
     /// A lease on structures lasts this long, and is renewed halfway (Cache rule 30).
-    package var structureLeaseTime: UInt64 = 1_000
+    package var structureLeaseTime = Interval.seconds(1)
     /// A pull that receives no part for this long is abandoned.
-    package var partTime: UInt64 = 10_000
+    package var partTime = Interval.seconds(10)
     /// The delay before a session is retried, or a poll for a lease is repeated.
-    package var retryTime: UInt64 = 100
+    package var retryTime = Interval.milliseconds(100)
     /// Tombstones are kept for this long after all nodes know of them (Cache rule 19). A node that surrenders its copy
     /// is also passed over for this long.
-    package var settlingTime: UInt64 = 60_000
+    package var settlingTime = Interval.minutes(1)
     /// How long a primary may be suspect before complete copies answer reads (Cache rule 12).
-    package var suspectReadTime: UInt64 = 50
+    package var suspectReadTime = Interval.milliseconds(50)
     /// A read lease ends this long after it was asked for (Cache rule 40).
-    package var readLeaseTime: UInt64 = 200
+    package var readLeaseTime = Interval.milliseconds(200)
     /// The primary waits this long after a grant, which allows for clocks that run at different speeds.
-    package var readLeaseWait: UInt64 = 205
+    package var readLeaseWait = Interval.milliseconds(205)
     /// The same from the start of a reign, for the grants of the last primary.
-    package var inheritedLeaseWait: UInt64 = 205
+    package var inheritedLeaseWait = Interval.milliseconds(205)
     /// The longest that a copy answers no reads while it waits for the rest of a large write.
-    package var tornTime: UInt64 = 1_000
+    package var tornTime = Interval.seconds(1)
     /// How long a write's outcome is remembered: a second longer than the write may be retried (Cache rule 16).
-    package var memoryTime: UInt64 = ForwardDeadline.changeTimeMax + 1_000
+    package var memoryTime: Interval = ForwardDeadline.changeTimeMax + .seconds(1)
     /// How long a node that has started or stalled waits for its peers' state (Cache rule 11). Also the delay before a
     /// failed handover is retried.
-    package var mistrustTime: UInt64 = 1_000
+    package var mistrustTime = Interval.seconds(1)
     /// A node that has heard a majority for this long knows every reign that the majority follows (Cache rule 41).
-    package var informTime: UInt64 = 1_000
+    package var informTime = Interval.seconds(1)
     /// After a stop of all nodes, a node waits this long for every other one (Cache rule 38).
-    package var reunionTime: UInt64 = 60_000
+    package var reunionTime = Interval.minutes(1)
     /// This node has loaded the snapshot that it wrote as it stopped.
     package var isAfterCleanStop = false
 
@@ -64,7 +66,7 @@ package enum ReplicationLimits {
     package static let receiptsUsual = 1 << 16
     /// The minimum time that an outcome is kept, in milliseconds, unless `receiptsMax` is reached. A peer's first try
     /// looks like a retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
-    package static let receiptTimeMin: UInt64 = 1_500
+    package static let receiptTimeMin = Interval.milliseconds(1_500)
     package static let receiptsMax = 1 << 20
     package static let receiptsPerMessage = 1 << 10
     /// Bytes in one message on the control link, so that it fits one frame. A single record may be longer.

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// Decides whether a node may trust its view and its records (Cache rule 11).
 ///
@@ -11,13 +12,13 @@ package import Cluster
 /// so it waits for them or for the timeout.
 package struct StallGate: Sendable {
     /// A loop that does not run for longer than this has stalled, in milliseconds.
-    package static let stallMax: UInt64 = 500
+    package static let stallMax = Interval.milliseconds(500)
 
     /// The most that the time between two calls of `opens` counts towards the timeout, in milliseconds. A loop that
     /// rarely gets to run has heard little in a second, and its dials have made no progress.
-    private static let lookMax: UInt64 = 100
+    private static let lookMax = Interval.milliseconds(100)
 
-    private let mistrustTime: UInt64
+    private let mistrustTime: Interval
     /// Nil while the gate is open.
     private var wait: Wait?
     /// Numbers the stalls, so that an answer to an earlier question is ignored.
@@ -29,10 +30,10 @@ package struct StallGate: Sendable {
 
     private struct Wait {
         /// When the round began, in monotonic milliseconds. `since <= lookedAt`.
-        let since: UInt64
-        var lookedAt: UInt64
+        let since: MonotonicTime
+        var lookedAt: MonotonicTime
         /// Milliseconds of the timeout that remain: `left <= mistrustTime`.
-        var left: UInt64
+        var left: Interval
     }
 
     /// How a peer's clock compares with this node's.
@@ -44,7 +45,7 @@ package struct StallGate: Sendable {
 
         /// Takes the time of the question, the time in the peer's answer, and the time at which the answer arrived, all
         /// in milliseconds since 1970.
-        package init(askedAt: UInt64, answer: UInt64, now: UInt64) {
+        package init(askedAt: WallTime, answer: WallTime, now: WallTime) {
             if answer > now + HybridClock.aheadMax {
                 self = .ahead
             } else if answer + HybridClock.aheadMax < askedAt {
@@ -56,7 +57,7 @@ package struct StallGate: Sendable {
     }
 
     /// The gate starts shut, as after a stall.
-    package init(now: UInt64, settings: ReplicationSettings = .init()) {
+    package init(now: MonotonicTime, settings: ReplicationSettings = .init()) {
         mistrustTime = settings.mistrustTime
         stalled(now: now)
     }
@@ -64,12 +65,14 @@ package struct StallGate: Sendable {
     package var isOpen: Bool { wait == nil }
 
     /// When to call `opens` again if no input arrives. Nil while the gate is open.
-    package var deadline: UInt64? { wait.map { $0.lookedAt + min(max($0.left, 1), Self.lookMax) } }
+    package var deadline: MonotonicTime? {
+        wait.map { $0.lookedAt + min(max($0.left, .milliseconds(1)), Self.lookMax) }
+    }
 
     /// Whether the gate is still shut after `mistrustTime`, so that the peers should be asked again.
-    package func isOverdue(now: UInt64) -> Bool { wait.map { now >= $0.since + mistrustTime } ?? false }
+    package func isOverdue(now: MonotonicTime) -> Bool { wait.map { now >= $0.since + mistrustTime } ?? false }
 
-    package mutating func stalled(now: UInt64) {
+    package mutating func stalled(now: MonotonicTime) {
         wait = Wait(since: now, lookedAt: now, left: mistrustTime)
         round += 1
         answered = [:]
@@ -95,13 +98,13 @@ package struct StallGate: Sendable {
     /// Opens the gate if it can. Returns true only from the call that opens it.
     ///
     /// - Parameter isAlone: the roster has no other node, so there is no peer to wait for.
-    package mutating func opens(linked: [NodeID], isAlone: Bool = false, now: UInt64) -> Bool {
+    package mutating func opens(linked: [NodeID], isAlone: Bool = false, now: MonotonicTime) -> Bool {
         guard var wait, now >= wait.lookedAt else { return false }
-        wait.left -= min(now - wait.lookedAt, Self.lookMax, wait.left)
+        wait.left -= min(now.since(wait.lookedAt), Self.lookMax)
         wait.lookedAt = now
         self.wait = wait
         let isTold = isAlone || (hasSoundAnswer && linked.allSatisfy { answered[$0] != nil })
-        guard isTold || wait.left == 0, !isAstray else { return false }
+        guard isTold || wait.left == .zero, !isAstray else { return false }
         self.wait = nil
         return true
     }
@@ -117,11 +120,11 @@ package struct StallWatch: Sendable {
     }
 
     /// Milliseconds since the last call or `init`, by the clock that moved more, even backwards for the wall clock.
-    package mutating func idle(at moment: Moment) -> UInt64 {
+    package mutating func idle(at moment: Moment) -> Interval {
         defer { last = moment }
         return max(
-            moment.monotonic - min(last.monotonic, moment.monotonic),
-            max(last.wall, moment.wall) - min(last.wall, moment.wall))
+            moment.monotonic.since(last.monotonic),
+            max(last.wall, moment.wall).since(min(last.wall, moment.wall)))
     }
 }
 
@@ -132,7 +135,7 @@ package enum ForwardDeadline {
 
     /// The longest time from the first try of a change to its last, in milliseconds. Its outcome is remembered for only
     /// a second longer (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
-    package static let changeTimeMax: UInt64 = 5_000
+    package static let changeTimeMax = Interval.seconds(5)
 
     /// Whether a request may still start.
     ///
@@ -141,12 +144,12 @@ package enum ForwardDeadline {
     ///   - now: milliseconds since 1970, by the clock of the node that would run it. The coordinator needs no margin,
     ///     but must still check, because its monotonic clock stops while the machine is suspended.
     ///   - hops: how many times the request has been forwarded.
-    package static func allows(_ deadline: UInt64, now: UInt64, hops: UInt8) -> Bool {
-        now + (hops > 0 ? margin : 0) < deadline
+    package static func allows(_ deadline: WallTime, now: WallTime, hops: UInt8) -> Bool {
+        now + (hops > 0 ? margin : .zero) < deadline
     }
 
     /// Whether a change with this deadline may run. Returns false if a retry could come after its outcome is gone.
-    package static func allowsChange(_ deadline: UInt64, now: UInt64) -> Bool {
+    package static func allowsChange(_ deadline: WallTime, now: WallTime) -> Bool {
         deadline <= now + changeTimeMax + HybridClock.aheadMax
     }
 }

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The question that a node asks its peers after a stall or a start (Cache rule 11), their answer, and the notice of a
 /// drain. Sent in frames of type `state` on the control link. Records that the asker lacks are sent before the answer,
@@ -11,7 +12,7 @@ package enum StateMessage: Hashable, Sendable {
     /// "I have stalled; these are the hashes of my records." `round` numbers the sender's stalls.
     case ask(round: UInt64, hashes: [UInt64])
     /// `isSound` says that the sender trusts its own state. `time` is its clock, in milliseconds since 1970.
-    case answer(round: UInt64, isSound: Bool, time: UInt64)
+    case answer(round: UInt64, isSound: Bool, time: WallTime)
     /// Whether the sender is draining: it wants to own no partition, and keeps data only until others have it.
     case leaving(Bool)
 
@@ -43,7 +44,7 @@ package enum StateMessage: Hashable, Sendable {
             var hashes: [UInt64] = []
             for _ in 0..<RecordTable.groupCount { hashes.append(try reader.number()) }
             self = .ask(round: round, hashes: hashes)
-        case 1: self = .answer(round: try reader.number(), isSound: try reader.flag(), time: try reader.number())
+        case 1: self = .answer(round: try reader.number(), isSound: try reader.flag(), time: try reader.time())
         case 2: self = .leaving(try reader.flag())
         default: throw .invalid
         }

@@ -1,5 +1,6 @@
 import Cluster
 import DequeModule
+import Reactor
 
 /// A primary's numbered stream of writes: the records, each follower's progress, and the writes that wait for
 /// acknowledgements (Cache rules 8, 14). It is empty on other nodes, and starts over with each reign.
@@ -25,7 +26,7 @@ struct WriteStream: Sendable {
     /// The number of pending writes with a `second` demand: `demandCount + secondCount <= pending.count`.
     private var secondCount = 0
     /// The milliseconds between checks of overdue changes of structures.
-    private static let overdueInterval: UInt64 = 50
+    private static let overdueInterval = Interval.milliseconds(50)
 
     var hasSecond: Bool { secondCount > 0 }
 
@@ -77,7 +78,7 @@ struct WriteStream: Sendable {
     ///   - hasLease: whether changes of structures may be answered (Cache rule 30).
     ///   - patience: the time from a write to its `patientUntil`.
     mutating func settle(
-        now: UInt64, others: Int, wantsCopy: Bool, hasLease: Bool, patience: UInt64,
+        now: MonotonicTime, others: Int, wantsCopy: Bool, hasLease: Bool, patience: Interval,
         into outbox: inout [ReplicaDirective]
     ) {
         let newest = followers.reduce(0) { max($0, $1.acknowledged) }
@@ -129,7 +130,7 @@ struct WriteStream: Sendable {
     /// Whether a change of a structure may be answered without a second node (Cache rule 31). A follower that is still
     /// pulling a tree will get the write eventually, and a pop must not wait for a long pull. A repeated write has
     /// already waited for its second node once.
-    private func mayGoAlone(_ write: PendingWrite, now: UInt64, patience: UInt64) -> Bool {
+    private func mayGoAlone(_ write: PendingWrite, now: MonotonicTime, patience: Interval) -> Bool {
         guard now >= write.patientUntil else { return false }
         return write.isRepeated
             || followers.contains { follower in
@@ -139,9 +140,9 @@ struct WriteStream: Sendable {
     }
 
     /// When to check the pending writes again if no acknowledgement arrives first.
-    func answerAt(_ now: UInt64) -> UInt64 {
-        guard !pending.isEmpty else { return .max }
-        var patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .max
+    func answerAt(_ now: MonotonicTime) -> MonotonicTime {
+        guard !pending.isEmpty else { return .never }
+        var patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .never
         if hasSecond, pending[0].patientUntil <= now { patience = min(patience, now + Self.overdueInterval) }
         guard demandCount > 0 else { return patience }
         return pending.reduce(patience) { time, write in
@@ -166,7 +167,7 @@ struct Follower: Hashable, Sendable {
     /// Changes each time the node is admitted, so that acknowledgements of an earlier stream are ignored.
     let stream: UInt64
     /// When the follower was admitted.
-    let since: UInt64
+    let since: MonotonicTime
     /// The sequence number just before the first record of its stream.
     let start: UInt64
     /// The follower may lack writes up to this sequence number: `base == start`. Nil if it has all earlier contents.
@@ -184,11 +185,11 @@ struct Follower: Hashable, Sendable {
     var catchesUpAt: UInt64 = 0
 
     /// When the follower last asked for a part of a tree.
-    var pulledAt: UInt64 = 0
+    var pulledAt = MonotonicTime.zero
     /// When it first asked for a part after its last acknowledgement. Nil if it has not asked since.
-    var pullingSince: UInt64?
+    var pullingSince: MonotonicTime?
 
-    func hasPulled(since time: UInt64) -> Bool { pulledAt > time }
+    func hasPulled(since time: MonotonicTime) -> Bool { pulledAt > time }
 
     mutating func acknowledge(_ sequence: UInt64) {
         acknowledged = max(acknowledged, sequence)
@@ -217,5 +218,5 @@ struct PendingWrite: Hashable, Sendable {
     let isRepeated: Bool
     let demand: AckDemand
     /// The write waits for complete copies until this time. After that, late copies are struck (Cache rule 8).
-    let patientUntil: UInt64
+    let patientUntil: MonotonicTime
 }

@@ -198,7 +198,7 @@ final class NodeRuntime: Sendable {
         // Nothing is read anew from now on.
         SystemService.of(context).assumeIsolated { $0.settingsKeeper?.close() }
         let delay = context.live.drainDelay
-        logger.info("draining", metadata: ["delay": "\(DurationText.render(.milliseconds(Int64(delay))))"])
+        logger.info("draining", metadata: ["delay": "\(delay.text)"])
         server.announceDrain()
         let waits = Collected<Void>(from: 2) { [self] _ in drain() }
         let timer = LoopTimer(loop: context.group.loops[0]) { waits.add([]) }

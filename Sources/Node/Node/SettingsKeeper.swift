@@ -37,8 +37,8 @@ final class SettingsKeeper: @unchecked Sendable {
     private var settling: LoopTimer?
 
     /// How often files are looked at, and how long one must have been quiet (ms), so that none is read half written.
-    private static let watchInterval: UInt64 = 250
-    private static let quietTime: UInt64 = 100
+    private static let watchInterval = Interval.milliseconds(250)
+    private static let quietTime = Interval.milliseconds(100)
 
     private var loop: EventLoop { node.group.loops[0] }
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }

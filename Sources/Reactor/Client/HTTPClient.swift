@@ -124,7 +124,7 @@ package final class HTTPClient {
 
     /// `delay` is in milliseconds. A negative value stops the timer.
     private func wake(after delay: Int) {
-        if delay < 0 { timer?.stop() } else { timer?.start(after: UInt64(delay)) }
+        if delay < 0 { timer?.stop() } else { timer?.start(after: .milliseconds(UInt64(delay))) }
     }
 
     // MARK: Calls into libcurl

@@ -81,8 +81,8 @@ package struct HTTPTransfer {
     }
 
     /// Parses an HTTP date into milliseconds since 1970.
-    package static func time(ofDate text: String) -> UInt64? {
-        UInt64(exactly: unsafe curl_getdate(text, nil)).map { $0 * 1_000 }
+    package static func time(ofDate text: String) -> WallTime? {
+        UInt64(exactly: unsafe curl_getdate(text, nil)).map { WallTime(milliseconds: $0 * 1_000) }
     }
 
     /// Takes the body of a 200 answer as it arrives. False ends the transfer.

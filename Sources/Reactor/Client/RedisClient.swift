@@ -9,7 +9,7 @@ package final class RedisClient: @unchecked Sendable {
 
     private let loop: EventLoop
     /// How long the server may go without reading or answering, in milliseconds.
-    private let silenceMax: UInt64
+    private let silenceMax: Interval
     private var connection: TCPConnection?
     private var timer: LoopTimer?
     private var sentCount: UInt64 = 0
@@ -26,7 +26,7 @@ package final class RedisClient: @unchecked Sendable {
 
     /// Connects. With `tls`, the server's certificate must be valid for `name`.
     package init(
-        loop: EventLoop, addresses: [SocketAddress], tls: TLSContext?, name: String, silenceMax: UInt64
+        loop: EventLoop, addresses: [SocketAddress], tls: TLSContext?, name: String, silenceMax: Interval
     ) throws(Fault) {
         self.loop = loop
         self.silenceMax = silenceMax
@@ -78,7 +78,7 @@ package final class RedisClient: @unchecked Sendable {
 
     private func checkSilence() {
         guard let connection, connection.backlog > 0, connection.sentCount > sentCount else {
-            return fail("no answer within \(DurationText.approximate(milliseconds: silenceMax))")
+            return fail("no answer within \(DurationText.approximate(milliseconds: silenceMax.milliseconds))")
         }
         sentCount = connection.sentCount
         timer?.start(after: silenceMax)
@@ -126,5 +126,5 @@ extension RedisClient: ConnectionHandler {
 
     package func drained() {}
 
-    package func checkDeadlines(now: UInt64) {}
+    package func checkDeadlines(now: MonotonicTime) {}
 }

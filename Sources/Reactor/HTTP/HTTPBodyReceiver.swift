@@ -13,7 +13,7 @@ final class HTTPBodyReceiver {
     private let budget: any MemoryBudget
     private var window: ArrivalWindow
 
-    private init(_ exchange: HTTPExchange, length: Int?, target: Target, budget: any MemoryBudget, now: UInt64) {
+    private init(_ exchange: HTTPExchange, length: Int?, target: Target, budget: any MemoryBudget, now: MonotonicTime) {
         self.exchange = exchange
         self.length = length
         self.target = target
@@ -24,7 +24,7 @@ final class HTTPBodyReceiver {
     /// Rejects a body up front if the head shows that it can never fit. Nothing is charged for the announced length,
     /// which is only a claim.
     static func make(
-        _ exchange: HTTPExchange, plan: HTTPBodyPlan, server: HTTPLoopServer, now: UInt64
+        _ exchange: HTTPExchange, plan: HTTPBodyPlan, server: HTTPLoopServer, now: MonotonicTime
     ) -> Result<HTTPBodyReceiver, HTTPRefusal> {
         let length: Int?
         switch exchange.head.body {
@@ -76,8 +76,8 @@ final class HTTPBodyReceiver {
     }
 
     /// Restarts the rate measurement, because the delay so far was not the client's fault.
-    func beginWindow(now: UInt64) { window.begin(now: now) }
+    func beginWindow(now: MonotonicTime) { window.begin(now: now) }
 
     /// Whether fewer than `rateMin` bytes per second arrived in the last window.
-    func isTooSlow(now: UInt64, rateMin: Int) -> Bool { window.isTooSlow(now: now, rateMin: rateMin) }
+    func isTooSlow(now: MonotonicTime, rateMin: Int) -> Bool { window.isTooSlow(now: now, rateMin: rateMin) }
 }

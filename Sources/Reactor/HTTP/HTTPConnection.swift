@@ -10,8 +10,8 @@ final class HTTPConnection: ConnectionHandler {
     /// The progress of the current request. Times are monotonic milliseconds.
     enum Phase {
         /// Waiting for the first byte of a request. The first request has a shorter timeout.
-        case idle(since: UInt64, isFirst: Bool)
-        case head(since: UInt64)
+        case idle(since: MonotonicTime, isFirst: Bool)
+        case head(since: MonotonicTime)
         case body(HTTPBodyReceiver)
         /// The head is complete, but the request must wait for earlier ones.
         case held(HTTPExchange)
@@ -415,7 +415,7 @@ extension HTTPConnection {
         refuse(.plainText)
     }
 
-    func checkDeadlines(now: UInt64) {
+    func checkDeadlines(now: MonotonicTime) {
         let limits = server.limits
         switch phase {
         case .idle(_, let isFirst) where !isClientsTurn || !input.isEmpty:
@@ -443,7 +443,7 @@ extension HTTPConnection {
     /// Whether the server is waiting for the client to send. False while output is pending or reading is paused.
     private var isClientsTurn: Bool { connection.isAwaited }
 
-    private func expireKept(now: UInt64) {
+    private func expireKept(now: MonotonicTime) {
         let expired = kept.filter { now > $0.deadline }
         for exchange in expired {
             // An earlier answer may have ended the connection and abandoned all waiting requests.

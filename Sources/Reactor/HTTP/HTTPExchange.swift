@@ -40,7 +40,7 @@ package final class HTTPExchange: @unchecked Sendable {
     /// The answer is the last of its connection.
     var closesConnection = false
     /// The end of a long poll, in monotonic milliseconds, or 0 if not set.
-    package var waitsUntil: UInt64 = 0
+    package var waitsUntil = MonotonicTime.zero
     /// Receives the next answer instead of the client (see `capture`).
     var answerReceiver: (any AnswerReceiver)?
     var capturedFieldsEnd = 0
@@ -67,7 +67,7 @@ package final class HTTPExchange: @unchecked Sendable {
     /// Called once when the client half-closes or disconnects.
     private var onClientLeaving: (() -> Void)?
     /// Monotonic milliseconds after which a kept request is answered with `deadline`.
-    package internal(set) var deadline: UInt64 = .max
+    package internal(set) var deadline = MonotonicTime.never
 
     init(loop: EventLoop, head: HTTPRequestHead, drainFlag: DrainFlag) {
         self.drainFlag = drainFlag
@@ -86,13 +86,13 @@ package final class HTTPExchange: @unchecked Sendable {
         isKept = false
         abandoned.store(false, ordering: .relaxed)
         leaving.store(false, ordering: .relaxed)
-        deadline = .max
+        deadline = .never
         closesConnection = false
         onClientLeaving = nil
         foundMatch = nil
         knownCaller = nil
         answerReceiver = nil
-        waitsUntil = 0
+        waitsUntil = .zero
     }
 }
 
@@ -155,13 +155,13 @@ extension HTTPExchange {
     }
 
     /// Moves the deadline of a kept request to `milliseconds` from now. On the home loop.
-    package func expire(after milliseconds: UInt64) {
-        deadline = loop.monotonicNow + milliseconds
+    package func expire(after interval: Interval) {
+        deadline = loop.monotonicNow + interval
     }
 
     /// Puts the deadline off, for a handler that has a deadline and a better answer of its own. On the home loop.
-    package func expireLater(by milliseconds: UInt64) {
-        deadline += min(milliseconds, .max - deadline)
+    package func expireLater(by interval: Interval) {
+        deadline += interval
     }
 
     var output: OutputBuffer {

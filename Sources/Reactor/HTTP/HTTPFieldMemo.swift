@@ -16,7 +16,7 @@ final class HTTPFieldMemo {
     /// After this many misses in a row, a connection stops remembering.
     static let missesMax: UInt8 = 4
     /// A connection that has been idle for this many milliseconds frees its memo.
-    static let idleTime: UInt64 = 2_000
+    static let idleTime = Interval.seconds(2)
 
     init(
         lines: [UInt8], fields: [HTTPRequestHead.Field], firsts: InlineArray<64, UInt8>, counts: InlineArray<64, UInt8>,

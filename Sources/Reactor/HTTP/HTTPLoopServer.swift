@@ -20,7 +20,7 @@ final class HTTPLoopServer: @unchecked Sendable {
     /// The number of connections closed because the drain timed out.
     private var cutCount = 0
     /// How long a drain keeps accepting, in milliseconds: a few turns of the loop.
-    private static let acceptTime: UInt64 = 50
+    private static let acceptTime = Interval.milliseconds(50)
 
     /// Connections that count against the limit, and those that were only told that there are too many.
     private var servedCount = 0
@@ -61,7 +61,7 @@ extension HTTPLoopServer {
         self.limits = limits
         loop.watchDeadlines(limits.output)
         // Without it Node.js closes an idle connection after 4 s.
-        loop.keepAliveField = Array("Keep-Alive: timeout=\(limits.idleTime / 1_000)\r\n".utf8)
+        loop.keepAliveField = Array("Keep-Alive: timeout=\(limits.idleTime.wholeSeconds)\r\n".utf8)
     }
 }
 

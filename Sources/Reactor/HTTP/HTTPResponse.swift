@@ -155,7 +155,7 @@ package final class HTTPResponseStream {
     init(exchange: HTTPExchange, isChunked: Bool) {
         self.exchange = exchange
         self.isChunked = isChunked
-        exchange.deadline = .max
+        exchange.deadline = .never
     }
 
     /// False once the client is gone.

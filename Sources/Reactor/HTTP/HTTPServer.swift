@@ -12,19 +12,19 @@ package struct HTTPServerLimits: Sendable {
     /// responses cannot be used to overload the node.
     package var turnedAway = 512
     /// The time allowed for a head, from its first byte or from the connect.
-    package var headerTime: UInt64 = 10_000
+    package var headerTime = Interval.seconds(10)
     /// The minimum rate, in bytes per second, at which a client must send a body or read its output.
     package var bodyRateMin = 1_024
     /// How long a client may idle between requests, or go without reading its answer.
-    package var idleTime: UInt64 = 75_000
+    package var idleTime = Interval.seconds(75)
     /// The time allowed between a complete request and its answer.
-    package var requestTime: UInt64 = 5_000
+    package var requestTime = Interval.seconds(5)
     /// The most unanswered requests per connection.
     package var pipelineMax = 1_024
     /// How long an idle connection stays open for another request during a drain.
-    package var drainIdleTime: UInt64 = 500
+    package var drainIdleTime = Interval.milliseconds(500)
     /// How long a drain waits for requests in flight.
-    package var drainTime: UInt64 = 30_000
+    package var drainTime = Interval.seconds(30)
 
     package init() {}
 

@@ -23,11 +23,11 @@ extension EventLoop {
     }
 
     /// Call this only from a task of this loop.
-    package func sleep(milliseconds: UInt64) async {
+    package func sleep(for time: Interval) async {
         var timer: LoopTimer?
         await awaitCallback { done in
             timer = LoopTimer(loop: self) { done(()) }
-            timer?.start(after: milliseconds)
+            timer?.start(after: time)
         }
         timer?.close()
     }

@@ -34,7 +34,7 @@ package final class ChildProcess {
     private var lastWords: LoopTimer?
 
     /// Milliseconds for which output is awaited after the program has ended.
-    private static let lastWordsTime: UInt64 = 100
+    private static let lastWordsTime = Interval.milliseconds(100)
 
     /// Starts `program`, or throws if it cannot. `onLine` gets each line of output. `onEnd` is called once, after the
     /// child's last line; lines from its background processes may still follow. The child gets `input` on standard

@@ -12,11 +12,11 @@ final class ConnectionTable {
     /// The limits for slow readers. Nil until the sweep has started.
     private var limits: OutputLimits?
 
-    private static let sweepInterval: UInt64 = 25
+    private static let sweepInterval = Interval.milliseconds(25)
     private static let slicesPerSweep = 20
     /// Up to this many connections are swept all at once, which wakes an idle loop less often.
     private static let fewMax = 64
-    private static let intervalOfFew: UInt64 = 100
+    private static let intervalOfFew = Interval.milliseconds(100)
 
     func add(_ connection: TCPConnection) {
         count += 1
@@ -49,7 +49,7 @@ final class ConnectionTable {
         self.timer = timer
     }
 
-    private func sweepSlice(now: UInt64) {
+    private func sweepSlice(now: MonotonicTime) {
         guard let limits else { return }
         let areFew = slots.count <= Self.fewMax
         timer?.start(onGrid: areFew ? Self.intervalOfFew : Self.sweepInterval)

@@ -3,9 +3,9 @@ package struct OutputLimits: Sendable {
     /// Bytes per second.
     package let rateMin: Int
     /// A peer that reads nothing for this many milliseconds is disconnected.
-    package let stillTime: UInt64
+    package let stillTime: Interval
 
-    package init(rateMin: Int, stillTime: UInt64) {
+    package init(rateMin: Int, stillTime: Interval) {
         self.rateMin = rateMin
         self.stillTime = stillTime
     }
@@ -21,21 +21,21 @@ package struct OutputLimits: Sendable {
 /// the largest such jump.
 struct OutputPace {
     /// Nil if no output was pending at the last check. Times are monotonic milliseconds.
-    private var windowStart: UInt64?
+    private var windowStart: MonotonicTime?
     /// The total bytes that the peer had taken when the window began.
     private var takenAtStart: UInt64 = 0
     private var ahead = 0
     private var slowWindows = 0
     private var takenLatest: UInt64 = 0
-    private var movedAt: UInt64 = 0
+    private var movedAt = MonotonicTime.zero
 
-    static let window: UInt64 = 5_000
+    static let window = Interval.seconds(5)
     /// This many slow windows in a row make a peer too slow, so a pause shorter than one window is tolerated.
     static let slowWindowsMax = 2
     /// The most bytes of credit that carry over to later windows.
     static let aheadMax = 512 << 10
     /// Caps the length of a window whose check came late, in milliseconds.
-    private static let elapsedMax: UInt64 = 60_000
+    private static let elapsedMax = Interval.minutes(1)
 
     /// Records a check at which no output is pending.
     mutating func rest(taken: UInt64) {
@@ -44,7 +44,7 @@ struct OutputPace {
     }
 
     /// Records a check at which output is pending. Returns true if the peer has been too slow for too long.
-    mutating func isTooSlow(now: UInt64, taken: UInt64, limits: OutputLimits) -> Bool {
+    mutating func isTooSlow(now: MonotonicTime, taken: UInt64, limits: OutputLimits) -> Bool {
         guard let start = windowStart else {
             windowStart = now
             ahead = 0
@@ -59,7 +59,7 @@ struct OutputPace {
         }
         if now > movedAt + limits.stillTime { return true }
         guard now >= start + Self.window else { return false }
-        let due = limits.rateMin * Int(min(now - start, Self.elapsedMax)) / 1_000
+        let due = limits.rateMin * Int(min(now.since(start), Self.elapsedMax).milliseconds) / 1_000
         let surplus = ahead + Int(taken) - Int(takenAtStart) - due
         ahead = min(max(surplus, 0), Self.aheadMax)
         slowWindows = surplus < 0 ? slowWindows + 1 : 0

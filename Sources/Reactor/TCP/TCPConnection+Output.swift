@@ -237,7 +237,7 @@ extension TCPConnection {
     }
 
     /// Enforces the linger, handshake and slow-reader deadlines, then lets the handler check its own.
-    func checkDeadlines(now: UInt64, limits: OutputLimits) {
+    func checkDeadlines(now: MonotonicTime, limits: OutputLimits) {
         switch life {
         case .closing:
             return
@@ -256,7 +256,7 @@ extension TCPConnection {
         }
     }
 
-    private func isReadTooSlowly(now: UInt64, limits: OutputLimits) -> Bool {
+    private func isReadTooSlowly(now: MonotonicTime, limits: OutputLimits) -> Bool {
         guard backlog > 0 else {
             pace.rest(taken: acceptedCount + paceCredit)
             return false

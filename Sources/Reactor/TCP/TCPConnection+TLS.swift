@@ -5,7 +5,7 @@ extension TCPConnection {
     /// protocol, if any, and `time` is the handshake timeout in milliseconds. For a client, `secret` selects the peer
     /// secret to offer (0 is the newest), and `serverName` is the name expected in the server's certificate.
     package func secure(
-        _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: UInt64, secret: Int = 0,
+        _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: Interval, secret: Int = 0,
         serverName: String? = nil
     ) {
         precondition(layer == nil, "TLS within TLS")

@@ -18,7 +18,7 @@ package protocol ConnectionHandler: AnyObject {
     /// `received`.
     func secured()
     /// Called a few times a second. `now` is the loop's monotonic time in milliseconds.
-    func checkDeadlines(now: UInt64)
+    func checkDeadlines(now: MonotonicTime)
     /// The connection has closed. This is the last call.
     func closed()
 }
@@ -46,7 +46,7 @@ package final class TCPConnection: @unchecked Sendable {
         /// No more requests: write out, then shut our end.
         case finishing
         /// Our end is shut; the peer has until `deadline` (monotonic ms) to shut its own.
-        case lingering(deadline: UInt64)
+        case lingering(deadline: MonotonicTime)
         case closing
     }
 
@@ -89,7 +89,7 @@ package final class TCPConnection: @unchecked Sendable {
     /// The most bytes per write call. With a fast reader, the kernel would otherwise accept any amount in one call.
     static let writeMax = TurnShare.writtenMax
     /// How long a peer has to close after we have shut our end.
-    static let lingerTime: UInt64 = 2_000
+    static let lingerTime = Interval.seconds(2)
 
     init(accepting listener: UnsafeMutablePointer<uv_tcp_t>, loop: EventLoop) throws {
         self.loop = loop

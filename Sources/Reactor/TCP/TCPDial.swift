@@ -3,7 +3,7 @@ import CLibuv
 /// An outgoing connection while it is being made. Used on its loop.
 package final class TCPDial {
     private let loop: EventLoop
-    private let deadline: UInt64
+    private let deadline: MonotonicTime
     private var untried: ArraySlice<SocketAddress>
     /// Nil once it has been called or the dial was cancelled.
     private var completion: ((Result<TCPConnection, UVError>) -> Void)?
@@ -14,7 +14,7 @@ package final class TCPDial {
     /// `completion` gets the connection, which is not reading yet, or an error within `time` milliseconds. It is never
     /// called before this returns.
     package init(
-        loop: EventLoop, to addresses: [SocketAddress], time: UInt64,
+        loop: EventLoop, to addresses: [SocketAddress], time: Interval,
         completion: @escaping (Result<TCPConnection, UVError>) -> Void
     ) {
         loop.assertInLoop()
@@ -32,7 +32,7 @@ package final class TCPDial {
     }
 
     private func tryNext() {
-        let share = (max(deadline, loop.monotonicNow) - loop.monotonicNow) / UInt64(untried.count)
+        let share = deadline.since(loop.monotonicNow) / UInt64(untried.count)
         attempt = TCPAttempt(loop: loop, to: untried.removeFirst(), time: share) { [self] result in
             attempt = nil
             guard case .failure(let error) = result else { return completion.take()?(result) ?? () }
@@ -55,7 +55,7 @@ private final class TCPAttempt {
     private var timer: LoopTimer?
 
     init(
-        loop: EventLoop, to address: SocketAddress, time: UInt64,
+        loop: EventLoop, to address: SocketAddress, time: Interval,
         completion: @escaping (Result<TCPConnection, UVError>) -> Void
     ) {
         self.address = address
@@ -79,7 +79,7 @@ private final class TCPAttempt {
             unsafe Unmanaged<TCPAttempt>.fromOpaque(request.pointee.data).release()
             unsafe request.deallocate()
             outcome = status
-            timer?.start(after: 0)
+            timer?.start(after: .zero)
         }
     }
 

@@ -18,7 +18,7 @@ package final class TCPListener {
 
     private static let backlog: Int32 = 4_096
     /// How long to stop listening when the process runs out of descriptors, in milliseconds.
-    private static let restTime: UInt64 = 100
+    private static let restTime = Interval.milliseconds(100)
 
     /// Listens on the addresses of `claim` and gives each new connection, not yet reading, to `accepted`.
     package init(loop: EventLoop, claim: PortClaim, accepted: @escaping (TCPConnection) -> Void) throws {

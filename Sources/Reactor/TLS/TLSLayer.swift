@@ -7,7 +7,7 @@ final class TLSLayer {
     let engine: TLSEngine
     private let loop: EventLoop
     /// When the handshake has to be done, on the loop's monotonic clock (ms).
-    private let deadline: UInt64
+    private let deadline: MonotonicTime
     /// Plaintext that is partly encrypted. Never empty.
     private var sealing: OutputBuffer?
     /// Bytes for the wire. Never empty.
@@ -22,7 +22,7 @@ final class TLSLayer {
     /// The most plaintext bytes encrypted at once: as many full records as fit into a pooled buffer.
     private static let sealMax = 15 * TLSEngine.recordMax
 
-    init(engine: TLSEngine, loop: EventLoop, deadline: UInt64) {
+    init(engine: TLSEngine, loop: EventLoop, deadline: MonotonicTime) {
         self.engine = engine
         self.loop = loop
         self.deadline = deadline
@@ -35,7 +35,7 @@ final class TLSLayer {
 
     var isHandshaking: Bool { engine.state == .handshaking }
 
-    func isOverdue(now: UInt64) -> Bool { isHandshaking && now > deadline }
+    func isOverdue(now: MonotonicTime) -> Bool { isHandshaking && now > deadline }
 
     /// The output bytes still held in this layer.
     var backlog: Int { (sealing?.remaining ?? 0) + (wire?.remaining ?? 0) }

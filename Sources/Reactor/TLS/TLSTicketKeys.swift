@@ -16,7 +16,7 @@ package struct TLSTicketKeys: Sendable {
     static let lifetime = 24 * 3_600
     /// The key rotation interval, in milliseconds. With three keys, a key is kept for two intervals after it stops
     /// sealing, so no ticket outlives its key.
-    package static let rotationTime: UInt64 = 12 * 3_600 * 1_000
+    package static let rotationTime = Interval.hours(12)
     private static let keysMax = 3
 
     package init() {

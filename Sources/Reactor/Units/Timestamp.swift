@@ -17,6 +17,9 @@ package struct Timestamp: Hashable, Comparable, Sendable {
         self.milliseconds = milliseconds
     }
 
+    /// A time after the year 9999 becomes the end of that year.
+    package init(_ time: WallTime) { milliseconds = min(Int64(clamping: time.milliseconds), Self.range.upperBound) }
+
     package static func < (left: Timestamp, right: Timestamp) -> Bool { left.milliseconds < right.milliseconds }
 
     package enum Fault: Error, Equatable {

@@ -3,6 +3,8 @@ import Glibc
 
 /// Reads the wall clock directly, unlike the loop's `now`, which is cached for each turn.
 package enum WallClock {
+    package static var now: WallTime { WallTime(milliseconds: UInt64(clamping: HostProcess.wallMilliseconds)) }
+
     /// Microseconds since 1970.
     package static var microseconds: UInt64 {
         var wall = timespec()

@@ -35,10 +35,12 @@ struct TableHarness: ~Copyable {
     var clockTime: UInt64 { clock.latest }
 
     /// Versions to come are above `time`, which another node's clock may have given.
-    mutating func touchClock(above time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: now) }
+    mutating func touchClock(above time: UInt64) {
+        _ = clock.merge(Version(time: time, node: 0), now: WallTime(milliseconds: now))
+    }
 
     /// The next version.
-    mutating func stamp() -> Version { clock.stamp(now: now) }
+    mutating func stamp() -> Version { clock.stamp(now: WallTime(milliseconds: now)) }
 
     @discardableResult
     mutating func put(

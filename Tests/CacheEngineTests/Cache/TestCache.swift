@@ -151,7 +151,7 @@ struct LeaseCallers: Sendable {
 
     /// Asks for a lease in the name of `caller`.
     func ask(
-        _ caller: Int, _ key: String, on shard: isolated CacheShard, lease: UInt64 = 600_000, wait: UInt64 = 600_000
+        _ caller: Int, _ key: String, on shard: isolated CacheShard, lease: Interval = 600_000, wait: Interval = 600_000
     ) {
         shard.requestLease(key.utf8.span, lease: lease, wait: wait, waiter: Waiter(number: caller, callers: self))
     }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Structures
 import TestSupport
@@ -74,7 +75,7 @@ struct DurableStandbyTests {
                 history.append(primary.contents())
                 primary.commit { answered = number }
                 for _ in 0..<Int.random(in: 0...2, using: &random) { primary.step(log) }
-                standby.time += .random(in: 0...(round % 4 == 0 ? 30 : 1_000), using: &random)
+                standby.time += .milliseconds(.random(in: 0...(round % 4 == 0 ? 30 : 1_000), using: &random))
                 guard let (ticket, request) = standby.nextCall() else { continue }
                 standby.answered(ticket, Int.random(in: 0..<20, using: &random) == 0 ? nil : log.perform(request))
             }
@@ -185,7 +186,7 @@ struct DurableStandbyTests {
     /// A call fails at once while a restarted node sees no majority for the log.
     @Test func aNodeWhoseCallsFailIsColdAndThenLoglessUntilAnAnswer() throws {
         for (pause, fitness) in [(0, .cold), (4_000, .cold), (1_000, .logless)] as [(UInt64, HomeFitness)] {
-            standby.time += pause
+            standby.time += .milliseconds(pause)
             standby.answered(try #require(standby.nextCall()).ticket, nil)
             #expect(standby.core.fitness(now: standby.time) == fitness && !standby.report.isCold)
             #expect(standby.report.trouble == (fitness == .logless ? .noLog : nil) && !standby.report.isDown)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import Structures
 import TestSupport
@@ -52,7 +53,7 @@ final class NaiveLog {
 final class GroupNode {
     var harness: TableHarness
     var core: DurableCore<() -> Void>
-    var time: UInt64 = 0
+    var time: MonotonicTime = 0
 
     init(loops: Int = 1, chunkBytes: Int = 4_000, seed: UInt64 = TableHarness.seed) throws {
         harness = try TableHarness(loop: 8 % loops, loopCount: loops, seed: seed)
@@ -69,7 +70,8 @@ final class GroupNode {
     }
 
     func answered(_ ticket: UInt64, _ answer: DurableLogAnswer?) {
-        core.answered(ticket, answer, &harness.table, at: Moment(monotonic: time, wall: harness.now))
+        core.answered(
+            ticket, answer, &harness.table, at: Moment(monotonic: time, wall: WallTime(milliseconds: harness.now)))
         for (reply, copies) in core.takeEnded() where copies != nil { reply() }
     }
 

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 import Testing

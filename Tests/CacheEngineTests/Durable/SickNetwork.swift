@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 
@@ -9,7 +10,7 @@ import TestSupport
 final class SickNetwork {
     static let home = testGroup.partition!.home
     /// Milliseconds that each step of the clock, frame and call to the log takes.
-    private static let beat: UInt64 = 10
+    private static let beat: Interval = 10
     private static let mtu = 1_450
 
     final class Process {
@@ -19,7 +20,7 @@ final class SickNetwork {
         var replica: PartitionReplica?
         var store = NaiveStore(contents: NaiveShard.Contents())
         let group = try! GroupNode()
-        var wakeAt = UInt64.max
+        var wakeAt = MonotonicTime.never
         var isRunning = true
         var outbox = PeerOutbox(.replication, linkForLong: .control)
         var ends: [ConnectionID: End] = [:]
@@ -51,10 +52,10 @@ final class SickNetwork {
     /// The first process of each node listens at its address.
     private(set) var nodes: [Process] = []
     private var processes: [Process] = []
-    private(set) var now: UInt64 = 1_000
+    private(set) var now: MonotonicTime = 1_000
     /// When each node's client last had a large write confirmed, by the cache and by the durable database.
-    private(set) var cachedAt: [Int: UInt64] = [:]
-    private(set) var storedAt: [Int: UInt64] = [:]
+    private(set) var cachedAt: [Int: MonotonicTime] = [:]
+    private(set) var storedAt: [Int: MonotonicTime] = [:]
     private(set) var offerCount = 0
     private let roster: Roster
     private let log = NaiveLog()
@@ -74,7 +75,9 @@ final class SickNetwork {
 
     private static func node(_ id: NodeID) -> Int { Int(id.text.dropFirst())! }
 
-    private var moment: Moment { Moment(monotonic: now, wall: 1_700_000_000_000 + now) }
+    private var moment: Moment {
+        Moment(monotonic: now, wall: WallTime(milliseconds: 1_700_000_000_000 + now.milliseconds))
+    }
 
     /// The home's primary, as `node` knows it.
     func primary(at node: Int) -> Int? { nodes[node].replica?.record.map { Self.node($0.primary.node) } }
@@ -107,14 +110,14 @@ final class SickNetwork {
 
     /// Each node's client tries a large write twice a second.
     func run(for time: UInt64) {
-        for _ in 0..<time / Self.beat {
+        for _ in 0..<time / Self.beat.milliseconds {
             now += Self.beat
             for process in processes where process.isRunning { perform(process.replication.look(at: moment), process) }
             let actions = due
             due = []
             for action in actions { action() }
             for process in processes where process.isRunning { endTurn(process) }
-            guard now.isMultiple(of: 500) else { continue }
+            guard now.milliseconds.isMultiple(of: 500) else { continue }
             for process in nodes where process.isRunning { write(at: process, path: []) }
         }
     }

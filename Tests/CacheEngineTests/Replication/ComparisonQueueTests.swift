@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 import Testing
@@ -30,7 +31,7 @@ struct ComparisonQueueTests {
         let filled = PartitionReplica.Compared(Self.peers, filled: [Self.peers[0]])
         queue.changed(0, from: Self.none, to: begun, isShort: false, postponed: [], now: 100)
         queue.changed(1, from: Self.none, to: Self.none, isShort: false, postponed: [], now: 100)
-        #expect(queue.busy.isEmpty && queue.nextDeadline == .max)
+        #expect(queue.busy.isEmpty && queue.nextDeadline == .never)
 
         queue.changed(0, from: begun, to: filled, isShort: false, postponed: [], now: 110)
         queue.changed(0, from: filled, to: Self.none, isShort: false, postponed: [], now: 111)
@@ -41,7 +42,7 @@ struct ComparisonQueueTests {
         queue.wake(now: queue.nextDeadline - 1)
         #expect(queue.next() == nil)
         queue.wake(now: queue.nextDeadline)
-        #expect(queue.busy.isEmpty && queue.nextDeadline == .max && queue.next() == 2)
+        #expect(queue.busy.isEmpty && queue.nextDeadline == .never && queue.next() == 2)
 
         // It is short while copies of the partition are missing, and shorter while somebody waits to leave.
         queue.changed(3, from: Self.none, to: filled, isShort: true, postponed: [], now: 200)
@@ -57,7 +58,7 @@ struct ComparisonQueueTests {
     @Test(.optimisedOnly, arguments: 1...20 as ClosedRange<UInt64>) func everyoneGetsHisTurn(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var queue = ComparisonQueue()
-        var now: UInt64 = 0
+        var now: MonotonicTime = 0
         var wanted = [Set<NodeID>](repeating: Set(Self.peers), count: 100)
         var open = [PartitionReplica.Compared](repeating: Self.none, count: 100)
         func set(_ place: Int, _ after: PartitionReplica.Compared) {
@@ -71,7 +72,7 @@ struct ComparisonQueueTests {
             set(place, PartitionReplica.Compared((open[place].all + begun).sorted(), filled: open[place].filled))
         }
         for place in open.indices { step(place) }
-        for _ in 0..<10_000 where open.contains(where: { $0 != Self.none }) || queue.nextDeadline < .max {
+        for _ in 0..<10_000 where open.contains(where: { $0 != Self.none }) || queue.nextDeadline < .never {
             for peer in Self.peers { #expect(open.count { $0.all.contains(peer) } <= Self.full) }
             if let place = open.indices.filter({ open[$0] != Self.none }).randomElement(using: &random) {
                 let peer = open[place].all.randomElement(using: &random)!
@@ -82,7 +83,7 @@ struct ComparisonQueueTests {
                     set(place, PartitionReplica.Compared(open[place].all.filter { $0 != peer }, filled: others))
                 }
             }
-            now += UInt64.random(in: 0...ComparisonQueue.rest, using: &random)
+            now += .milliseconds(UInt64.random(in: 0...ComparisonQueue.rest.milliseconds, using: &random))
             queue.wake(now: now)
             while let next = queue.next() { step(next) }
         }

@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Reactor
 import Replication
 
 /// A shard as a dictionary for each partition, which the host under test takes for a cache. Used on its loop.
@@ -30,7 +31,7 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
         if isPrimary { primaries.insert(partition) } else { primaries.remove(partition) }
     }
 
-    func merge(time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: time >> 16) }
+    func merge(time: UInt64) { _ = clock.merge(Version(time: time, node: 0), now: WallTime(hybrid: time)) }
 
     func whenUpkeepChanges(_ run: @escaping () -> Void) {}
 
@@ -60,7 +61,8 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
     // MARK: Commands
 
     func put(_ keyHash: UInt64, _ bytes: [UInt8], _ partition: PartitionID, wall: UInt64) {
-        let entry = ReplicaEntry(keyHash: keyHash, version: clock.stamp(now: wall), content: .put(bytes))
+        let entry = ReplicaEntry(
+            keyHash: keyHash, version: clock.stamp(now: WallTime(milliseconds: wall)), content: .put(bytes))
         var store = store(of: partition)
         _ = store.apply(entry)
         note(partition) { $0.written.append(entry) }
@@ -68,7 +70,8 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
 
     func delete(_ keyHash: UInt64, _ partition: PartitionID, wall: UInt64) {
         let entry = ReplicaEntry(
-            keyHash: keyHash, version: clock.stamp(now: wall), content: .drop(.deleted, leavesTombstone: true))
+            keyHash: keyHash, version: clock.stamp(now: WallTime(milliseconds: wall)),
+            content: .drop(.deleted, leavesTombstone: true))
         var store = store(of: partition)
         _ = store.apply(entry)
         note(partition) { $0.written.append(entry) }
@@ -151,7 +154,7 @@ struct NaiveStore: ReplicaStore {
             ? Self.isTombstone(entry) && !Self.isTombstone(here) : entry.version > here.version
     }
 
-    mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int { 0 }
+    mutating func expire(through wall: WallTime, leavesTombstones: Bool) -> Int { 0 }
 
     mutating func forgetTombstones(through time: UInt64) {
         contents.held = contents.held.filter { !Self.isTombstone($1) || $1.version.time > time }

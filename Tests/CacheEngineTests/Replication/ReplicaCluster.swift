@@ -42,7 +42,7 @@ final class ReplicaCluster: @unchecked Sendable {
     private let order: PlacementOrder
 
     /// Nodes n1, n2 and so on, all running.
-    init(nodes count: Int, copies: Int = 2, mistrustTime: UInt64 = 100) throws {
+    init(nodes count: Int, copies: Int = 2, mistrustTime: Interval = 100) throws {
         group = try LoopGroup(count: Self.loopCount)
         roster = Roster(
             cluster: "test", generation: 1,
@@ -252,7 +252,7 @@ final class ReplicaCluster: @unchecked Sendable {
     ) -> WriteEnd? {
         let end = Monitor<WriteEnd?>(nil)
         let isTaken = whenServing(partition) { host, shard in
-            shard.put(keyHash, bytes, partition, wall: host.loop.now)
+            shard.put(keyHash, bytes, partition, wall: host.loop.now.milliseconds)
             host.commit(
                 partition, id: id ?? WriteID(high: keyHash, low: UInt64(bytes.count)), outcome: [1, 2], demand: demand
             ) { result in end.withLock { $0 = result } }

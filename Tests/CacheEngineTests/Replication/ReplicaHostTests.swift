@@ -77,7 +77,7 @@ struct ReplicaHostTests {
         let other = cluster.primary(of: partition) == Self.n1 ? Self.n2 : Self.n1
         #expect(cluster.ask(cluster.primary(of: partition), partition) { host, _ in host.copiesMax(partition) } == 1)
         cluster.kill(other)
-        let deadline = EventLoop.nanoseconds / 1_000_000 + 100
+        let deadline = MonotonicClock.now + 100
         #expect(
             cluster.put(7, [1], partition, demand: .copies(1, deadline: deadline)) == .refused(.notEnoughCopies))
         cluster.stop()
@@ -127,7 +127,7 @@ struct ReplicaHostTests {
         cluster.kill(absent)
         #expect(cluster.put(7, [1], partition) == .held(copies: 2))
         cluster.ask(owners[0], partition) { host, shard in
-            shard.delete(7, partition, wall: host.loop.now)
+            shard.delete(7, partition, wall: host.loop.now.milliseconds)
             host.commitDrops()
         }
         func tombstones(_ id: NodeID) -> Int { cluster.ask(id, partition) { $1.store(of: partition).tombstoneCount } }
@@ -153,7 +153,7 @@ struct ReplicaHostTests {
         let count = UInt64(ReplicaRecord.entriesMax) * 2 + 10
         let end = Monitor<WriteEnd?>(nil)
         cluster.whenServing(partition) { host, shard in
-            for key in 1...count { shard.put(key << 40, [1], partition, wall: host.loop.now) }
+            for key in 1...count { shard.put(key << 40, [1], partition, wall: host.loop.now.milliseconds) }
             host.commit(partition, id: WriteID(high: 1, low: 1), outcome: [], demand: .usual) { result in
                 end.withLock { $0 = result }
             }
@@ -277,7 +277,7 @@ struct ReplicaHostTests {
         let copy = cluster.owners(of: partition)[1]
         let end = Monitor<WriteEnd?>(nil)
         cluster.ask(copy, partition) { host, shard in
-            shard.put(7, [1], partition, wall: host.loop.now)
+            shard.put(7, [1], partition, wall: host.loop.now.milliseconds)
             host.commit(partition, id: WriteID(high: 1, low: 1), outcome: [], demand: .usual) { result in
                 end.withLock { $0 = result }
             }

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import CacheEngine
@@ -15,13 +17,15 @@ struct SharedEvictionTests {
         for now in 100..<125 as Range<UInt64> {
             for node in [a, b] {
                 _ = relief.note(101, of: node)
-                if let due = relief.takeRound(now: now) { rounds[due, default: []].append(now) }
+                if let due = relief.takeRound(now: MonotonicTime(milliseconds: now)) {
+                    rounds[due, default: []].append(now)
+                }
             }
         }
         #expect(rounds == [a: [100, 110, 120], b: [101, 111, 121]])
         #expect(relief.nextDeadline == 130)
         for node in [a, b] { _ = relief.note(100, of: node) }
-        #expect(relief.nextDeadline == .max)
+        #expect(relief.nextDeadline == .never)
     }
 
     @Test func roundsEvictOnlyFollowedPartitions() throws {

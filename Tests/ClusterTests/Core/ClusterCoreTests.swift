@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -10,7 +11,7 @@ struct ClusterCoreTests {
             nodes: (1...count).map { RosterTests.node("n\($0)", peer: 7_400 + $0) }, replicas: replicas)
     }
 
-    private static func started(_ count: Int = 3, departureTime: UInt64 = 0) -> CoreNetwork {
+    private static func started(_ count: Int = 3, departureTime: Interval = 0) -> CoreNetwork {
         let network = CoreNetwork()
         network.departureTime = departureTime
         for index in 1...count { network.start("n\(index)", roster(1, count)) }
@@ -58,7 +59,7 @@ struct ClusterCoreTests {
     @Test func nodeThatIsAloneHasJoinedWhenTheOthersHadTheTime() {
         let network = CoreNetwork()
         network.start("n1", Self.roster(1))
-        network.run(for: MembershipSettings().suspectAfter - 1)
+        network.run(for: MonotonicTime(milliseconds: MembershipSettings().suspectAfter.milliseconds - 1))
         #expect(!network.core("n1").isJoined)
         // A timer that fires a moment too early, as one that counts from the start of a turn does.
         network.give("n1", .wake)
@@ -379,7 +380,7 @@ struct ClusterCoreTests {
         }
         network.run(for: 2_000)
         // n2 is 400 ms ahead of n1, which has learnt of it; n3 is too far behind to believe it.
-        #expect(network.core("n1").clock.latest >> 16 > network.now + 1_000_000 + 100)
+        #expect(network.core("n1").clock.latest >> 16 > (network.now + 1_000_000 + 100).milliseconds)
         #expect(network.conditions("n1") == [])
         #expect(network.conditions("n3") == [.clockAhead])
         #expect(network.core("n3").clocksAhead == [CoreNetwork.id("n2")])
@@ -393,7 +394,7 @@ struct ClusterCoreTests {
         network.run(for: 2_000)
         for name in ["n1", "n3"] {
             #expect(network.core(name).clocksAhead == [CoreNetwork.id("n2")])
-            #expect(network.core(name).clock.latest >> 16 <= network.now + 1_000_000)
+            #expect(network.core(name).clock.latest >> 16 <= (network.now + 1_000_000).milliseconds)
         }
         #expect(network.core("n2").clocksAhead == [])
         for name in ["n1", "n2", "n3"] {

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 
 /// Some `ClusterCore`s joined by connections that lose nothing, with disks that need a while, on one clock.
@@ -7,11 +8,11 @@ final class CoreNetwork {
         let identity: PeerIdentity
         var core: ClusterCore
         var isRunning = true
-        var wakeAt: UInt64?
+        var wakeAt: MonotonicTime?
         /// How far its clock is off, milliseconds.
         var clockError: Int = 0
         /// A roster is on its disk so long after `persist`; nil: never.
-        var diskTime: UInt64? = 5
+        var diskTime: MonotonicTime? = 5
 
         init(identity: PeerIdentity, core: ClusterCore) {
             self.identity = identity
@@ -23,7 +24,7 @@ final class CoreNetwork {
         let ends: [(node: NodeID, connection: ConnectionID)]
     }
 
-    private(set) var now: UInt64 = 1_000
+    private(set) var now: MonotonicTime = 1_000
     private(set) var nodes: [NodeID: Node] = [:]
     private(set) var kept: [NodeID: Roster] = [:]
     /// Each core's directives, except those for links.
@@ -36,7 +37,7 @@ final class CoreNetwork {
     /// Replaces a frame, to simulate a lying peer.
     var lie: (Frame) -> Frame = { $0 }
     /// Applies to nodes started from now on.
-    var departureTime: UInt64 = 0
+    var departureTime: Interval = 0
 
     init(seed: UInt64 = 1) { random = SeededRandom(seed: seed) }
 
@@ -45,15 +46,17 @@ final class CoreNetwork {
     // MARK: Nodes
 
     func start(
-        _ name: String, _ file: Roster, clockError: Int = 0, diskTime: UInt64? = 5, formerCompany: [RosterNode] = []
+        _ name: String, _ file: Roster, clockError: Int = 0, diskTime: MonotonicTime? = 5,
+        formerCompany: [RosterNode] = []
     ) {
         let id = Self.id(name)
         let uid = nodes[id]?.identity.uid ?? NodeUID(high: random.next(), low: random.next())
-        let boot = BootID(wall: now, after: nodes[id]?.identity.boot, using: &random)
+        let boot = BootID(
+            wall: WallTime(milliseconds: now.milliseconds), after: nodes[id]?.identity.boot, using: &random)
         let identity = PeerIdentity(id: id, uid: uid, boot: boot)
         var core = ClusterCore(
             own: identity, file: file, kept: kept[id], settings: MembershipSettings(),
-            at: Moment(monotonic: now, wall: now), using: &random)
+            at: Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)), using: &random)
         (core.departureTime, core.formerCompany) = (departureTime, formerCompany)
         let node = Node(identity: identity, core: core)
         node.clockError = clockError
@@ -91,34 +94,37 @@ final class CoreNetwork {
 
     // MARK: Time
 
-    func run(for time: UInt64) { run(atMost: time) { false } }
+    func run(for time: MonotonicTime) { run(atMost: time) { false } }
 
     @discardableResult
-    func run(atMost limit: UInt64, until isReached: () -> Bool) -> Bool {
-        let end = now + limit
+    func run(atMost limit: MonotonicTime, until isReached: () -> Bool) -> Bool {
+        let end = MonotonicTime(milliseconds: now.milliseconds + limit.milliseconds)
         while now < end, !isReached() {
             now += 1
-            for id in nodes.keys.sorted() where nodes[id]!.isRunning && nodes[id]!.wakeAt ?? .max <= now {
+            for id in nodes.keys.sorted() where nodes[id]!.isRunning && nodes[id]!.wakeAt ?? .never <= now {
                 step(id, .wake)
             }
-            for action in due.removeValue(forKey: now) ?? [] { action() }
+            for action in due.removeValue(forKey: now.milliseconds) ?? [] { action() }
         }
         return isReached()
     }
 
-    private func at(_ time: UInt64, _ action: @escaping () -> Void) { due[time, default: []].append(action) }
+    private func at(_ time: MonotonicTime, _ action: @escaping () -> Void) {
+        due[time.milliseconds, default: []].append(action)
+    }
 
     /// A millisecond from now, if the same process still runs.
-    private func later(_ id: NodeID, after time: UInt64 = 1, _ input: ClusterInput) {
+    private func later(_ id: NodeID, after time: MonotonicTime = 1, _ input: ClusterInput) {
         let identity = nodes[id]!.identity
-        at(now + time) { [self] in
+        at(MonotonicTime(milliseconds: now.milliseconds + time.milliseconds)) { [self] in
             if nodes[id]!.isRunning, nodes[id]!.identity == identity { step(id, input) }
         }
     }
 
     private func step(_ id: NodeID, _ input: ClusterInput) {
         let node = nodes[id]!
-        let moment = Moment(monotonic: now, wall: UInt64(Int(now) + 1_000_000 + node.clockError))
+        let moment = Moment(
+            monotonic: now, wall: WallTime(milliseconds: UInt64(Int(now.milliseconds) + 1_000_000 + node.clockError)))
         for directive in node.core.step(input, at: moment, using: &random) {
             switch directive {
             case .link(let link): perform(link, of: id)
@@ -126,7 +132,7 @@ final class CoreNetwork {
             case .persist(let roster):
                 directed[id, default: []].append(directive)
                 guard let time = node.diskTime else { continue }
-                at(now + time) { [self] in kept[id] = roster }
+                at(MonotonicTime(milliseconds: now.milliseconds + time.milliseconds)) { [self] in kept[id] = roster }
                 later(id, after: time, .rosterKept(roster.version))
             default: directed[id, default: []].append(directive)
             }

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @Suite struct JoinGateTests {
@@ -13,13 +15,13 @@ import Testing
     }
 
     /// The gate's answer at each time, given the members heard from.
-    private func answers(_ looks: [(heard: [Bool], now: UInt64)]) -> [Bool] {
+    private func answers(_ looks: [(heard: [Bool], now: MonotonicTime)]) -> [Bool] {
         var gate = JoinGate(startingAt: 100, patience: 1_000)
         return looks.map { look in gate.look(members(heard: look.heard), now: look.now) }
     }
 
     @Test func itOpensOnceAllAreHeardOfAndOnlyOnce() {
-        let looks: [(heard: [Bool], now: UInt64)] = [
+        let looks: [(heard: [Bool], now: MonotonicTime)] = [
             ([true, false], 200), ([true, true], 300), ([true, true], 400), ([true, true, false], 1_500),
         ]
         #expect(answers(looks) == [false, true, false, false])

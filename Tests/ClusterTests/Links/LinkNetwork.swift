@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 /// and has a delay of its own, so that dials cross in every way.
 struct LinkNetwork {
     struct Event {
-        let time: UInt64
+        let time: MonotonicTime
         let number: UInt64
         let node: NodeID
         /// The run of the node that the event belongs to.
@@ -23,7 +24,7 @@ struct LinkNetwork {
 
     struct Wire {
         let other: End
-        let delay: UInt64
+        let delay: Interval
     }
 
     struct Node {
@@ -31,12 +32,12 @@ struct LinkNetwork {
         var lastAccepted: UInt64 = 0
         var isRunning = true
         /// The directives other than dials, writes and closes, with their times.
-        var news: [(time: UInt64, directive: LinkDirective)] = []
-        var dials: [(time: UInt64, to: NodeID, kind: LinkKind)] = []
-        var written: [(time: UInt64, id: ConnectionID, frame: Frame)] = []
+        var news: [(time: MonotonicTime, directive: LinkDirective)] = []
+        var dials: [(time: MonotonicTime, to: NodeID, kind: LinkKind)] = []
+        var written: [(time: MonotonicTime, id: ConnectionID, frame: Frame)] = []
     }
 
-    private(set) var now: UInt64 = 1_000
+    private(set) var now: MonotonicTime = 1_000
     var nodes: [NodeID: Node] = [:]
     private var wires: [End: Wire] = [:]
     private var events: [Event] = []
@@ -71,7 +72,7 @@ struct LinkNetwork {
         PeerIdentity(id: id, uid: NodeUID(high: uid, low: 0), boot: BootID(rawValue: boot))
     }
 
-    var moment: Moment { Moment(monotonic: now, wall: now) }
+    var moment: Moment { Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)) }
 
     // MARK: Nodes
 
@@ -113,7 +114,7 @@ struct LinkNetwork {
     // MARK: Time
 
     /// Lets `milliseconds` pass; `each` is called after every one of them.
-    mutating func run(_ milliseconds: UInt64, each: (inout LinkNetwork) -> Void = { _ in }) {
+    mutating func run(_ milliseconds: Interval, each: (inout LinkNetwork) -> Void = { _ in }) {
         let end = now + milliseconds
         while now < end {
             now += 1
@@ -137,7 +138,7 @@ struct LinkNetwork {
             .min { (events[$0].time, events[$0].number) < (events[$1].time, events[$1].number) }
     }
 
-    private mutating func post(_ input: LinkInput, to end: End, after delay: UInt64) {
+    private mutating func post(_ input: LinkInput, to end: End, after delay: Interval) {
         lastNumber += 1
         events.append(Event(time: now + delay, number: lastNumber, node: end.node, boot: end.boot, input: input))
     }
@@ -168,7 +169,7 @@ struct LinkNetwork {
     private func isCut(_ left: NodeID, _ right: NodeID) -> Bool { blackHole.contains([left, right]) }
 
     private mutating func dial(_ end: End, to target: NodeID) {
-        let delay = UInt64.random(in: delays, using: &random)
+        let delay = Interval(milliseconds: UInt64.random(in: delays, using: &random))
         guard !isCut(end.node, target) else {
             return post(.dialFailed(end.id, .timedOut), to: end, after: nodes[end.node]!.table.settings.dialTime)
         }

@@ -1,3 +1,4 @@
+import Reactor
 import TestSupport
 import Testing
 
@@ -104,7 +105,7 @@ struct LinkTableTests {
     ) -> (toA: [String], toB: [String]) {
         var sent: (toA: [String], toB: [String]) = ([], [])
         var number = first
-        network.run(milliseconds) { network in
+        network.run(.milliseconds(milliseconds)) { network in
             number += 1
             // Leave time for the last writes to arrive.
             guard number < first + Int(milliseconds) - 200 else { return }
@@ -295,7 +296,7 @@ struct LinkTableTests {
         network.run(50)
         #expect(network.nodes[b]!.downs() == [.goodbye] && network.nodes[c]!.downs() == [.goodbye])
         #expect(network.nodes[b]!.downs(.bulk).count == 1)
-        #expect(network.nodes[a]!.table.nextDeadline == .max)
+        #expect(network.nodes[a]!.table.nextDeadline == .never)
         network.give(.accepted(ConnectionID(rawValue: 1_000), claimed: nil), to: a)
         #expect(network.nodes[a]!.table.connections.isEmpty)
     }

@@ -1,3 +1,4 @@
+import Reactor
 import TestSupport
 import Testing
 
@@ -16,9 +17,9 @@ struct LinkTableTimingTests {
         network.call(a) { $0.start(at: $1) }
         network.run(60_000)
         let times = network.nodes[a]!.dials.map(\.time)
-        let gaps = zip(times.dropFirst(), times).map { $0 - $1 - 1 }
+        let gaps = zip(times.dropFirst(), times).map { $0.since($1) - 1 }
         for (place, gap) in gaps.enumerated() {
-            let wait = min(settings.redialMin << UInt64(min(place, 20)), settings.redialMax)
+            let wait = min(.milliseconds(settings.redialMin.milliseconds << UInt64(min(place, 20))), settings.redialMax)
             #expect((wait / 2...wait + 1).contains(gap), "dial \(place) after \(gap) ms")
         }
         #expect(Set(gaps).count > gaps.count / 2, "no jitter: \(gaps)")
@@ -58,7 +59,7 @@ struct LinkTableTimingTests {
         let written = network.nodes.values.map(\.written.count)
         network.run(120_000)
         #expect(network.nodes.values.map(\.written.count) == written)
-        #expect(network.nodes.values.allSatisfy { $0.table.nextDeadline == .max })
+        #expect(network.nodes.values.allSatisfy { $0.table.nextDeadline == .never })
     }
 
     /// memberlist #264: the control path lives, the data path is dead.
@@ -73,7 +74,7 @@ struct LinkTableTimingTests {
         network.run(settings.silenceMax - 1)
         #expect(network.nodes[a]!.downs(.bulk).isEmpty)
         let pings = network.nodes[a]!.written.filter { $0.frame.type == .ping && $0.time >= since }
-        #expect(pings.map { $0.time - since } == [settings.silenceMax / 2])
+        #expect(pings.map { $0.time.since(since) } == [settings.silenceMax / 2])
         network.run(1)
         #expect(network.nodes[a]!.downs(.bulk) == [.silence])
         #expect(network.nodes[a]!.downs().isEmpty)
@@ -193,13 +194,13 @@ struct LinkTableTimingTests {
                 for id in network.nodes[left]!.table.connections.keys.sorted() { network.give(.outdated(id), to: left) }
             default: network.call(left) { $0.closeLinks(to: right, at: $1) }
             }
-            network.run(UInt64.random(in: 1...400, using: &random)) { network in
-                if network.now % 50 == 0, left != right { _ = network.send("x", from: left, to: right) }
+            network.run(.random(in: 1...400, using: &random)) { network in
+                if network.now.milliseconds % 50 == 0, left != right { _ = network.send("x", from: left, to: right) }
             }
         }
         network.blackHole = []
         network.run(60_000) { network in
-            guard network.now % 1_000 == 0 else { return }
+            guard network.now.milliseconds % 1_000 == 0 else { return }
             for left in ids { for right in ids where left != right { _ = network.send("x", from: left, to: right) } }
         }
         for (place, left) in ids.enumerated() {
@@ -213,8 +214,9 @@ struct LinkTableTimingTests {
     @Test func aPortThatAcceptsOnceAndResetsIsDialledAgainAtOnce() throws {
         var random = SeededRandom(seed: 1)
         var table = LinkTable(own: LinkNetwork.identity(b), roster: LinkNetwork.roster(["a", "b"]))
-        func step(_ input: LinkInput, at now: UInt64) {
-            _ = table.step(input, at: Moment(monotonic: now, wall: now), using: &random)
+        func step(_ input: LinkInput, at now: MonotonicTime) {
+            _ = table.step(
+                input, at: Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)), using: &random)
         }
         _ = table.dialNow(a, at: Moment(monotonic: 100, wall: 100))
         let first = try #require(table.peers[0].control.dialled)

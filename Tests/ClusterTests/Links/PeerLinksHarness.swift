@@ -153,7 +153,7 @@ final class LinkedNode: @unchecked Sendable {
         loop.wait { Self.perform(parts.table.leave(at: Self.moment(loop)), parts, loop, seen) }
     }
 
-    func ask(_ token: UInt64, of peer: String, _ payload: [UInt8], milliseconds: UInt64 = 10_000) {
+    func ask(_ token: UInt64, of peer: String, _ payload: [UInt8], milliseconds: Interval = 10_000) {
         let (parts, loop, seen) = (parts, loop, seen)
         loop.execute {
             let directives = parts.requests.ask(

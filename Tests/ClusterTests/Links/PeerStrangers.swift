@@ -41,7 +41,7 @@ final class WireTap: @unchecked Sendable {
 
         func receivedEnd() { other?.finish() }
         func drained() {}
-        func checkDeadlines(now: UInt64) {}
+        func checkDeadlines(now: MonotonicTime) {}
 
         func closed() {
             other?.close()
@@ -116,7 +116,7 @@ final class RoguePeer: @unchecked Sendable {
         func received(_ bytes: Span<UInt8>) {}
         func receivedEnd() { connection.close() }
         func drained() {}
-        func checkDeadlines(now: UInt64) {}
+        func checkDeadlines(now: MonotonicTime) {}
         func closed() {}
     }
 

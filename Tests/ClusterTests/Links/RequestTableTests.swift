@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -10,9 +11,9 @@ struct RequestTableTests {
     private struct Pair {
         var asking = RequestTable()
         var serving = RequestTable()
-        var now: UInt64 = 1_000
+        var now: MonotonicTime = 1_000
         var answered: [UInt64: RequestOutcome] = [:]
-        var asked: [(token: UInt64, payload: [UInt8], deadline: UInt64)] = []
+        var asked: [(token: UInt64, payload: [UInt8], deadline: MonotonicTime)] = []
         var withdrawn: [UInt64] = []
         var toServing: [Frame] = []
         var toAsking: [Frame] = []
@@ -33,7 +34,7 @@ struct RequestTableTests {
             }
         }
 
-        mutating func ask(_ token: UInt64, in time: UInt64 = 500) {
+        mutating func ask(_ token: UInt64, in time: Interval = 500) {
             note(asking.ask(token, of: b, payload: [UInt8(token & 0xFF)], deadline: now + time, at: moment))
         }
 
@@ -52,7 +53,7 @@ struct RequestTableTests {
             note(serving.answer(token, payload: payload, at: moment))
         }
 
-        mutating func pass(_ milliseconds: UInt64) {
+        mutating func pass(_ milliseconds: Interval) {
             now += milliseconds
             note(asking.tick(at: moment))
             note(serving.tick(at: moment))
@@ -178,18 +179,18 @@ struct RequestTableTests {
         }
         #expect(pair.answered.count == 20_000)
         pair.pass(60_000)
-        #expect(pair.asking.nextDeadline == .max && pair.serving.nextDeadline == .max)
+        #expect(pair.asking.nextDeadline == .never && pair.serving.nextDeadline == .never)
     }
 
     /// Against a naive table, on random steps.
     @Test(.optimisedOnly, arguments: Seeds.upTo(50)) func everyRequestEndsOnce(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         var pair = Pair()
-        var deadlines: [UInt64: UInt64] = [:]
+        var deadlines: [UInt64: MonotonicTime] = [:]
         for token in 0..<2_000 as Range<UInt64> {
             switch Int.random(in: 0..<10, using: &random) {
             case 0..<6:
-                let time = UInt64.random(in: 1...300, using: &random)
+                let time = Interval.random(in: 1...300, using: &random)
                 deadlines[token] = pair.now + time
                 pair.ask(token, in: time)
             case 6:
@@ -205,7 +206,7 @@ struct RequestTableTests {
                 if let request = pair.asked.randomElement(using: &random) { pair.answer(request.token, [1]) }
             }
             if Bool.random(using: &random) { pair.exchange() }
-            pair.pass(UInt64.random(in: 0...5, using: &random))
+            pair.pass(.random(in: 0...5, using: &random))
             for (token, deadline) in deadlines where deadline <= pair.now { #expect(pair.answered[token] != nil) }
         }
         pair.pass(1_000)

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 struct LocalHealthTests {
@@ -6,7 +8,7 @@ struct LocalHealthTests {
         var health = LocalHealth()
         var multipliers: [UInt64] = []
         for lag in [0, 300, 126, 125, 0, 0, 200, 0] as [UInt64] {
-            health.observe(lag: lag)
+            health.observe(lag: .milliseconds(lag))
             health.nextRound(heartbeat: 250)
             multipliers.append(health.multiplier)
         }
@@ -25,7 +27,7 @@ struct LocalHealthTests {
 
     @Test func worstLagOfTheRoundCounts() {
         var health = LocalHealth()
-        for lag in [3, 90, 7] as [UInt64] { health.observe(lag: lag) }
+        for lag in [3, 90, 7] as [UInt64] { health.observe(lag: .milliseconds(lag)) }
         health.nextRound(heartbeat: 250)
         #expect(health.lag == 90)
         health.nextRound(heartbeat: 250)

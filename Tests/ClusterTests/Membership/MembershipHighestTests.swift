@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -50,7 +51,7 @@ struct MembershipHighestTests {
         let network = MembershipNetwork(nodes: 4, seed: seed)
         let victim = network.ids[0]
         network.run(for: 3_000)
-        func lie(for time: UInt64) throws {
+        func lie(for time: Interval) throws {
             let end = network.now + time
             while network.now < end {
                 let incarnation =

@@ -1,3 +1,5 @@
+import Reactor
+import TestSupport
 import Testing
 
 /// A link that takes what is written and brings nothing, while its member lives: grafana/dskit #192 had a healthy
@@ -21,8 +23,8 @@ struct MembershipMuteLinkTests {
     }
 
     /// It answers no relay either, and what it says when it goes on comes by its own link.
-    @Test(arguments: [600, 900, 1_200, 1_300, 1_500, 1_800, 2_200] as [UInt64])
-    func pauseIsNoMuteLink(pause: UInt64) {
+    @Test(arguments: [600, 900, 1_200, 1_300, 1_500, 1_800, 2_200] as [Interval])
+    func pauseIsNoMuteLink(pause: Interval) {
         let network = Self.started(3)
         let (one, other) = (network.ids[0], network.ids[1])
         network.pause(other, for: pause)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 
 /// Some membership cores with links between them, on a clock that only `run` moves. A frame takes a millisecond.
@@ -11,7 +12,7 @@ final class MembershipNetwork {
         var core: Membership
         var isRunning = true
         /// Paused until then.
-        var pausedUntil: UInt64 = 0
+        var pausedUntil: MonotonicTime = 0
         /// The input that arrived while the node was paused.
         var unread: [Input] = []
 
@@ -20,7 +21,7 @@ final class MembershipNetwork {
             self.core = core
         }
 
-        func isAwake(at now: UInt64) -> Bool { isRunning && pausedUntil <= now }
+        func isAwake(at now: MonotonicTime) -> Bool { isRunning && pausedUntil <= now }
     }
 
     enum Input {
@@ -32,7 +33,7 @@ final class MembershipNetwork {
     }
 
     struct Seen: CustomStringConvertible {
-        let time: UInt64
+        let time: MonotonicTime
         let observer: NodeID
         let event: MemberEvent
 
@@ -50,7 +51,7 @@ final class MembershipNetwork {
 
     let settings: MembershipSettings
     let roster: Roster
-    private(set) var now: UInt64 = 1_000
+    private(set) var now: MonotonicTime = 1_000
     private var nodes: [NodeID: Node] = [:]
     private var ordered: [(id: NodeID, node: Node)] = []
     private(set) var seen: [Seen] = []
@@ -81,9 +82,9 @@ final class MembershipNetwork {
     // MARK: Faults
 
     /// A new process; `uid`: of its data directory, that of the one before unless given.
-    func start(_ id: NodeID, uid: NodeUID? = nil, wall: UInt64? = nil) {
+    func start(_ id: NodeID, uid: NodeUID? = nil, wall: WallTime? = nil) {
         let uid = uid ?? nodes[id]?.identity.uid ?? NodeUID(high: 1, low: UInt64(ids.firstIndex(of: id)!))
-        let boot = BootID(wall: wall ?? now, after: nil, using: &random)
+        let boot = BootID(wall: wall ?? WallTime(milliseconds: now.milliseconds), after: nil, using: &random)
         let identity = PeerIdentity(id: id, uid: uid, boot: boot)
         let core = Membership(own: identity, roster: roster, settings: settings, at: moment, using: &random)
         nodes[id] = Node(identity: identity, core: core)
@@ -98,7 +99,7 @@ final class MembershipNetwork {
         }
     }
 
-    func pause(_ id: NodeID, for time: UInt64) { nodes[id]!.pausedUntil = now + time }
+    func pause(_ id: NodeID, for time: Interval) { nodes[id]!.pausedUntil = now + time }
 
     /// Nothing passes any more, and nobody is told.
     func cut(_ one: NodeID, _ other: NodeID) { cuts.insert(Pair(one, other)) }
@@ -135,42 +136,44 @@ final class MembershipNetwork {
 
     func isLinked(_ one: NodeID, _ other: NodeID) -> Bool { links.contains(Pair(one, other)) }
 
-    func first(_ state: MemberState, of id: NodeID, at observer: NodeID, after time: UInt64 = 0) -> UInt64? {
+    func first(_ state: MemberState, of id: NodeID, at observer: NodeID, after time: MonotonicTime = 0)
+        -> MonotonicTime?
+    {
         seen.first { $0.time >= time && $0.observer == observer && $0.event.id == id && $0.event.state == state }?.time
     }
 
-    func has(_ state: MemberState, after time: UInt64 = 0) -> Bool {
+    func has(_ state: MemberState, after time: MonotonicTime = 0) -> Bool {
         seen.contains { $0.time >= time && $0.event.state == state }
     }
 
-    func log(after time: UInt64) -> [String] { seen.filter { $0.time >= time }.map(\.description) }
+    func log(after time: MonotonicTime) -> [String] { seen.filter { $0.time >= time }.map(\.description) }
 
     // MARK: Time
 
-    func run(for time: UInt64) { run(until: now + time) { false } }
+    func run(for time: Interval) { run(until: now + time) { false } }
 
     /// False: it did not come about within `limit`.
     @discardableResult
-    func run(atMost limit: UInt64, until isReached: () -> Bool) -> Bool {
+    func run(atMost limit: Interval, until isReached: () -> Bool) -> Bool {
         run(until: now + limit, isReached)
         return isReached()
     }
 
-    private func run(until end: UInt64, _ isReached: () -> Bool) {
+    private func run(until end: MonotonicTime, _ isReached: () -> Bool) {
         while now < end, !isReached() {
             now += 1
-            if now % 100 == 0, links.count < nodes.count * (nodes.count - 1) / 2 { dialAll() }
+            if now.milliseconds % 100 == 0, links.count < nodes.count * (nodes.count - 1) / 2 { dialAll() }
             for (id, node) in ordered where node.isAwake(at: now) {
                 if node.core.nextDeadline <= now || !node.unread.isEmpty { wake(id, node) }
             }
-            for (to, input) in arrivals.removeValue(forKey: now) ?? [] {
+            for (to, input) in arrivals.removeValue(forKey: now.milliseconds) ?? [] {
                 guard let node = nodes[to], node.isRunning else { continue }
                 if node.isAwake(at: now) { handle(input, at: to) } else { node.unread.append(input) }
             }
         }
     }
 
-    private var moment: Moment { Moment(monotonic: now, wall: now) }
+    private var moment: Moment { Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds)) }
 
     private func isAwake(_ id: NodeID) -> Bool { nodes[id]!.isAwake(at: now) }
 
@@ -208,7 +211,9 @@ final class MembershipNetwork {
 
     // MARK: Links
 
-    private func schedule(_ input: Input, to id: NodeID) { arrivals[now + 1, default: []].append((id, input)) }
+    private func schedule(_ input: Input, to id: NodeID) {
+        arrivals[(now + 1).milliseconds, default: []].append((id, input))
+    }
 
     private func send(_ message: MembershipMessage, from: NodeID, to: NodeID) {
         messagesSent += 1

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -20,13 +21,15 @@ struct MembershipRuleTests {
             }, replicas: 2)
     }
 
-    private static func moment(_ time: UInt64) -> Moment { Moment(monotonic: time, wall: time) }
+    private static func moment(_ time: MonotonicTime) -> Moment {
+        Moment(monotonic: time, wall: WallTime(milliseconds: time.milliseconds))
+    }
 
     /// The core of n1 with links to others, each of which has said one heartbeat at 1000.
     private struct Subject {
         var core: Membership
         var random = SeededRandom(seed: 5)
-        var now: UInt64 = 1_000
+        var now: MonotonicTime = 1_000
         var directives: [MembershipDirective] = []
 
         init(_ count: Int = 3, boot: UInt64 = 100) {
@@ -52,13 +55,13 @@ struct MembershipRuleTests {
             directives += core.received(.heartbeat(heartbeat), from: peer ?? identity(index), at: moment(now))
         }
 
-        mutating func tick(_ time: UInt64) {
+        mutating func tick(_ time: MonotonicTime) {
             now = time
             directives += core.tick(at: moment(now), using: &random)
         }
 
         /// Time passes with a tick at each deadline, and nobody is heard.
-        mutating func wait(until time: UInt64) {
+        mutating func wait(until time: MonotonicTime) {
             while core.nextDeadline < time { tick(max(core.nextDeadline, now + 1)) }
             tick(time)
         }
@@ -197,7 +200,7 @@ struct MembershipRuleTests {
                     boot: UInt64.random(in: 99...101, using: &random),
                     uid: UInt64.random(in: 0...1, using: &random))
             }
-            subject.now += UInt64.random(in: 0...40, using: &random)
+            subject.now += .random(in: 0...40, using: &random)
             subject.hear(
                 Int.random(in: 1...3, using: &random), incarnation: UInt64.random(in: 90...130, using: &random),
                 claims: claims)
@@ -255,7 +258,7 @@ struct MembershipRuleTests {
     @Test func silentMemberIsAskedForOverRelaysAtHalfTheTime() {
         var subject = Subject(4)
         for time in stride(from: 1_250, through: 1_500, by: 250) as StrideThrough<UInt64> {
-            subject.tick(time)
+            subject.tick(MonotonicTime(milliseconds: time))
             subject.hear(2)
             subject.hear(3)
         }
@@ -324,7 +327,7 @@ struct MembershipRuleTests {
     // MARK: A node that is itself slow
 
     /// A slow node must not blame healthy peers for its own delay (the Lifeguard paper).
-    @Test(arguments: [501, 900, 3_000, 60_000] as [UInt64]) func nodeThatStalledAccusesNobodyForIt(stall: UInt64) {
+    @Test(arguments: [501, 900, 3_000, 60_000] as [Interval]) func nodeThatStalledAccusesNobodyForIt(stall: Interval) {
         var subject = Subject()
         subject.tick(1_250)
         let woken = subject.core.nextDeadline + stall
@@ -387,7 +390,8 @@ struct MembershipRuleTests {
         var subject = Subject()
         subject.directives += subject.core.linkBroke(Self.identity(1), at: Self.moment(1_001))
         for time in [1_002, 1_060, 1_200] as [UInt64] {
-            subject.directives += subject.core.dialRefused(Self.ids[1], at: Self.moment(time))
+            subject.directives += subject.core.dialRefused(
+                Self.ids[1], at: Self.moment(MonotonicTime(milliseconds: time)))
         }
         #expect(subject.state(1) == .suspect)
     }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -13,7 +14,7 @@ struct MembershipRumourTests {
         for seed in 1...(count > 7 ? 2 : 10) as ClosedRange<UInt64> {
             let network = MembershipNetwork(nodes: count, seed: seed)
             #expect(network.run(atMost: 2_000) { network.isWhole })
-            network.run(for: 500 + 31 * seed)
+            network.run(for: .milliseconds(500 + 31 * seed))
             // A node goes, and only one other hears it say so.
             let (silent, told) = (network.ids[0], network.ids[count - 1])
             network.pause(silent, for: 60_000)
@@ -36,7 +37,9 @@ struct MembershipRumourTests {
         network.run(for: 8_000)
         let core = network.core(network.ids[0])
         var quiet = core
-        let heartbeats = quiet.leave(at: Moment(monotonic: network.now, wall: network.now)).compactMap { directive in
+        let heartbeats = quiet.leave(
+            at: Moment(monotonic: network.now, wall: WallTime(milliseconds: network.now.milliseconds))
+        ).compactMap { directive in
             if case .send(.heartbeat(let heartbeat), _) = directive { heartbeat } else { nil }
         }
         #expect(heartbeats.count == 4)
@@ -141,7 +144,7 @@ struct MembershipRumourTests {
         network.run(for: 6_000)
         for observer in network.ids where observer != silent {
             let gone = network.first(.unreachable, of: silent, at: observer, after: time)
-            #expect(gone.map { (2_500...5_000).contains($0 - time) } ?? false)
+            #expect(gone.map { (2_500...5_000).contains($0.since(time)) } ?? false)
         }
         network.run(for: 14_000)
         #expect(network.run(atMost: 1_000) { network.isWhole })

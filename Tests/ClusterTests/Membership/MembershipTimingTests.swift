@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -32,14 +33,16 @@ struct MembershipTimingTests {
     @Test(.optimisedOnly, arguments: silences)
     func silenceIsSuspectAfterOneSecondAndUnreachableAfterTwoAndAHalfToFour(_ silence: Silence) throws {
         let network = Self.started(silence.nodes, seed: silence.seed)
-        network.run(for: 37 * silence.seed)
+        network.run(for: .milliseconds(37 * silence.seed))
         let stopped = network.now
         let silent = network.ids.last!
         network.pause(silent, for: 10_000)
         network.run(for: 9_000)
         for observer in network.ids.dropLast() {
-            let suspected = try #require(network.first(.suspect, of: silent, at: observer, after: stopped)) - stopped
-            let gone = try #require(network.first(.unreachable, of: silent, at: observer, after: stopped)) - stopped
+            let suspected = try #require(network.first(.suspect, of: silent, at: observer, after: stopped)).since(
+                stopped)
+            let gone = try #require(network.first(.unreachable, of: silent, at: observer, after: stopped)).since(
+                stopped)
             #expect((740...1_010).contains(suspected))
             #expect((2_500...4_010).contains(gone))
         }
@@ -65,7 +68,7 @@ struct MembershipTimingTests {
         let network = Self.started(count, seed: 3)
         for pause in 0..<50 {
             network.pause(network.ids[pause * 7 % count], for: 1_000)
-            network.run(for: 1_500 + UInt64(pause * 41 % 700))
+            network.run(for: .milliseconds(1_500 + UInt64(pause * 41 % 700)))
         }
         #expect(network.has(.suspect))
         #expect(!network.has(.unreachable))
@@ -79,7 +82,7 @@ struct MembershipTimingTests {
         network.kill(killed)
         network.run(for: 5_000)
         for observer in network.running {
-            let gone = try #require(network.first(.unreachable, of: killed, at: observer, after: time)) - time
+            let gone = try #require(network.first(.unreachable, of: killed, at: observer, after: time)).since(time)
             #expect(gone < 400)
         }
         #expect(network.seen.allSatisfy { $0.time < time || $0.event.id == killed })
@@ -95,7 +98,7 @@ struct MembershipTimingTests {
         let last = network.ids[2]
         for killed in network.ids.prefix(2) {
             let gone = network.first(.unreachable, of: killed, at: last, after: time)
-            #expect(gone.map { (50...400).contains($0 - time) } ?? false)
+            #expect(gone.map { (50...400).contains($0.since(time)) } ?? false)
         }
     }
 
@@ -156,6 +159,6 @@ struct MembershipTimingTests {
     func moreWhoConfirmShortenTheWait(_ wait: Wait) {
         let found = Membership.unreachableWait(
             confirmers: wait.confirmers, of: wait.confirmersMax, MembershipSettings())
-        #expect(found == wait.milliseconds)
+        #expect(found.milliseconds == wait.milliseconds)
     }
 }

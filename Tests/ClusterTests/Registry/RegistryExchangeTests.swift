@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -33,7 +34,7 @@ struct RegistryExchangeTests {
             let isDeletion = Int.random(in: 0..<5, using: &random) == 0
             _ = try registries[side].change(
                 key, to: isDeletion ? nil : value, by: "ann", at: Self.nodes[side],
-                now: UInt64.random(in: 0..<1_000, using: &random))
+                now: WallTime(milliseconds: UInt64.random(in: 0..<1_000, using: &random)))
         }
         var (left, right) = (registries[0], registries[1])
         #expect(left.digest != right.digest)
@@ -46,8 +47,8 @@ struct RegistryExchangeTests {
 
     /// The next change gets a version above the one that it replaces, and tombstones are kept for a while after their
     /// end.
-    @Test(arguments: [(UInt64.max, UInt64(0)), (UInt64(1) << 20, UInt64.max)])
-    func timesThatNothingCanFollowAreRefused(time: UInt64, until: UInt64) {
+    @Test(arguments: [(UInt64.max, WallTime.zero), (UInt64(1) << 20, WallTime.never)])
+    func timesThatNothingCanFollowAreRefused(time: UInt64, until: WallTime) {
         let record = RegistryRecord(
             key: "k", value: nil, version: RegistryVersion(time: time, node: Self.nodes[0]), author: "ann",
             until: until)
@@ -63,7 +64,8 @@ struct RegistryExchangeTests {
         for number in 0..<700 {
             let record = try registry.change(
                 "k\(number % 50)", to: [UInt8](repeating: 1, count: 200), by: "ann",
-                reason: String(repeating: "r", count: 300), at: Self.nodes[0], now: UInt64(number))
+                reason: String(repeating: "r", count: 300), at: Self.nodes[0],
+                now: WallTime(milliseconds: UInt64(number)))
             expected.append(record.place)
             // Each node missed some.
             if number % 3 != 0 { logs[0].append([record]) }

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 /// The map of what operators change, and how nodes agree on it.
@@ -41,8 +43,10 @@ struct RegistryTests {
         #expect(registry.view["a"] == nil)
         #expect(registry.all.count == 1)
         _ = try registry.change("state/a", to: nil, by: "ann", at: Self.n1, now: 2)
-        #expect(registry.tidy(now: 400 * Self.day) == false)
-        #expect(registry.all.map(\.key) == ["a"] && registry.merge([old], now: 400 * Self.day).isEmpty)
+        #expect(registry.tidy(now: WallTime(milliseconds: 400 * Self.day)) == false)
+        #expect(
+            registry.all.map(\.key) == ["a"]
+                && registry.merge([old], now: WallTime(milliseconds: 400 * Self.day)).isEmpty)
     }
 
     @Test func registriesConvergeAfter400DaysAndKeepOnlyTheNewestOldTombstones() throws {
@@ -53,10 +57,11 @@ struct RegistryTests {
         for number in 0..<1_500 {
             let ends = number.isMultiple(of: 2)
             _ = try present.change(
-                "k\(number)", to: ends ? [2] : nil, by: "ann", reason: reason, until: ends ? 10 + UInt64(number) : nil,
-                at: Self.n1, now: ends ? 2 : 10 + UInt64(number))
+                "k\(number)", to: ends ? [2] : nil, by: "ann", reason: reason,
+                until: ends ? WallTime(milliseconds: 10 + UInt64(number)) : nil,
+                at: Self.n1, now: WallTime(milliseconds: ends ? 2 : 10 + UInt64(number)))
         }
-        let now = 400 * Self.day
+        let now = WallTime(milliseconds: 400 * Self.day)
         let untidied = present.all
         _ = present.tidy(now: now)
         #expect((1_000..<1_050).contains(present.all.count) && present["k1499"] != nil && present["k0"] == nil)

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 struct RosterKeeperTests {
@@ -243,14 +245,14 @@ struct RosterKeeperTests {
     /// n1 names a better roster every 10 ms and sends nothing; n2 has one, and says so four times a second.
     @Test func aPeerThatAnnouncesFalseRostersDelaysOthersOnlyOnce() {
         var keeper = Self.keeper(Self.roster(3))
-        var delays: [UInt64] = []
+        var delays: [Interval] = []
         for generation in 4...9 {
-            let (real, begin) = (Self.roster(generation), UInt64(generation) * 10_000)
+            let (real, begin) = (Self.roster(generation), MonotonicTime(milliseconds: UInt64(generation) * 10_000))
             var time = begin
             while keeper.pending == nil {
-                let lie = RosterVersion(generation: 1_000 + Int(time), hash: 7)
+                let lie = RosterVersion(generation: 1_000 + Int(time.milliseconds), hash: 7)
                 _ = keeper.heard(lie, from: Self.n1, at: time)
-                if time % 250 == 0,
+                if time.milliseconds % 250 == 0,
                     keeper.heard(real.version, from: Self.n2, at: time) == Self.want(real.version, Self.n2)
                 {
                     let part = MembershipMessage.RosterMessage.part(real.version, part: 0, of: 1, text: real.text)
@@ -258,7 +260,7 @@ struct RosterKeeperTests {
                 }
                 time += 10
             }
-            delays.append(time - begin)
+            delays.append(time.since(begin))
             _ = keeper.kept(real.version)
         }
         #expect(delays.first.map { $0 <= RosterKeeper.partTimeout + 250 } == true)
@@ -271,7 +273,7 @@ struct RosterKeeperTests {
         let lie = RosterVersion(generation: 9, hash: 7)
         #expect(keeper.heard(lie, from: Self.n1, at: 0) == Self.want(lie, Self.n1))
         for part in 0..<5 {
-            let time = UInt64(part) * 990 + 990
+            let time = MonotonicTime(milliseconds: UInt64(part) * 990 + 990)
             #expect(keeper.heard(Self.roster(8).version, from: Self.n2, at: time) == [])
             _ = keeper.received(.part(lie, part: part, of: 32, text: [32]), from: Self.n1, at: time)
         }

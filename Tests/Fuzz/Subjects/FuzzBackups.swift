@@ -24,8 +24,13 @@ struct FuzzBackups: FuzzSubject {
         var second = first
         second.offset = 2
         let blocks: [BackupBlock] = [
-            .header(BackupHeader(cluster: "c", version: "1", time: 5, jobPartitions: 1, hasCache: true)), .jobs(first),
-            .jobs(second), .settings([.init(key: "k", value: [1], author: "a", reason: "r", until: 9)]), .cache([[7]]),
+            .header(
+                BackupHeader(
+                    cluster: "c", version: "1", time: WallTime(milliseconds: 5), jobPartitions: 1, hasCache: true)),
+            .jobs(first),
+            .jobs(second),
+            .settings([.init(key: "k", value: [1], author: "a", reason: "r", until: WallTime(milliseconds: 9))]),
+            .cache([[7]]),
             .end,
         ]
         var writer = BackupWriter()

@@ -38,7 +38,9 @@ struct FuzzCron: FuzzSubject {
     func run(_ input: [UInt8]) -> Bool {
         let text = String(decoding: input.dropFirst(7), as: UTF8.self)
         do throws(Cron.Fault) {
-            checkTick(of: try Cron(text), after: input.number(at: 1, size: 6), in: input.choice(at: 0, among: zones))
+            checkTick(
+                of: try Cron(text), after: WallTime(milliseconds: input.number(at: 1, size: 6)),
+                in: input.choice(at: 0, among: zones))
             return true
         } catch {
             check((1...text.count + 1).contains(error.position), "\(error)")
@@ -47,11 +49,11 @@ struct FuzzCron: FuzzSubject {
     }
 
     /// There is a next tick, it lies ahead, and asking later on the way there gives the same one.
-    private func checkTick(of cron: Cron, after time: UInt64, in zone: ZoneRules) {
-        let end = UInt64(Timestamp.range.upperBound)
+    private func checkTick(of cron: Cron, after time: WallTime, in zone: ZoneRules) {
+        let end = WallTime(milliseconds: UInt64(Timestamp.range.upperBound))
         guard let tick = cron.next(after: time, in: zone) else { return check(time >= end, "no tick after \(time)") }
         check(tick > time, "\(tick) is not after \(time)")
-        for later in [time + (tick - time) / 2, tick - 1] where later < end {
+        for later in [time + tick.since(time) / 2, tick - .milliseconds(1)] where later < end {
             check(cron.next(after: later, in: zone) == tick, "\(tick) follows \(time), but not \(later)")
         }
     }

@@ -8,7 +8,8 @@ struct FuzzGrants: FuzzSubject {
 
     private static let secrets: [[UInt8]] = [[1, 2, 3]]
     private let grant = ChannelGrant(
-        channels: ["a", "user:é"].compactMap { ChannelName(Array($0.utf8)) }, deadline: 9, position: "1-0", by: nil)
+        channels: ["a", "user:é"].compactMap { ChannelName(Array($0.utf8)) }, deadline: WallTime(milliseconds: 9),
+        position: "1-0", by: nil)
 
     var seeds: [[UInt8]] { [Array(grant.text(signedBy: nil, secrets: Self.secrets).utf8), grant.content] }
 

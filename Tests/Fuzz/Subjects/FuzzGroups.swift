@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 @testable import Replication
 
@@ -15,7 +16,8 @@ struct FuzzGroups: FuzzSubject {
         var writer = DurableRecordWriter()
         writer.add(contents.map { ReplicaEntry(keyHash: 7, version: version, content: $0) })
         writer.add(
-            [.clear(through: version)], receipt: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
+            [.clear(through: version)],
+            receipt: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
         )
         let log = writer.take(max: .max)
         return [[0] + log, [200] + log]

@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import Reactor
 
 @testable import JobEngine
 
@@ -21,8 +22,9 @@ struct FuzzJobs: FuzzSubject {
         noted.notes = notes
         let lease = LeaseCall.Part(JobPartitionID(rawValue: 1), LeaseRequest(queues: ["mail"]))
         return [
-            JobTick(time: 1, leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
-            JobRewind(time: 2, relativeSince: 1).bytes, report.bytes, noted.bytes,
+            JobTick(time: WallTime(milliseconds: 1), leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
+            JobRewind(time: WallTime(milliseconds: 2), relativeSince: WallTime(milliseconds: 1)).bytes, report.bytes,
+            noted.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
             JobManifestQuestion.agree(manifest, roster: RosterVersion(generation: 1, hash: 2)).bytes,
             JobManifestAnswer.begun(manifest).bytes,

@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import Reactor
 
 @testable import JobEngine
 
@@ -30,7 +31,8 @@ struct FuzzRaft: FuzzSubject {
         let messages = bodies.map { RaftMessage(logID: 1, term: term, $0) }
         var part = SnapshotPart()
         (part.members, part.bytes) = (Self.members, [1, 2])
-        let checksum = StateChecksum(StateProbe(position: position, first: JobID(firstAfter: 1)), value: 3)
+        let checksum = StateChecksum(
+            StateProbe(position: position, first: JobID(firstAfter: WallTime(milliseconds: 1))), value: 3)
         let others: [CopyMessage] = [
             .raft(messages[3]), .noCopy(logID: 1), .part(part), .receipt(transfer: 1, .next), .probe(checksum.probe),
             .checksum(checksum), .differs(checksum),

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Structures
 
 @testable import Replication
@@ -71,11 +72,12 @@ extension FuzzReplication {
         let messages = bodies.map { ReplicationMessage(partition: Self.partition, reign: Reign(rawValue: 7), body: $0) }
         let hashes = [UInt64](repeating: 1, count: RecordTable.groupCount)
         let digest = TagDigest(floor: 1, words: Array(repeating: 1, count: TagDigest.groupCount))
-        let ask = ReadLeaseMessage.Ask(loop: 1, at: Moment(monotonic: 2, wall: 3))
+        let ask = ReadLeaseMessage.Ask(
+            loop: 1, at: Moment(monotonic: MonotonicTime(milliseconds: 2), wall: WallTime(milliseconds: 3)))
         return messages.map(ReplicationCodec.encode) + [
             RecordMessage.told([.init(partition: Self.partition, record: Self.record)]).encoded(),
             RecordMessage.hashes(hashes).encoded(), StateMessage.ask(round: 1, hashes: hashes).encoded(),
-            StateMessage.answer(round: 1, isSound: true, time: 2).encoded(),
+            StateMessage.answer(round: 1, isSound: true, time: WallTime(milliseconds: 2)).encoded(),
             TagMessage.ask(round: 1, first: 0, digest).encoded(),
             TagMessage.told(round: 1, TagExcerpt(next: 1, floor: 2, stamps: [TagStamp(tag: 3, time: 4)])).encoded(),
             exchange, Self.encode(.ask(ask)), Self.encode(.grant(ask, loop: 0, loopCount: 2)),
@@ -84,8 +86,9 @@ extension FuzzReplication {
 
     private var bodies: [ReplicationMessage.Body] {
         let version = Version(time: 99, node: 4)
-        let receipt = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: 3, outcome: [4])
-        let long = WriteReceipt(id: receipt.id, executedAt: 3, outcome: Array(repeating: 4, count: 1_025))
+        let receipt = WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
+        let long = WriteReceipt(
+            id: receipt.id, executedAt: WallTime(milliseconds: 3), outcome: Array(repeating: 4, count: 1_025))
         let contents: [ReplicaEntry.Content] = [
             .put([1]), .drop(.evicted, leavesTombstone: true), .clear, .stub,
             .edit(base: Journal.Base(keyHash: 0, version: version), [1]),
@@ -102,15 +105,18 @@ extension FuzzReplication {
             .versions(.init(session: 1, parts: [.init(from: 4, through: 6, held: held)], root: 2, isVacant: false)),
             .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),
             .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)), .pull(number: 1, keyHash: 2, start: 3),
-            .part(.init(number: 1, version: version, bytes: [2], next: 3)), .poll(number: 1, until: 2),
-            .polled(.init(number: 1, until: 2, tenure: 3, othersUntil: 4)),
+            .part(.init(number: 1, version: version, bytes: [2], next: 3)),
+            .poll(number: 1, until: WallTime(milliseconds: 2)),
+            .polled(
+                .init(number: 1, until: WallTime(milliseconds: 2), tenure: 3, othersUntil: WallTime(milliseconds: 4))),
         ]
     }
 
     private var exchange: [UInt8] {
         let number = ForwardNumber(rawValue: 1)
         let head = RequestHead(
-            partition: Self.partition, id: WriteID(high: 1, low: 2), issuedAt: 3, deadline: 4, isRead: false, acks: 1,
+            partition: Self.partition, id: WriteID(high: 1, low: 2), issuedAt: WallTime(milliseconds: 3),
+            deadline: WallTime(milliseconds: 4), isRead: false, acks: 1,
             hops: 1)
         var writer = WireWriter()
         ForwardCodec.write(number, head, .commands, to: &writer) { $0.append(raw: [1, 2]) }

@@ -1,3 +1,4 @@
+import Reactor
 import Web
 
 @testable import MetricsAPI
@@ -8,8 +9,9 @@ struct FuzzReports: FuzzSubject {
     static let name = "reports"
 
     var seeds: [[UInt8]] {
-        var series = SeriesFigures(key: SeriesKey(.gauge, "x"), total: Tally(count: 1), value: -1.5, time: 9)
-        for time: UInt64 in [1, 20_000, 40_000] { series.run.fail(at: time) }
+        var series = SeriesFigures(
+            key: SeriesKey(.gauge, "x"), total: Tally(count: 1), value: -1.5, time: WallTime(milliseconds: 9))
+        for time: UInt64 in [1, 20_000, 40_000] { series.run.fail(at: WallTime(milliseconds: time)) }
         var family = MetricFamily("f", .counter, "help")
         family.add(5, ("a", "b"))
         family.add(0.25)
@@ -25,7 +27,10 @@ struct FuzzReports: FuzzSubject {
         guard let report = try? NodeReport(reading: input) else { return false }
         let series = SeriesFigures.merged([report.series, report.series])
         check(series.count == Set(report.series.map(\.key)).count)
-        for run in series.map(\.run) { check(!run.isFailing(at: 50_000) || run.canCount(at: 50_000)) }
+        for run in series.map(\.run) {
+            check(
+                !run.isFailing(at: WallTime(milliseconds: 50_000)) || run.canCount(at: WallTime(milliseconds: 50_000)))
+        }
 
         let families = MetricFamily.merged([report.families, report.families])
         check(families.count == Set(report.families.map(\.name)).count)

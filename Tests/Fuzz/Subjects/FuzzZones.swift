@@ -45,9 +45,9 @@ struct FuzzZones: FuzzSubject {
             check(change > time, "the change after \(time) is at \(change)")
             check(zone.offset(at: change - 1) == offset, "the offset changes between \(time) and \(change)")
         }
-        let now = UInt64(time) * 1_000
-        let tick = cron.next(after: now, in: zone) ?? 0
-        check(tick > now && tick <= now + 5 * 86_400_000, "a daily schedule goes from \(now) to \(tick)")
+        let now = WallTime(milliseconds: UInt64(time) * 1_000)
+        let tick = cron.next(after: now, in: zone) ?? .zero
+        check(tick > now && tick <= now + .days(5), "a daily schedule goes from \(now) to \(tick)")
         return true
     }
 }

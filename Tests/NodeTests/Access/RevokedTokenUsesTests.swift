@@ -15,9 +15,9 @@ struct RevokedTokenUsesTests {
         ] as [([UInt64], UInt64, Bool)])
     func threeUsesApartNameATokenUntilTenMinutesAfterTheLast(times: [UInt64], now: UInt64, isNamed: Bool) {
         var uses = RevokedTokenUses()
-        for time in times { uses.note("shop", now: time * 1_000) }
-        uses.note("other", now: now * 1_000)
-        #expect(uses.persistent(now: now * 1_000) == (isNamed ? ["shop"] : []))
+        for time in times { uses.note("shop", now: MonotonicTime(milliseconds: time * 1_000)) }
+        uses.note("other", now: MonotonicTime(milliseconds: now * 1_000))
+        #expect(uses.persistent(now: MonotonicTime(milliseconds: now * 1_000)) == (isNamed ? ["shop"] : []))
     }
 
     @Test func aRevocationKeepsTheNameAndOneWithoutShowsTheDigest() throws {

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 import Testing
 
 @testable import Host
@@ -10,15 +12,19 @@ import Testing
     @Test func aRefusalIsLoggedOnceAndThenOnceAnHour() {
         var log = RefusalLog()
         #expect(log.note(peer, refusal, at: 0) == 0)
-        for second in 1...100 { #expect(log.note(peer, refusal, at: UInt64(second) * 1_000) == nil) }
-        #expect(log.note(peer, refusal, at: RefusalLog.interval) == 100)
-        #expect(log.note(peer, refusal, at: RefusalLog.interval + 1) == nil)
+        for second in 1...100 {
+            #expect(log.note(peer, refusal, at: MonotonicTime(milliseconds: UInt64(second) * 1_000)) == nil)
+        }
+        #expect(log.note(peer, refusal, at: .zero + RefusalLog.interval) == 100)
+        #expect(log.note(peer, refusal, at: .zero + RefusalLog.interval + 1) == nil)
     }
 
     @Test func refusalsThatTakeTurnsAreStillLoggedOnce() {
         var log = RefusalLog()
         let byPeer = LinkRejection(reason: .wrongCluster, isByPeer: true, detail: "refused")
-        let logged = (0..<100).compactMap { log.note(peer, $0.isMultiple(of: 2) ? refusal : byPeer, at: $0) }
+        let logged = (0..<100).compactMap {
+            log.note(peer, $0.milliseconds.isMultiple(of: 2) ? refusal : byPeer, at: $0)
+        }
         #expect(logged.count == 2)
     }
 

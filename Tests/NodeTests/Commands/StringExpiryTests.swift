@@ -17,7 +17,7 @@ import Testing
             let keys = executor.keyspace
             _ = keys.remove(key.utf8.span)
             for command in commands {
-                let list = ArgumentList(TranscriptWords.split(command, now: keys.now))
+                let list = ArgumentList(TranscriptWords.split(command, now: WallTime(milliseconds: keys.now)))
                 _ = CommandExecutor.reply { () throws(CommandError) in
                     try executor.table.resolve(list.arguments).keyedHandler(keys, list.arguments)
                 }

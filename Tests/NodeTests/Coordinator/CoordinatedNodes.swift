@@ -132,7 +132,7 @@ final class Board: Sendable {
         /// These nodes have stood still.
         var stale: Set<Int> = []
         /// Input that reached any node before this monotonic time is stale.
-        var stalledUntil: UInt64 = 0
+        var stalledUntil: MonotonicTime = 0
         var structureAccess = StructureAccess.open
         /// The next write loses its reign and its receipt, and the next primary has no majority.
         var losesNextWrite = false
@@ -182,11 +182,11 @@ final class BoardReplicas: ReplicaService {
         }
     }
 
-    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+    func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         board.state.withLock { $0.outcomes[id] }.map { .done(outcome: $0) } ?? .unknown
     }
 
-    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+    func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
@@ -215,7 +215,7 @@ final class BoardReplicas: ReplicaService {
 
     var isStale: Bool { board.state.withLock { $0.stale.contains(own) } }
 
-    func isStale(since arrival: UInt64) -> Bool {
+    func isStale(since arrival: MonotonicTime) -> Bool {
         board.state.withLock { $0.stale.contains(own) || arrival < $0.stalledUntil }
     }
 

@@ -50,7 +50,7 @@ import Web
     }
 
     /// The monotonic clock of the nodes, in milliseconds.
-    private var now: UInt64 { EventLoop.nanoseconds / 1_000_000 }
+    private var now: MonotonicTime { MonotonicClock.now }
 
     private func cause(_ event: Event) {
         switch event {

@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 import Testing
 
 @testable import CacheAPI
@@ -47,7 +49,7 @@ struct LateAnswersTests {
     @Test func nobodyIsWrittenToForEver() {
         var late = LateAnswers()
         late.append(answer(1), to: peer, now: 1_000)
-        var time: UInt64 = 1_000
+        var time: MonotonicTime = 1_000
         while !late.isEmpty, time < 60_000 {
             #expect(numbers(late.take()) == [1])
             time += 100
@@ -77,7 +79,9 @@ struct LateAnswersTests {
 }
 
 extension LateAnswers {
-    fileprivate mutating func append(_ answer: (bytes: [UInt8], number: ForwardNumber), to peer: NodeID, now: UInt64) {
+    fileprivate mutating func append(
+        _ answer: (bytes: [UInt8], number: ForwardNumber), to peer: NodeID, now: MonotonicTime
+    ) {
         append(answer.bytes, answer.number, to: peer, now: now)
     }
 }

@@ -3,6 +3,7 @@ import CacheEngine
 import Host
 import Reactor
 import RedisCommands
+import TestSupport
 import Web
 
 @testable import Node
@@ -33,7 +34,7 @@ struct TranscriptPlayer {
         return loop.wait {
             let player = TranscriptPlayer(transcript, version, loop)
             let cache = player.executor.node.cache
-            var keys = GatheredKeyspace(now: loop.now, in: cache, entries: player.keys.map { ($0, nil) })
+            var keys = GatheredKeyspace(now: loop.now.milliseconds, in: cache, entries: player.keys.map { ($0, nil) })
             var replies: [[String]] = []
             for line in transcript.lines {
                 switch line {
@@ -80,7 +81,7 @@ struct TranscriptPlayer {
     }
 
     private func reply(_ line: String, _ keys: any Keyspace) -> [String] {
-        let list = ArgumentList(TranscriptWords.split(line, now: keys.now))
+        let list = ArgumentList(TranscriptWords.split(line, now: WallTime(milliseconds: keys.now)))
         let reply = CommandExecutor.reply { () throws(CommandError) in try run(list.arguments, keys) }
         let output = OutputBuffer()
         RESPWriter(output, version).write(reply)

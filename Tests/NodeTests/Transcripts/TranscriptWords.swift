@@ -1,18 +1,20 @@
+import Reactor
+
 /// The words of a command as a transcript spells them.
 struct TranscriptWords {
     private let line: [UInt8]
-    private let now: UInt64
+    private let now: WallTime
     private var index = 0
 
     /// The words of `line`; `now`: milliseconds since 1970.
-    static func split(_ line: String, now: UInt64) -> [[UInt8]] {
+    static func split(_ line: String, now: WallTime) -> [[UInt8]] {
         var reader = TranscriptWords(line: Array(line.utf8), now: now)
         var words: [[UInt8]] = []
         while let word = reader.next() { words.append(word) }
         return words
     }
 
-    private init(line: [UInt8], now: UInt64) {
+    private init(line: [UInt8], now: WallTime) {
         self.line = line
         self.now = now
     }
@@ -33,7 +35,7 @@ struct TranscriptWords {
         let text = String(decoding: word.dropFirst().dropLast(), as: UTF8.self)
         let isSeconds = !text.hasPrefix("ms")
         guard let offset = Int64(text.drop { $0.isLetter }) else { preconditionFailure("no time: {\(text)}") }
-        return Array("\(Int64(isSeconds ? now / 1_000 : now) + offset)".utf8)
+        return Array("\(Int64(isSeconds ? now.wholeSeconds : now.milliseconds) + offset)".utf8)
     }
 
     private mutating func quoted() -> [UInt8] {

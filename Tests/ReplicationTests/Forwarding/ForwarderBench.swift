@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 /// A forwarder with a scripted host. Each input returns what came of it. Requests are named by their order, from 1.
 class ForwarderBench: ForwarderHost, ReplicaService {
@@ -50,9 +52,9 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     var peersCheckOrder = true
     var fitsLine = false
     var routes: [PartitionID: (read: ReplicaRoute, write: ReplicaRoute)] = [:]
-    var now: UInt64 = 1_000
+    var now: MonotonicTime = 1_000
     /// The wall clock minus `now`.
-    var wallOffset: UInt64 = 1_700_000_000_000
+    var wallOffset: Interval = 1_700_000_000_000
     var (isStale, isOutside, isAlone, isSolo) = (false, false, false, false)
     var (isReserved, isCongested, isTooLong, isHeavy) = (false, false, false, false)
     var (certainty, access) = (ReignCertainty.sure, StructureAccess.open)
@@ -82,7 +84,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         forwarder.connect(host: self, replicas: self)
     }
 
-    func isStale(since arrival: UInt64) -> Bool { isStale }
+    func isStale(since arrival: MonotonicTime) -> Bool { isStale }
 
     func setRoute(_ route: ReplicaRoute, of partition: PartitionID = partition) { routes[partition] = (route, route) }
 
@@ -90,7 +92,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
     func begin(
         _ partition: PartitionID = partition, isRead: Bool = false, isChange: Bool = false, key: UInt64? = nil,
-        acks: UInt8? = nil, hops: UInt8 = 0, bytes: Int = 10, time: UInt64 = 5_000
+        acks: UInt8? = nil, hops: UInt8 = 0, bytes: Int = 10, time: Interval = 5_000
     ) -> [Event] {
         count += 1
         let work = Named(
@@ -146,7 +148,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         return events()
     }
 
-    func tick(after time: UInt64) -> [Event] {
+    func tick(after time: Interval) -> [Event] {
         now += time
         _ = forwarder.tick()
         return events()
@@ -173,7 +175,9 @@ class ForwarderBench: ForwarderHost, ReplicaService {
 
     // MARK: Host and replicas
 
-    var moment: Moment { Moment(monotonic: now, wall: now + wallOffset) }
+    var moment: Moment {
+        Moment(monotonic: now, wall: WallTime(milliseconds: now.milliseconds + wallOffset.milliseconds))
+    }
 
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) -> any Work { arriving! }
     func plainRead(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, of partition: PartitionID) -> PlainRead? {
@@ -196,9 +200,9 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         return route
     }
 
-    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer { remembered }
+    func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer { remembered }
 
-    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+    func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 

@@ -1,5 +1,6 @@
 import Cluster
 import Replication
+import TestSupport
 import Testing
 
 /// The forwarder while contents may be missing, or a node is slow.

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 import Testing
@@ -412,10 +413,10 @@ struct ForwarderTests {
                     bench.begin(
                         partition, isRead: isRead, isChange: !isRead, key: begun % 3,
                         hops: UInt8.random(in: 0...2, using: &random),
-                        time: UInt64.random(in: 1_000...1_500, using: &random)))
+                        time: .random(in: 1_000...1_500, using: &random)))
             case 3: note(bench.changeRoute(to: routes.randomElement(using: &random)!, of: partition))
             case 4: note(bench.lose([a, b].randomElement(using: &random)!))
-            case 5: note(bench.tick(after: UInt64.random(in: 0...100, using: &random)))
+            case 5: note(bench.tick(after: .random(in: 0...100, using: &random)))
             default:
                 guard let (name, peer) = open.randomElement(using: &random) else { continue }
                 let choice = Int.random(in: 0..<3, using: &random)

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 @testable import Replication
 
@@ -43,10 +45,10 @@ final class OrderNode: ForwarderBench {
     let index: Int
     var believed = Dictionary(uniqueKeysWithValues: OrderRun.partitions.map { ($0, 0) })
     /// Incoming frames, by sender.
-    var links: [[(at: UInt64, messages: [ForwardMessage], payload: [UInt8])]] = [[], [], []]
-    var news: [(at: UInt64, take: (OrderNode) -> Void)] = []
-    var pausedUntil: UInt64 = 0
-    var hindrance: (route: ReplicaRoute, until: UInt64) = (.wait, 0)
+    var links: [[(at: MonotonicTime, messages: [ForwardMessage], payload: [UInt8])]] = [[], [], []]
+    var news: [(at: MonotonicTime, take: (OrderNode) -> Void)] = []
+    var pausedUntil: MonotonicTime = 0
+    var hindrance: (route: ReplicaRoute, until: MonotonicTime) = (.wait, 0)
     var usesRelay = false
     private unowned let world: OrderRun
     private var uncommitted: Int?
@@ -115,7 +117,7 @@ final class OrderNode: ForwarderBench {
             store.confirmedCount = held.last?.count ?? store.confirmedCount
             for (token, _, _) in held { forwarder.ended(token, .held(copies: 2)) }
         }
-        if now % Forwarder.tickInterval == 0 { _ = forwarder.tick() }
+        if now.milliseconds % Forwarder.tickInterval.milliseconds == 0 { _ = forwarder.tick() }
     }
 
     override func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) -> any Work {
@@ -132,7 +134,7 @@ final class OrderNode: ForwarderBench {
         return .forward([OrderRun.ids[usesRelay && hops == 0 ? 3 - index - primary : primary]])
     }
 
-    override func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+    override func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         let store = world.stores[partition]!
         return store.receipts[id].map { .done(outcome: $0) }
             ?? (issuedAt <= store.forgottenThrough ? .forgotten : .unknown)
@@ -154,6 +156,6 @@ final class OrderNode: ForwarderBench {
 
     override func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken) {
         let store = world.stores[partition]!
-        store.pending.append((token, store.log.count, now + world.draw(0...30)))
+        store.pending.append((token, store.log.count, now + .milliseconds(world.draw(0...30))))
     }
 }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 
 @testable import Replication
@@ -11,7 +12,7 @@ final class OrderRun {
         let partition: PartitionID
         let isChange: Bool
         let key: UInt64
-        let sentAt: UInt64
+        let sentAt: MonotonicTime
         /// Once confirmed: the latest change of its node that had taken effect before it.
         var seen: Int?
     }
@@ -23,22 +24,22 @@ final class OrderRun {
         /// A lost reign can take back only later entries of the log.
         var confirmedCount = 0
         var receipts: [WriteID: [UInt8]] = [:]
-        var forgottenThrough: UInt64 = 0
-        var pending: [(token: WriteToken, count: Int, at: UInt64)] = []
+        var forgottenThrough: WallTime = 0
+        var pending: [(token: WriteToken, count: Int, at: MonotonicTime)] = []
         var latest = [0, 0, 0]
     }
 
     static let ids = [ForwarderBench.a, ForwarderBench.b, ForwarderBench.c]
     static let partitions = [ForwarderBench.partition, PartitionID(rawValue: UInt16(PartitionID.durable.lowerBound))]
-    private static let step: UInt64 = 10
+    private static let step: Interval = 10
 
     var random: SeededRandom
     var calls: [Call] = []
     let stores = Dictionary(uniqueKeysWithValues: partitions.map { ($0, Store()) })
     private(set) var nodes: [OrderNode] = []
-    private(set) var now: UInt64 = 1_000
+    private(set) var now: MonotonicTime = 1_000
     /// When a request was last handed back.
-    private(set) var bouncedAt: UInt64 = 0
+    private(set) var bouncedAt: MonotonicTime = 0
     private let delayMax: UInt64
 
     init(seed: UInt64, isGateOpen: Bool = true) {
@@ -51,8 +52,8 @@ final class OrderRun {
     func draw(_ range: ClosedRange<UInt64>) -> UInt64 { .random(in: range, using: &random) }
 
     /// Each node sends a change to each partition every 10 ms, and now and then a read.
-    func pass(_ time: UInt64, isStreaming: Bool = true, hasFaults: Bool = false) {
-        for _ in 0..<time / Self.step {
+    func pass(_ time: Interval, isStreaming: Bool = true, hasFaults: Bool = false) {
+        for _ in 0..<time.milliseconds / Self.step.milliseconds {
             now += Self.step
             if hasFaults, draw(0...15) == 0 { causeFault() }
             for node in nodes where node.pausedUntil <= now {
@@ -76,10 +77,10 @@ final class OrderRun {
             }
             let numbers = messages.filter(isRequest).map(\.number)
             messages.removeAll(where: isRequest)
-            node.news.append((now + draw(0...30), { $0.forwarder.unsent(numbers, to: frame.to) }))
+            node.news.append((now + .milliseconds(draw(0...30)), { $0.forwarder.unsent(numbers, to: frame.to) }))
         }
         nodes[Self.ids.firstIndex(of: frame.to)!].links[node.index].append(
-            (now + draw(0...delayMax), messages, payload))
+            (now + .milliseconds(draw(0...delayMax)), messages, payload))
     }
 
     private func causeFault() {
@@ -87,9 +88,9 @@ final class OrderRun {
         let other = nodes[(node.index + Int(draw(1...2))) % 3]
         let partition = Self.partitions[Int(draw(0...1))]
         switch draw(0...6) {
-        case 0: node.pausedUntil = now + draw(0...700)
-        case 1: node.hindrance = (.wait, now + draw(0...400))
-        case 2: node.hindrance = (.full, now + draw(0...40))
+        case 0: node.pausedUntil = now + .milliseconds(draw(0...700))
+        case 1: node.hindrance = (.wait, now + .milliseconds(draw(0...400)))
+        case 2: node.hindrance = (.full, now + .milliseconds(draw(0...40)))
         case 3: node.usesRelay.toggle()
         case 4:
             for (one, peer) in [(node, other), (other, node)] {
@@ -100,7 +101,8 @@ final class OrderRun {
         default:
             guard draw(0...3) == 0 else { return }
             stores[partition]!.receipts = [:]
-            stores[partition]!.forgottenThrough = now + node.wallOffset
+            stores[partition]!.forgottenThrough = WallTime(
+                milliseconds: now.milliseconds + node.wallOffset.milliseconds)
         }
     }
 
@@ -117,7 +119,9 @@ final class OrderRun {
         store.pending = []
         nodes[store.primary].believed[partition] = nil
         store.primary = primary
-        for node in nodes { node.news.append((now + draw(10...300), { $0.learnPrimary(of: partition) })) }
+        for node in nodes {
+            node.news.append((now + .milliseconds(draw(10...300)), { $0.learnPrimary(of: partition) }))
+        }
     }
 
     /// The confirmed reads that have seen a later confirmed write of their own key and client.

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import TestSupport
 import Testing
 
@@ -9,7 +10,7 @@ struct WriteOrderTests {
     private typealias Bench = ForwarderBench
 
     /// The longest fault lasts 700 ms, and a second later all must be calm.
-    private func expectRecovery(_ run: OrderRun, faultsEndIn rest: UInt64 = 700) {
+    private func expectRecovery(_ run: OrderRun, faultsEndIn rest: Interval = 700) {
         run.pass(rest + 1_000)
         let calmAt = run.now
         run.pass(500)
@@ -37,7 +38,7 @@ struct WriteOrderTests {
     @Test(arguments: 1...9 as ClosedRange<UInt64>)
     func aLongOutageEndsWithItsCause(seed: UInt64) {
         let run = OrderRun(seed: seed)
-        let time = run.draw(4_000...8_000)
+        let time = Interval(milliseconds: run.draw(4_000...8_000))
         if seed % 3 == 0 {
             run.nodes[0].hindrance = (.wait, run.now + time)
         } else {

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 
@@ -130,9 +131,9 @@ final class CacheClients {
         var key = CacheLayout.key(Int.random(in: 0..<100, using: &random) < 80 ? index % firm : firm + index % spare)
         if hasLists, Bool.random(using: &random) { key = CacheLayout.lists[index % 2] }
         if isHot, let last = lastDrawn { (partition, key) = (last.partition, last.key) }
-        let time = UInt64.random(in: 1_000...40_000, using: &random)
+        let time = Interval.random(in: 1_000...40_000, using: &random)
         let acks = UInt8.random(in: 0...20, using: &random)
-        let patience: UInt64 = [200, 1_000, 5_000, 5_000][Int.random(in: 0..<4, using: &random)]
+        let patience: Interval = [200, 1_000, 5_000, 5_000][Int.random(in: 0..<4, using: &random)]
         let use = CacheLayout.use(of: key)
         let kind: CacheOperation.Kind
         switch use {

@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 // MARK: - At the end
 
@@ -83,7 +85,8 @@ extension CacheInvariants {
     private func checkAnswers(_ world: CacheWorld) {
         for exchange in clients.history where exchange.answer == nil {
             let machine = world.machines[exchange.machine]
-            let limit = exchange.startedAt.after(milliseconds: exchange.operation.patience + CacheBounds.answerMax)
+            let limit = exchange.startedAt.after(
+                milliseconds: (exchange.operation.patience + CacheBounds.answerMax).milliseconds)
             guard machine.boot == exchange.boot, machine.isRunning, limit < world.now else { continue }
             return fail(.answers, world, "\(exchange)")
         }

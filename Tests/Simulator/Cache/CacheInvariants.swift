@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 /// Watches the replicas of one run, and what their clients are told. Knows what no node does: the true time, who died,
 /// what every table holds.
@@ -99,7 +101,7 @@ final class CacheInvariants {
 
     /// Before it serves, a new primary fetches the writes that the dead one sent to only some copies (Cache rule 5).
     private func checkTakeover(
-        _ place: Int, _ waited: UInt64, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
+        _ place: Int, _ waited: Interval, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
     ) {
         guard takeovers.claimed[place] == cache.own, waited < ReplicationSettings().fetchTime,
             // After a split, the other side's writes can reach the surviving nodes at any moment.
@@ -130,7 +132,7 @@ final class CacheInvariants {
     }
 
     private func checkExecution(
-        _ number: UInt64, _ deadline: UInt64, _ version: Version, _ before: Version?, _ machine: CacheMachine,
+        _ number: UInt64, _ deadline: WallTime, _ version: Version, _ before: Version?, _ machine: CacheMachine,
         _ world: CacheWorld
     ) {
         let exchange = clients.history[Int(number) - 1]
@@ -151,7 +153,7 @@ final class CacheInvariants {
             explain(exchange, until: world.now, world)
             fail(
                 .lateWrites, world,
-                "\(name(machine.index)) does what was given up \(wall - deadline) ms ago: \(exchange)")
+                "\(name(machine.index)) does what was given up \(wall.since(deadline)) ms ago: \(exchange)")
         }
     }
 
@@ -276,7 +278,7 @@ final class CacheInvariants {
     /// Whether copies are equal but for what has expired: that goes here and there at its time, with a tombstone or
     /// without.
     func areEqual(_ place: Int, on nodes: [NodeID], _ world: CacheWorld) -> Bool {
-        let soon = world.now.milliseconds + MachineClock.epoch / 1_000 + 1_000
+        let soon = WallTime(milliseconds: world.now.milliseconds + MachineClock.epoch / 1_000 + 1_000)
         let stores = nodes.map { world.machines[ClusterLayout.machine(of: $0)].process?.cache?.stores[place] }
         return [false, true].contains { leavesTombstones in
             let digests = stores.map { store in
@@ -357,7 +359,7 @@ enum CacheBounds {
     /// From giving up a copy to having one again, and to the next comparison.
     static let surrenderTime: UInt64 = 105_000
     /// `Forwarder` meets a deadline to `tickInterval`.
-    static let lateMax: UInt64 = 2 * Forwarder.tickInterval
+    static let lateMax: Interval = 2 * Forwarder.tickInterval
     /// From the end of a client's patience to his answer: `Coordinator` gives each request a second at least.
-    static let answerMax: UInt64 = 2_000
+    static let answerMax: Interval = 2_000
 }

@@ -1,6 +1,8 @@
 import Cluster
+import Reactor
 import Replication
 import Structures
+import TestSupport
 
 /// A mutant of the cache at work in one node: what it does to messages, records, settings and stores on their way in
 /// and out. Without one, everything passes as it is.
@@ -58,7 +60,7 @@ struct CacheMutation {
     }
 
     /// When a forwarded request is given up, as the one who does it understands it.
-    func deadline(_ deadline: UInt64, now wall: UInt64) -> UInt64 {
+    func deadline(_ deadline: WallTime, now wall: WallTime) -> WallTime {
         mutant == .forgetDeadlines ? wall + ForwardDeadline.changeTimeMax : deadline
     }
 

@@ -1,10 +1,11 @@
 import Cluster
+import Reactor
 import Replication
 
 /// The events of a node's replicas that the invariants check, in order.
 enum CacheNews: Sendable {
     /// A change is being executed; `over`: what it takes the place of.
-    case executed(UInt64, deadline: UInt64, Version, over: Version?)
+    case executed(UInt64, deadline: WallTime, Version, over: Version?)
     /// So many nodes hold it, as their primary thinks.
     case held(UInt64, Version, copies: Int)
     case listsChanged(UInt64, [ListVersion], hearsMajority: Bool)
@@ -14,7 +15,7 @@ enum CacheNews: Sendable {
     case answered(UInt64, CacheAnswer)
     case published(PartitionID, PartitionRecord)
     /// Requests are executed here from now on. `waited`: milliseconds since this could first be asked of the others.
-    case serves(PartitionID, waited: UInt64)
+    case serves(PartitionID, waited: Interval)
     /// It gives up a copy for want of memory.
     case surrendered
 }

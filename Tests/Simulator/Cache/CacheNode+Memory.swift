@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 // MARK: - Memory, in simple form
 
@@ -7,7 +9,7 @@ import Replication
 /// primary (Cache rule 22).
 extension CacheNode {
     private static let pressureMax: UInt8 = 110
-    private static let surrenderInterval: UInt64 = 1_000
+    private static let surrenderInterval: Interval = 1_000
     private static let evictions = 16
 
     private var pressure: UInt8 {

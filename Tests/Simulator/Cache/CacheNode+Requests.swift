@@ -1,6 +1,7 @@
 import Cluster
 import Reactor
 import Replication
+import TestSupport
 
 /// An operation as the forwarder's work.
 private final class OperationWork: Work {
@@ -8,9 +9,9 @@ private final class OperationWork: Work {
     private unowned let node: CacheNode
     private let isOwn: Bool
     /// Milliseconds since 1970 by the clock of the node that has the client.
-    private let givenUpAt: UInt64
+    private let givenUpAt: WallTime
 
-    init(_ operation: CacheOperation, on node: CacheNode, isOwn: Bool, givenUpAt: UInt64) {
+    init(_ operation: CacheOperation, on node: CacheNode, isOwn: Bool, givenUpAt: WallTime) {
         self.operation = operation
         self.node = node
         self.isOwn = isOwn
@@ -50,7 +51,7 @@ extension CacheOperation {
 extension CacheNode: ForwarderHost {
     func submit(_ operation: CacheOperation) {
         if !operation.isChange, forwarder.mayRead(operation.partition) {
-            let outcome = run(operation, givenUpAt: .max)
+            let outcome = run(operation, givenUpAt: .never)
             return news.append(
                 .answered(operation.number, .done(outcome, copies: 1, isPartial: isPartial(operation.partition))))
         }
@@ -90,7 +91,7 @@ extension CacheNode: ForwarderHost {
 
     func run(_ read: PlainRead, in bytes: Span<UInt8>, into writer: inout WireWriter) {
         guard let operation = try? CacheOperation(Array(span: bytes)) else { preconditionFailure("no plain read") }
-        writer.append(raw: run(operation, givenUpAt: .max).bytes)
+        writer.append(raw: run(operation, givenUpAt: .never).bytes)
     }
 
     func awaitsReservation(of partition: PartitionID) -> Bool { false }
@@ -108,7 +109,7 @@ extension CacheNode: ForwarderHost {
         nextTickAt = forwarder.tick() ? now + Forwarder.tickInterval : nil
     }
 
-    fileprivate func run(_ operation: CacheOperation, givenUpAt: UInt64) -> CacheOutcome {
+    fileprivate func run(_ operation: CacheOperation, givenUpAt: WallTime) -> CacheOutcome {
         guard let place = place(of: operation.partition) else { preconditionFailure("a route to no replica") }
         let wall = moment.wall
         var clock = clock
@@ -135,11 +136,11 @@ extension CacheNode: ReplicaService {
         ask(partition) { $0.route(isRead: isRead, hops: hops) } ?? .wait
     }
 
-    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+    func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         ask(partition) { $0.recent.answer(to: id, issuedAt: issuedAt) } ?? .unknown
     }
 
-    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+    func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
         answer(to: id, issuedAt: issuedAt, partition) == .unknown
     }
 
@@ -168,7 +169,7 @@ extension CacheNode: ReplicaService {
 
     var isStale: Bool { isStale(since: now) }
 
-    func isStale(since arrival: UInt64) -> Bool { staleWindow.isStale(since: arrival) }
+    func isStale(since arrival: MonotonicTime) -> Bool { staleWindow.isStale(since: arrival) }
     var isOutside: Bool { false }
     var isAlone: Bool { false }
     var isSolo: Bool { false }

@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 /// The cache's part of a node: the shipping `Forwarder` and replicas of some partitions, with what their shells do for
 /// them (`ReplicaHost`, `ReplicationHub`, `Coordinator`), on one loop and over naive stores.
@@ -23,7 +25,7 @@ final class CacheNode {
     var stores: [NaiveReplicaStore]
     /// Stamps changes.
     var clock: HybridClock
-    private var deadlines: [UInt64]
+    private var deadlines: [MonotonicTime]
     private var isDirty: [Bool]
     private var serving: [Serving]
     var rerouted: [Int] = []
@@ -32,7 +34,7 @@ final class CacheNode {
     private enum Serving {
         case no
         /// A reign has begun, and the node trusts itself.
-        case soon(since: UInt64)
+        case soon(since: MonotonicTime)
         case yes
     }
 
@@ -49,12 +51,12 @@ final class CacheNode {
     /// The outcomes of writes that wait for copies.
     var waiting: [WriteToken: CacheOutcome] = [:]
     /// The deadline of the request that is being received, before any mutant has changed it.
-    var deadlineAsSent: UInt64 = 0
-    var nextTickAt: UInt64?
+    var deadlineAsSent: WallTime = 0
+    var nextTickAt: MonotonicTime?
     /// The changes of lists that wait for a second node: the place of their partition, and when they were made.
-    var seconds: [WriteToken: (place: Int, time: UInt64)] = [:]
+    var seconds: [WriteToken: (place: Int, time: MonotonicTime)] = [:]
     /// By place: when a node last asked for a part of a tree, and which.
-    var pulledAt: [Int: UInt64] = [:]
+    var pulledAt: [Int: MonotonicTime] = [:]
     var lastPull: (keyHash: UInt64, start: Int) = (0, 0)
 
     // See `+Reads`.
@@ -66,13 +68,13 @@ final class CacheNode {
     /// Entries that comparisons have sent from here.
     var entriesMoved: UInt64 = 0
     /// Since when the memory is used up far beyond its budget.
-    var fullSince: UInt64?
+    var fullSince: MonotonicTime?
     /// The pressures that followers have acknowledged since the last look at memory.
     var pressures: [NodeID: UInt8] = [:]
 
     /// A loop is looked at so often, if nothing else comes.
-    private static let pulseInterval: UInt64 = 250
-    private var nextPulseAt: UInt64 = 0
+    private static let pulseInterval: Interval = 250
+    private var nextPulseAt: MonotonicTime = 0
 
     init(own: CopyID, partitions: [PartitionID], entriesMax: Int, mutation: CacheMutation, at moment: Moment) {
         settings = mutation.settings
@@ -85,7 +87,7 @@ final class CacheNode {
         readLeases = ReadLeases(loop: 0, loopCount: 1, settings: mutation.settings)
         stores = partitions.map { _ in NaiveReplicaStore() }
         clock = HybridClock(node: UInt16(ClusterLayout.machine(of: own.node) + 1))
-        deadlines = partitions.map { _ in .max }
+        deadlines = partitions.map { _ in .never }
         isDirty = partitions.map { _ in false }
         serving = partitions.map { _ in .no }
         forwarder = Forwarder(loop: 0, of: 1, firstID: WriteID(high: own.boot.rawValue, low: 0))
@@ -97,7 +99,7 @@ final class CacheNode {
 
     func place(of partition: PartitionID) -> Int? { partitions.firstIndex(of: partition) }
 
-    var now: UInt64 { moment.monotonic }
+    var now: MonotonicTime { moment.monotonic }
 
     // MARK: Replicas
 
@@ -127,7 +129,7 @@ final class CacheNode {
         case (.yes, true): break
         case (.soon(let since), true):
             serving[place] = .yes
-            news.append(.serves(partitions[place], waited: now - since))
+            news.append(.serves(partitions[place], waited: now.since(since)))
         case (.no, true):
             serving[place] = .yes
             news.append(.serves(partitions[place], waited: 0))
@@ -219,12 +221,12 @@ final class CacheNode {
     }
 
     /// Monotonic milliseconds.
-    var nextWake: UInt64 {
-        min(nextPulseAt, Self.deadline(of: &core), nextTickAt ?? .max, deadlines.min() ?? .max)
+    var nextWake: MonotonicTime {
+        min(nextPulseAt, Self.deadline(of: &core), nextTickAt ?? .never, deadlines.min() ?? .never)
     }
 
     /// Asked after every event, and so without a copy.
-    private static func deadline(of core: inout ReplicationCore) -> UInt64 { core.nextDeadline }
+    private static func deadline(of core: inout ReplicationCore) -> MonotonicTime { core.nextDeadline }
 
     /// Returns the messages for peers that this turn produced.
     func endTurn() -> [PeerMessage] {

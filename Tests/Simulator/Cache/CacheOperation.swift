@@ -1,5 +1,7 @@
 import Cluster
+import Reactor
 import Replication
+import TestSupport
 
 /// A client's operation on one key, and its effect when executed.
 struct CacheOperation: Hashable, Sendable {
@@ -20,11 +22,11 @@ struct CacheOperation: Hashable, Sendable {
     let kind: Kind
     var expected: UInt64 = 0
     /// Milliseconds that a value lives; 0: for ever.
-    var time: UInt64 = 0
+    var time: Interval = 0
     /// Copies beyond the primary; nil: as many as usual.
     var acks: UInt8?
     /// Milliseconds that the client waits.
-    var patience: UInt64 = 5_000
+    var patience: Interval = 5_000
 
     var isChange: Bool { kind != .get }
     var isOnList: Bool { CacheLayout.use(of: key) == .list }
@@ -43,8 +45,8 @@ struct CacheOperation: Hashable, Sendable {
     }
 
     init(
-        number: UInt64, partition: PartitionID, key: UInt64, kind: Kind, expected: UInt64 = 0, time: UInt64 = 0,
-        acks: UInt8? = nil, patience: UInt64 = 5_000
+        number: UInt64, partition: PartitionID, key: UInt64, kind: Kind, expected: UInt64 = 0, time: Interval = 0,
+        acks: UInt8? = nil, patience: Interval = 5_000
     ) {
         self.number = number
         self.partition = partition
@@ -63,10 +65,10 @@ struct CacheOperation: Hashable, Sendable {
         key = try reader.number()
         kind = try reader.word()
         expected = try reader.number()
-        time = try reader.number()
+        time = try reader.interval()
         let acks = try reader.number(UInt8.self)
         self.acks = acks == .max ? nil : acks
-        patience = try reader.number()
+        patience = try reader.interval()
         try reader.finish()
     }
 }
@@ -115,14 +117,14 @@ struct CacheOutcome: Hashable, Sendable {
 extension CacheOperation {
     /// Computes the operation's result on `store`. `stamp` supplies new versions.
     func run(
-        on store: borrowing NaiveReplicaStore, now wall: UInt64, stamp: () -> Version
+        on store: borrowing NaiveReplicaStore, now wall: WallTime, stamp: () -> Version
     ) -> (outcome: CacheOutcome, entry: ReplicaEntry?) {
         let held = store.held[key].flatMap { entry in
             let end = NaiveReplicaStore.end(of: entry)
             return end > 0 && end <= wall ? nil : entry
         }
         let value = held.flatMap { _ in store.value(key) }
-        func write(_ value: UInt64, until end: UInt64) -> (CacheOutcome, ReplicaEntry?) {
+        func write(_ value: UInt64, until end: WallTime) -> (CacheOutcome, ReplicaEntry?) {
             let version = stamp()
             return (
                 CacheOutcome(value: value, version: version, isWritten: true),

@@ -1,6 +1,8 @@
 package import Cluster
+package import Reactor
 package import Replication
 import Structures
+import TestSupport
 
 /// A partition as a dictionary, in which one key has one hash. The value is a number, with an end (0: none).
 package struct NaiveReplicaStore: ReplicaStore {
@@ -15,8 +17,8 @@ package struct NaiveReplicaStore: ReplicaStore {
 
     package init() {}
 
-    package static func put(_ key: UInt64, _ value: UInt64, _ version: Version, expires: UInt64 = 0) -> ReplicaEntry {
-        ReplicaEntry(keyHash: key, version: version, content: .put(bytes(value) + bytes(expires)))
+    package static func put(_ key: UInt64, _ value: UInt64, _ version: Version, expires: WallTime = 0) -> ReplicaEntry {
+        ReplicaEntry(keyHash: key, version: version, content: .put(bytes(value) + bytes(expires.milliseconds)))
     }
 
     package static func delete(_ key: UInt64, _ version: Version) -> ReplicaEntry {
@@ -37,9 +39,9 @@ package struct NaiveReplicaStore: ReplicaStore {
     }
 
     /// Milliseconds since 1970; 0: it does not end.
-    package static func end(of entry: ReplicaEntry) -> UInt64 {
+    package static func end(of entry: ReplicaEntry) -> WallTime {
         guard case .put(let bytes) = entry.content else { return 0 }
-        return number(bytes.suffix(8))
+        return WallTime(milliseconds: number(bytes.suffix(8)))
     }
 
     private static func isTombstone(_ entry: ReplicaEntry) -> Bool {
@@ -121,14 +123,14 @@ package struct NaiveReplicaStore: ReplicaStore {
         }
     }
 
-    package mutating func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
+    package mutating func expire(through wall: WallTime, leavesTombstones: Bool) -> Int {
         let drops = drops(through: wall, leavesTombstones: leavesTombstones)
         for drop in drops { _ = apply(drop) }
         return drops.count
     }
 
     /// Returns a drop for each entry that has expired by `wall`.
-    package func drops(through wall: UInt64, leavesTombstones: Bool) -> [ReplicaEntry] {
+    package func drops(through wall: WallTime, leavesTombstones: Bool) -> [ReplicaEntry] {
         guard endingCount > 0 else { return [] }
         return held.values.filter { entry in
             let end = Self.end(of: entry)

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 /// The cost of one node in a steady cluster: no failures, no joins, and nothing left to learn.
 ///
@@ -17,7 +19,7 @@ package struct ClusterCost: Sendable {
     private static let calm: UInt64 = 20_000
     private static let measured: UInt64 = 10_000
     /// So much of that a copy has to get its memory into the caches.
-    private static let warmUp: UInt64 = 1_000
+    private static let warmUp: Interval = 1_000
     /// Nodes of which copies are measured, and how often each: the shortest time counts, for others use the machine.
     private static let sample = 16
     private static let tries = 3
@@ -49,7 +51,7 @@ package struct ClusterCost: Sendable {
         return ClusterCost(
             nodes: nodes, messages: Double(after.writes - before.writes) / share,
             bytes: Double(after.bytesWritten - before.bytesWritten) / share,
-            cpu: Double(nanoseconds) / Double(recordings.count) / Double(measured - warmUp))
+            cpu: Double(nanoseconds) / Double(recordings.count) / Double(measured - warmUp.milliseconds))
     }
 
     private static func total(_ world: World<ClusterProcess>) -> MachineCounters {

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 // MARK: - Checking the nodes' views against the true state
 

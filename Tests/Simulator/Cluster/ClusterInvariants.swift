@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 /// Watches the nodes of one run. Knows what no node does: the true time, who is healthy, who was edited.
 ///
@@ -19,7 +21,7 @@ final class ClusterInvariants {
         var knownSince: [NodeID: SimulatedTime] = [:]
         var incarnations: [NodeID: Incarnation] = [:]
         var clock: UInt64 = 0
-        var wallMax: UInt64 = 0
+        var wallMax: WallTime = 0
         /// In force. Outlives the process, as the data directory does.
         var roster: Roster?
         /// Since when.
@@ -114,8 +116,10 @@ final class ClusterInvariants {
             fail(.clockMonotone, world, "\(name(machine.index)) from \(watches[machine.index].clock) to \(latest)")
         }
         // A counter that overflows carries into the milliseconds.
-        if latest >> 16 > wall + HybridClock.aheadMax + 1 {
-            fail(.clockAhead, world, "\(name(machine.index)) is \((latest >> 16) - wall) ms ahead of its wall clock")
+        if latest >> 16 > (wall + HybridClock.aheadMax + 1).milliseconds {
+            fail(
+                .clockAhead, world,
+                "\(name(machine.index)) is \(WallTime(hybrid: latest).since(wall)) ms ahead of its wall clock")
         }
         watches[machine.index].clock = latest
         watches[machine.index].wallMax = wall

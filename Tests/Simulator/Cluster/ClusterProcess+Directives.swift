@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 // MARK: - Directives
 
@@ -42,7 +44,7 @@ extension ClusterProcess {
         }
     }
 
-    mutating func tellSnapshot(at now: UInt64) {
+    mutating func tellSnapshot(at now: MonotonicTime) {
         guard hasNewSnapshot, now >= hold.until ?? 0 else { return }
         hold = SnapshotHold()
         hasNewSnapshot = false

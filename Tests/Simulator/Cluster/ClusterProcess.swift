@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 import Replication
 import TestSupport
 
@@ -45,12 +46,12 @@ package struct ClusterProcess: SimulatedProcess {
     var rosterVersions: [UInt64: RosterVersion] = [:]
     var lastWrite: UInt64 = 0
     /// When the core wants to be woken.
-    var coreWake: UInt64?
+    var coreWake: MonotonicTime?
     /// When the process is woken.
-    private var timerAt: UInt64 = 0
+    private var timerAt: MonotonicTime = 0
     /// Told to stop: it leaves by then, or when nobody needs its partitions any more.
-    private var leavesBy: UInt64?
-    var exitAt: UInt64?
+    private var leavesBy: MonotonicTime?
+    var exitAt: MonotonicTime?
     var isStarted = false
     /// The operator's file as it was read again before the start.
     var file: Roster?
@@ -68,9 +69,9 @@ package struct ClusterProcess: SimulatedProcess {
     var hasNewSnapshot = false
 
     /// A node that was told to stop waits so long for its goodbyes to leave. Milliseconds.
-    static let farewell: UInt64 = 200
+    static let farewell: Interval = 200
     /// `limits.drainTimeout`, milliseconds.
-    static let drainTime: UInt64 = 10_000
+    static let drainTime: Interval = 10_000
     static let identityWrite: UInt64 = 1
 
     package init(_ start: ProcessStart<ClusterConfiguration>) {

@@ -1,20 +1,22 @@
 import Cluster
+import Reactor
+import TestSupport
 
 /// A mutant at work in one node. Without one, everything passes as it is.
 struct Mutation {
     let mutant: Mutant?
     let machine: Int
 
-    private var delayedDials: [(due: UInt64, call: SystemCall)] = []
-    private var dialWaits: [Int: UInt64] = [:]
+    private var delayedDials: [(due: MonotonicTime, call: SystemCall)] = []
+    private var dialWaits: [Int: Interval] = [:]
     /// The last frame of each connection that was a heartbeat.
     private var echoes: [ConnectionID: Frame] = [:]
     private var echoOrder: [ConnectionID] = []
     /// The round of the last heartbeat that was let through.
     private var lastRound: UInt64 = 0
     /// Monotonic milliseconds of the last input, and until when nothing is said.
-    private var lastInput: UInt64?
-    private var quietUntil: UInt64 = 0
+    private var lastInput: MonotonicTime?
+    private var quietUntil: MonotonicTime = 0
 
     init(_ mutant: Mutant?, machine: Int) {
         self.mutant = mutant
@@ -81,7 +83,7 @@ struct Mutation {
     private func alter(incoming message: inout MembershipMessage, at moment: inout Moment, of core: ClusterCore) {
         switch message {
         case .heartbeat(var heartbeat):
-            if mutant == .trustAnyClock { moment.wall = max(moment.wall, heartbeat.payload.clock >> 16) }
+            if mutant == .trustAnyClock { moment.wall = max(moment.wall, WallTime(hybrid: heartbeat.payload.clock)) }
             if mutant == .breakTiesPerNode, machine % 2 == 1,
                 heartbeat.payload.roster.conflicts(with: core.roster.version)
             {
@@ -153,7 +155,7 @@ struct Mutation {
     // MARK: Dials
 
     /// True: the dial is kept for later.
-    mutating func delays(_ call: SystemCall, at now: UInt64) -> Bool {
+    mutating func delays(_ call: SystemCall, at now: MonotonicTime) -> Bool {
         guard mutant == .backOffWithoutEnd, case .dial(_, let machine) = call else { return false }
         let wait = dialWaits[machine] ?? 100
         dialWaits[machine] = wait * 2
@@ -161,9 +163,9 @@ struct Mutation {
         return true
     }
 
-    var nextDial: UInt64? { delayedDials.map(\.due).min() }
+    var nextDial: MonotonicTime? { delayedDials.map(\.due).min() }
 
-    mutating func dialsDue(at now: UInt64) -> [SystemCall] {
+    mutating func dialsDue(at now: MonotonicTime) -> [SystemCall] {
         let due = delayedDials.filter { $0.due <= now }.map(\.call)
         delayedDials.removeAll { $0.due <= now }
         return due

@@ -42,9 +42,9 @@ struct DurableKeys: ~Copyable {
         (Self.names + [Self.historyName]).map { table.peek(table.key($0.span), now: 0, tags: NoTags())?.encoded }
     }
 
-    mutating func run(_ request: DurableRequest, now: UInt64) -> DurableReply {
+    mutating func run(_ request: DurableRequest, now: WallTime) -> DurableReply {
         let name = Self.names[request.key]
-        if request.action != .peek { _ = table.get(table.key(name.span), now: now, tags: NoTags()) }
+        if request.action != .peek { _ = table.get(table.key(name.span), now: now.milliseconds, tags: NoTags()) }
         let reply = DurableReply(id: request.id, position: historyList.count, found: value(name, now), ranAt: now)
         guard request.isWrite else { return reply }
         do {
@@ -58,7 +58,7 @@ struct DurableKeys: ~Copyable {
     }
 
     /// For `Mutant.expireOnStandby`.
-    mutating func removeExpiredUnlogged(now: UInt64) {
+    mutating func removeExpiredUnlogged(now: WallTime) {
         for name in Self.names where value(name, now) == 0 && value(name, 0) != 0 { remove(name, now) }
         table.clearChanges()
     }
@@ -68,13 +68,13 @@ struct DurableKeys: ~Copyable {
         return table.peek(table.key(name.span), now: 0, tags: NoTags())?.structure ?? Elements()
     }
 
-    private func value(_ name: [UInt8], _ now: UInt64) -> UInt64 {
-        guard let entry = table.peek(table.key(name.span), now: now, tags: NoTags()) else { return 0 }
+    private func value(_ name: [UInt8], _ now: WallTime) -> UInt64 {
+        guard let entry = table.peek(table.key(name.span), now: now.milliseconds, tags: NoTags()) else { return 0 }
         guard let list = entry.structure else { return UInt64(littleEndian: [UInt8](span: entry.value)) }
         return UInt64(littleEndian: list[list.count - 1])
     }
 
-    private mutating func change(_ name: [UInt8], _ request: DurableRequest, _ now: UInt64) throws {
+    private mutating func change(_ name: [UInt8], _ request: DurableRequest, _ now: WallTime) throws {
         switch request.action {
         case .read, .peek: break
         case .put(let bytes, let deadline) where request.key.isMultiple(of: 2) && !bytes.isMultiple(of: 3):
@@ -82,15 +82,17 @@ struct DurableKeys: ~Copyable {
             let id = request.id.littleEndianBytes
             for offset in [bytes, 0] {
                 _ = try table.overwrite(
-                    table.key(name.span), from: offset, with: id.span, now: now, version: clock.stamp(now: now),
+                    table.key(name.span), from: offset, with: id.span, now: now.milliseconds,
+                    version: clock.stamp(now: now),
                     tags: NoTags())
             }
             try expire(name, at: deadline, now)
         case .put(let bytes, let deadline) where request.key.isMultiple(of: 2):
             let value = request.id.littleEndianBytes + repeatElement(0, count: bytes)
             _ = try table.put(
-                table.key(name.span), .bytes(value.span), CacheMetadata(deadlines: Deadlines(expiresAt: deadline)),
-                now: now, version: clock.stamp(now: now), tags: NoTags())
+                table.key(name.span), .bytes(value.span),
+                CacheMetadata(deadlines: Deadlines(expiresAt: deadline.milliseconds)),
+                now: now.milliseconds, version: clock.stamp(now: now), tags: NoTags())
         case .put(_, let deadline):
             let element = request.id.littleEndianBytes + repeatElement(0, count: Self.elementBytes)
             try edit(name, now) { list in
@@ -103,18 +105,19 @@ struct DurableKeys: ~Copyable {
         }
     }
 
-    private mutating func edit(_ name: [UInt8], _ now: UInt64, _ body: (inout Elements) -> Void) throws {
+    private mutating func edit(_ name: [UInt8], _ now: WallTime, _ body: (inout Elements) -> Void) throws {
         let version = clock.stamp(now: now)
-        _ = try table.edit(table.key(name.span), .list, growth: 0, now: now, version: version, tags: NoTags(), body)
+        _ = try table.edit(
+            table.key(name.span), .list, growth: 0, now: now.milliseconds, version: version, tags: NoTags(), body)
     }
 
-    private mutating func expire(_ name: [UInt8], at deadline: UInt64, _ now: UInt64) throws {
-        let (deadlines, version) = (Deadlines(expiresAt: deadline), clock.stamp(now: now))
-        _ = try table.touch(table.key(name.span), deadlines, now: now, version: version, tags: NoTags())
+    private mutating func expire(_ name: [UInt8], at deadline: WallTime, _ now: WallTime) throws {
+        let (deadlines, version) = (Deadlines(expiresAt: deadline.milliseconds), clock.stamp(now: now))
+        _ = try table.touch(table.key(name.span), deadlines, now: now.milliseconds, version: version, tags: NoTags())
     }
 
-    private mutating func remove(_ name: [UInt8], _ now: UInt64) {
-        _ = table.remove(table.key(name.span), now: now, version: clock.stamp(now: now), tags: NoTags())
+    private mutating func remove(_ name: [UInt8], _ now: WallTime) {
+        _ = table.remove(table.key(name.span), now: now.milliseconds, version: clock.stamp(now: now), tags: NoTags())
     }
 
     private static func stored(_ name: String) -> [UInt8] {

@@ -1,4 +1,6 @@
 import Cluster
+import Reactor
+import TestSupport
 
 /// All that clients have asked and were told, and the check that it is linearizable.
 ///
@@ -21,7 +23,7 @@ struct DurableLedger {
 
     private struct Value {
         let id: UInt64
-        var deadline: UInt64
+        var deadline: WallTime
         /// The earliest read that found it expired.
         var vanished: (position: Int, firstLaterID: UInt64)?
     }
@@ -81,7 +83,7 @@ struct DurableLedger {
 
     private func compare(_ reply: DurableReply, of request: DurableRequest, with value: Value?) throws(Breach) {
         guard let value else { return try demand(reply.found == 0, .noResurrection, "\(reply) finds an absent key") }
-        let deadline = value.deadline == 0 ? .max : value.deadline
+        let deadline = value.deadline == 0 ? .never : value.deadline
         guard reply.found != 0 else {
             // An earlier primary may have expired it, by a clock that was ahead.
             return try demand(deadline <= reply.ranAt + HybridClock.aheadMax, .expiry, "\(reply) misses \(value)")

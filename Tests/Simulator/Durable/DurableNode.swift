@@ -1,5 +1,6 @@
 import CacheEngine
 import Cluster
+import Reactor
 import Replication
 import TestSupport
 
@@ -12,12 +13,12 @@ final class DurableNode {
     /// Replies that have left the node.
     var replies: [DurableReply] = []
     /// When to call `nextCall` at the latest, in monotonic milliseconds.
-    private(set) var tickAt: UInt64 = 0
+    private(set) var tickAt: MonotonicTime = 0
     private let mutant: Mutant?
     /// For `Mutant.hideNewStart`: the state in the first page of this load.
     private var firstPage: DurableLogState?
 
-    private static let tickInterval: UInt64 = 250
+    private static let tickInterval: Interval = 250
 
     /// The limits are so small that records span chunks, and that each run meets compactions and backlogs.
     init(machine: Int, mutant: Mutant?, using random: inout SeededRandom) {
@@ -60,7 +61,7 @@ final class DurableNode {
     private func expireKeys(at moment: Moment) {
         tickAt = moment.monotonic + Self.tickInterval
         if mutant == .expireOnStandby, core.phase == .following { keys.removeExpiredUnlogged(now: moment.wall) }
-        _ = keys.table.expireSome(now: moment.wall, visits: 16)
+        _ = keys.table.expireSome(now: moment.wall.milliseconds, visits: 16)
         recordChanges(receipt: nil, at: moment)
     }
 

@@ -1,6 +1,7 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
 import TestSupport
 
 /// A `DurableNode` and a `JobProcess` in one process. Like `JobForwarder`, it takes calls to the log's leader.
@@ -26,14 +27,14 @@ struct DurableProcess: SimulatedProcess {
     private struct Call {
         let ticket: UInt64
         let request: DurableLogRequest
-        let failsAt: UInt64
-        var sendAt: UInt64
+        let failsAt: MonotonicTime
+        var sendAt: MonotonicTime
         var attempt: (number: UInt64, member: RaftMember)?
     }
 
     /// Milliseconds before a call is sent again: after "ask the leader", and without any answer.
-    private static let retryTime: UInt64 = 50
-    private static let silenceMax: UInt64 = 2_500
+    private static let retryTime: Interval = 50
+    private static let silenceMax: Interval = 2_500
     /// A real page ends at 512 KiB, which no log here reaches.
     private static let pageChunks = 1...40
 
@@ -51,14 +52,14 @@ struct DurableProcess: SimulatedProcess {
         if case .terminate = event { return }
         repeat {
             while !log.news.isEmpty { take(log.news.removeFirst(), at: moment, calls: &calls) }
-            if call?.failsAt ?? .max <= moment.monotonic { finish(nil, at: moment) }
+            if call?.failsAt ?? .never <= moment.monotonic { finish(nil, at: moment) }
             if let (ticket, request) = node.nextCall(at: moment) {
                 call = Call(
                     ticket: ticket, request: request, failsAt: moment.monotonic + DurableLogRequest.time, sendAt: 0)
             }
             sendIfDue(at: moment.monotonic, calls: &calls)
         } while !log.news.isEmpty
-        calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .max, call?.failsAt ?? .max)))
+        calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .never, call?.failsAt ?? .never)))
     }
 
     private mutating func take(_ news: JobProcess.News, at moment: Moment, calls: inout [SystemCall]) {
@@ -89,7 +90,7 @@ struct DurableProcess: SimulatedProcess {
         if let call = call.take() { node.answered(call.ticket, call.request, answer, at: moment) }
     }
 
-    private mutating func sendIfDue(at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func sendIfDue(at now: MonotonicTime, calls: inout [SystemCall]) {
         guard var call else { return }
         // A copy that was removed from the log goes on naming its last leader.
         let leader = log.isMeantToHaveCopy ? log.replica?.raft.standing.leader : nil

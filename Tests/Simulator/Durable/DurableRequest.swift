@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// A client's request about one key of a durable database. A retry is the same value.
 struct DurableRequest {
@@ -8,8 +9,8 @@ struct DurableRequest {
         /// As `EXISTS`, which leaves an expired key in place.
         case peek
         /// Makes the request's id the key's value. Deadlines are milliseconds since 1970, or zero for none.
-        case put(bytes: Int, deadline: UInt64)
-        case expire(deadline: UInt64)
+        case put(bytes: Int, deadline: WallTime)
+        case expire(deadline: WallTime)
         case delete
     }
 
@@ -18,7 +19,7 @@ struct DurableRequest {
     let key: Int
     let action: Action
     /// Milliseconds since 1970.
-    let issuedAt: UInt64
+    let issuedAt: WallTime
 
     /// Even keys are strings. Odd keys are lists that are long enough to be logged as edits.
     static let keys = 0..<12
@@ -34,14 +35,14 @@ struct DurableReply: Equatable {
     /// The key's value before the request ran, or zero if it was absent.
     let found: UInt64
     /// Milliseconds since 1970, by the primary's clock.
-    let ranAt: UInt64
+    let ranAt: WallTime
 
-    var bytes: [UInt8] { [id, UInt64(position), found, ranAt].flatMap(\.littleEndianBytes) }
+    var bytes: [UInt8] { [id, UInt64(position), found, ranAt.milliseconds].flatMap(\.littleEndianBytes) }
 }
 
 extension DurableReply {
     init(_ bytes: [UInt8]) {
         let words = (0..<4).map { UInt64(littleEndian: Array(bytes[($0 * 8)...])) }
-        self.init(id: words[0], position: Int(words[1]), found: words[2], ranAt: words[3])
+        self.init(id: words[0], position: Int(words[1]), found: words[2], ranAt: WallTime(milliseconds: words[3]))
     }
 }

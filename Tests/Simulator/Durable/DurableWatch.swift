@@ -1,6 +1,7 @@
 import CacheEngine
 import Cluster
 import Raft
+import Reactor
 import Replication
 import TestSupport
 
@@ -32,19 +33,20 @@ final class DurableWatch {
     func goOn(_ world: DurableWorld) {
         guard world.now.milliseconds < Self.readsUntil else { return }
         if world.now.milliseconds >= Self.calmFrom { firstCalmID = min(firstCalmID, ledger.nextID) }
-        let wall = MachineClock.epoch / 1_000 + world.now.milliseconds
+        let wall = WallTime(milliseconds: MachineClock.epoch / 1_000 + world.now.milliseconds)
         for _ in 0..<(random.happens(permille: 50) ? 15 : 1) {
             let action = world.now.milliseconds < Self.writesUntil ? drawAction(at: wall) : .read
             let key = Int.random(in: DurableRequest.keys, using: &random)
             let request = DurableRequest(id: ledger.nextID, key: key, action: action, issuedAt: wall)
             ledger.begin(request)
-            send(request, until: world.now.after(milliseconds: ForwardDeadline.changeTimeMax), world)
+            send(request, until: world.now.after(milliseconds: ForwardDeadline.changeTimeMax.milliseconds), world)
         }
         world.schedule(at: world.now.after(milliseconds: .random(in: 0...400, using: &random)), goOn)
     }
 
-    private func drawAction(at wall: UInt64) -> DurableRequest.Action {
-        let deadline = Bool.random(using: &random) ? wall + .random(in: 1...Self.timeToLiveMax, using: &random) : 0
+    private func drawAction(at wall: WallTime) -> DurableRequest.Action {
+        let deadline =
+            Bool.random(using: &random) ? wall + .milliseconds(.random(in: 1...Self.timeToLiveMax, using: &random)) : 0
         return switch Int.random(in: 0..<20, using: &random) {
         case 0..<7: .read
         case 7..<9: .peek

@@ -1,6 +1,7 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
 import TestSupport
 
 /// A node of a new cluster: the shipping `JobBootstrap`, which agrees with the others on where job partitions begin.
@@ -11,9 +12,9 @@ struct BootstrapProcess: SimulatedProcess {
     private let roster: Roster
     private var links: RaftLinks
     private var random: SeededRandom
-    private var tickAt: UInt64 = 0
+    private var tickAt: MonotonicTime = 0
     /// When the mutant stops waiting for absent nodes.
-    private let patienceEnd: UInt64
+    private let patienceEnd: MonotonicTime
     /// Records on their way to the disk, oldest first.
     private var saving: [(record: JobBootstrap.Record, founded: [UInt64])] = []
     /// The last one that went to the disk, and the logs that this node must not found again.
@@ -32,7 +33,7 @@ struct BootstrapProcess: SimulatedProcess {
             id: ClusterLayout.id(of: start.machine), uid: NodeUID(high: 0, low: 1), boot: BootID(rawValue: 1))
         (roster, random) = (ClusterLayout.roster(0..<machines), start.random)
         links = RaftLinks(machine: start.machine, of: machines, own: RaftMember(own), at: now)
-        patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .max
+        patienceEnd = start.configuration.mutant == .genesisWithoutAll ? now + 5_000 : .never
         let record = start.files["record"].flatMap { try? JobBootstrap.Record($0) } ?? JobBootstrap.Record()
         // A record is saved together with what is founded under it.
         saved = (record, Set(record.manifest?.partitions.map(\.logID) ?? []))

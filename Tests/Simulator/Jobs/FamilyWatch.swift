@@ -1,4 +1,5 @@
 import JobEngine
+import TestSupport
 
 /// The part of `JobWatch` about parents, children and debounced jobs. Each answer leads to a client's next command.
 struct FamilyWatch {

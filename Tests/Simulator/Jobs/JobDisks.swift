@@ -19,7 +19,7 @@ struct JobDisks {
     var redo: RedoCore
     let copy: JobDatabase
     /// When the commit under way reaches the disk, in monotonic milliseconds. Meanwhile batches overtake it.
-    private(set) var commitAt = UInt64.max
+    private(set) var commitAt = MonotonicTime.never
     private let file: UInt64
     var configuration: RaftProcess.Configuration
     private var random: SeededRandom
@@ -56,7 +56,7 @@ struct JobDisks {
     /// Neither thread is writing, so the file may be replaced.
     var isQuiet: Bool { wait == nil && !redo.isWriting }
 
-    mutating func drive(at now: UInt64, calls: inout [SystemCall]) throws {
+    mutating func drive(at now: MonotonicTime, calls: inout [SystemCall]) throws {
         if configuration.mutant == .ignoreBarrier { redo.barrier = 0 }
         if let batch = redo.nextBatch() {
             let torn = batch.bytes.prefix(.random(in: 0..<batch.bytes.count, using: &random))
@@ -72,12 +72,12 @@ struct JobDisks {
         orders += redo.takeOrders()
         while wait == nil, let order = orders.popMerged() { try follow(order, at: now, calls: &calls) }
         guard commitAt <= now else { return }
-        commitAt = .max
+        commitAt = .never
         calls.append(.persist(Write.commit.rawValue, name: "file", configuration.files.beginSync(of: file)))
     }
 
     /// Returns whether a commit has ended.
-    mutating func persisted(_ write: Write, at now: UInt64) throws -> Bool {
+    mutating func persisted(_ write: Write, at now: MonotonicTime) throws -> Bool {
         guard write == .commit || write == .header else {
             if write == .batch, redo.isWriting { redo.batchEnded(isSynced: !random.happens(permille: 2)) }
             return false
@@ -95,7 +95,7 @@ struct JobDisks {
         return write == .commit
     }
 
-    private mutating func follow(_ order: RedoCore.Order, at now: UInt64, calls: inout [SystemCall]) throws {
+    private mutating func follow(_ order: RedoCore.Order, at now: MonotonicTime, calls: inout [SystemCall]) throws {
         switch order {
         case .tasks(let tasks, let commits) where copy.redoCheckpoint != nil:
             redo.stage(try copy.stage(tasks))
@@ -116,9 +116,9 @@ struct JobDisks {
         }
     }
 
-    private mutating func commit(_ wait: Wait, at now: UInt64) {
+    private mutating func commit(_ wait: Wait, at now: MonotonicTime) {
         let isSlow = copy.redoCheckpoint != nil && random.happens(permille: 300)
-        (self.wait, commitAt) = (wait, now + (isSlow ? .random(in: 1...300, using: &random) : 0))
+        (self.wait, commitAt) = (wait, now + (.milliseconds(isSlow ? .random(in: 1...300, using: &random) : 0)))
     }
 
     private mutating func write(_ bytes: ArraySlice<UInt8>, at offset: Int, as write: Write, calls: inout [SystemCall])

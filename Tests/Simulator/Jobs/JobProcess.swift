@@ -13,10 +13,10 @@ struct JobProcess: SimulatedProcess {
         case reset
         case leads(Term)
         case applied(LogPosition, JobAnswer)
-        case reached(LogPosition, time: UInt64, digest: UInt64)
+        case reached(LogPosition, time: WallTime, digest: UInt64)
         case answered(UInt64, JobAnswer?)
         /// It has let leases end so many milliseconds after its election.
-        case endsLeases(after: UInt64)
+        case endsLeases(after: Interval)
         /// It has put an entry into the log that sets the time back.
         case rewinds(LogIndex)
         case fault(RaftFault)
@@ -32,7 +32,7 @@ struct JobProcess: SimulatedProcess {
     private(set) var replica: JobReplica?
     var news: [News] = [.reset]
     /// When its timer is due, in monotonic milliseconds.
-    private(set) var wakeAt: UInt64 = 0
+    private(set) var wakeAt: MonotonicTime = 0
     private var configuration: Configuration
     private var links: RaftLinks
     private var random: SeededRandom
@@ -45,12 +45,12 @@ struct JobProcess: SimulatedProcess {
     private var wait: Wait?
     private var snapshots: [RaftMember] = []
     private var sentSnapshots: [RaftMember: LogIndex] = [:]
-    private var led: (term: Term, since: UInt64)?
+    private var led: (term: Term, since: MonotonicTime)?
     private var clock: ClusterClock
     private var clockOrigins: [NodeID: Int64] = [:]
-    private var tellTimeAt: UInt64 = 0
-    private var pulseAt: UInt64 = 0
-    private var backUpAt: UInt64 = 0
+    private var tellTimeAt: MonotonicTime = 0
+    private var pulseAt: MonotonicTime = 0
+    private var backUpAt: MonotonicTime = 0
     /// Its file is to be set aside once the disk is free.
     private var isDiverged = false
     private var waiters = LeaseWaiters()
@@ -85,7 +85,7 @@ struct JobProcess: SimulatedProcess {
             preconditionFailure("a database in memory has failed: \(error)")
         }
         let deadline = replica.map { min($0.deadline, $0.raft.deadline) } ?? moment.monotonic + 60_000
-        wakeAt = min(links.nextWake, deadline, tellTimeAt, pulseAt, disks?.commitAt ?? .max)
+        wakeAt = min(links.nextWake, deadline, tellTimeAt, pulseAt, disks?.commitAt ?? .never)
         calls.append(.wake(at: wakeAt))
     }
 
@@ -96,7 +96,7 @@ struct JobProcess: SimulatedProcess {
         let heard = links.handle(event, at: now, calls: &calls)
         switch event {
         case .started: try start(at: moment, calls: &calls)
-        case .timer: if replica?.raft.deadline ?? .max <= now { replica?.raft.tick(at: now) }
+        case .timer: if replica?.raft.deadline ?? .never <= now { replica?.raft.tick(at: now) }
         case .persisted(0): try persisted(at: moment, calls: &calls)
         case .persisted(let token):
             guard try disks?.persisted(JobDisks.Write(rawValue: token)!, at: now) == true else { break }
@@ -145,7 +145,7 @@ struct JobProcess: SimulatedProcess {
         limits.absenceMax = 5_000
         let raft = RaftCore(
             own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(),
-            termMin: Term(rawValue: mutant == .repeatTerms ? 0 : moment.wall), at: now)
+            termMin: Term(rawValue: (mutant == .repeatTerms ? 0 : moment.wall).milliseconds), at: now)
         replica = JobReplica(raft, try copy!.status(), settings)
         disks = JobDisks(copy!, file: file, ring: found["ring"], configuration, seed: random.next())
         adoptTarget(at: now)
@@ -200,7 +200,7 @@ struct JobProcess: SimulatedProcess {
         }
     }
 
-    private mutating func adoptTarget(at now: UInt64) {
+    private mutating func adoptTarget(at now: MonotonicTime) {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
 
@@ -208,7 +208,7 @@ struct JobProcess: SimulatedProcess {
     private var knowsPulses: Bool { own.uid.low % 8 != 0 }
 
     /// Loses some of them.
-    private mutating func pulse(at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func pulse(at now: MonotonicTime, calls: inout [SystemCall]) {
         guard pulseAt <= now else { return }
         pulseAt = now + RaftPulse.interval
         guard knowsPulses, let (pulse, members) = replica?.raft.pulse(at: now) else { return }
@@ -251,7 +251,8 @@ struct JobProcess: SimulatedProcess {
         case .up(let peer):
             links.send(.clock(moment.wall), to: peer, calls: &calls)
             adoptTarget(at: now)
-        case .message(.clock(let wall), let peer): clockOrigins[peer.id] = Int64(wall) - Int64(now)
+        case .message(.clock(let wall), let peer):
+            clockOrigins[peer.id] = Int64(wall.milliseconds) - Int64(now.milliseconds)
         case .message(.pulse(let pulse), let peer): if knowsPulses { replica?.raft.receive(pulse, from: peer, at: now) }
         case .down(let peer, let isReset):
             clockOrigins[peer.id] = nil
@@ -283,7 +284,7 @@ struct JobProcess: SimulatedProcess {
         }
     }
 
-    private mutating func sendSnapshot(to member: RaftMember, at now: UInt64, calls: inout [SystemCall]) throws {
+    private mutating func sendSnapshot(to member: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]) throws {
         guard replica!.raft.hears(member), links.peers.contains(member) else {
             return replica!.raft.snapshotEnded(for: member, at: nil, at: now)
         }
@@ -379,7 +380,7 @@ struct JobProcess: SimulatedProcess {
 
     /// Snapshots and backups wait until the file has no redo checkpoint. Nobody reads these backups: only their freeze
     /// matters.
-    private mutating func driveDisks(at now: UInt64, calls: inout [SystemCall]) throws {
+    private mutating func driveDisks(at now: MonotonicTime, calls: inout [SystemCall]) throws {
         let isRead = !snapshots.isEmpty || backUpAt <= now
         disks!.redo.isFrozen = isRead && mutant != .batchWhileFrozen
         replica!.hasRing = disks!.redo.isArmed || mutant == .shortcutWithoutRing
@@ -405,7 +406,7 @@ struct JobProcess: SimulatedProcess {
         return isNews
     }
 
-    private mutating func watch(_ work: JobReplica.Work, at now: UInt64) {
+    private mutating func watch(_ work: JobReplica.Work, at now: MonotonicTime) {
         news += work.faults.map { .fault($0) }
         guard replica!.raft.role == .leader else { return }
         if led?.term != replica!.raft.hardState.term {
@@ -417,7 +418,7 @@ struct JobProcess: SimulatedProcess {
                 guard case .command(let bytes) = entry.content else { continue }
                 if (try? JobRewind(reading: bytes.span)) != nil { news.append(.rewinds(entry.index)) }
                 if (try? JobTick(reading: bytes.span))?.leasesMayEnd == true {
-                    news.append(.endsLeases(after: now - led!.since))
+                    news.append(.endsLeases(after: now.since(led!.since)))
                 }
             }
         }

@@ -1,6 +1,7 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
 import TestSupport
 
 /// Producers, workers and readers of one job partition, and what must hold for them. A client sends its request again
@@ -43,7 +44,7 @@ final class JobWatch {
     // The first copy that applies an entry makes history; all others have to agree with it.
 
     private var answers: [LogIndex: (term: Term, answer: JobAnswer)] = [:]
-    private var states: [LogIndex: (time: UInt64, digest: UInt64)] = [:]
+    private var states: [LogIndex: (time: WallTime, digest: UInt64)] = [:]
     private var acknowledged: Set<JobID> = []
     private var jobs: [[UInt8]: JobID] = [:]
     private var tokens: [JobID: JobToken] = [:]
@@ -105,9 +106,11 @@ final class JobWatch {
         if random.happens(permille: 200) { job.start = .after(.random(in: 1...3_000, using: &random)) }
         if hasRightMajority, random.happens(permille: 200) {
             let due = world.now.after(milliseconds: .random(in: 1...15_000, using: &random))
-            (job.start, dueAt[job.payload]) = (.at(MachineClock.epoch / 1_000 + due.milliseconds), due)
+            (job.start, dueAt[job.payload]) = (
+                .at(WallTime(milliseconds: MachineClock.epoch / 1_000 + due.milliseconds)), due
+            )
         } else if hasRightMajority, case .after(let delay) = job.start {
-            dueAt[job.payload] = world.now.after(milliseconds: delay)
+            dueAt[job.payload] = world.now.after(milliseconds: delay.milliseconds)
         }
         if serial % 4 == 0 {
             job.plan = JobPlan()

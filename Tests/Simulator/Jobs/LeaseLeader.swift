@@ -1,5 +1,6 @@
 import Cluster
 import JobEngine
+import Reactor
 
 /// The leader of one ordered queue: the shipping `LeaseWaiters` and `GrantedLeases`, above a naive partition. Jobs are
 /// numbered from 1, and each waits for the one before it. Leases never expire.
@@ -20,19 +21,19 @@ struct LeaseLeader {
 
     init(_ mutant: Mutant?) { self.mutant = mutant }
 
-    mutating func enqueue(at now: UInt64) {
+    mutating func enqueue(at now: MonotonicTime) {
         enqueued += 1
         if enqueued == completed + 1 { wake(at: now) }
     }
 
-    mutating func complete(_ job: UInt64, request: UInt64, at now: UInt64) {
+    mutating func complete(_ job: UInt64, request: UInt64, at now: MonotonicTime) {
         answers.append((request, 0))
         guard job > completed else { return }
         completed = job
         if enqueued > completed { wake(at: now) }
     }
 
-    mutating func lease(_ request: UInt64, at now: UInt64) {
+    mutating func lease(_ request: UInt64, at now: MonotonicTime) {
         guard !waiting.contains(request) else { return }
         let part = LeaseCall.Part(JobFiles.partition, LeaseRequest(queues: [Self.queue]))
         let call = LeaseCall(id: WriteID(high: 1, low: request), waits: true, parts: [part])
@@ -43,11 +44,11 @@ struct LeaseLeader {
         look(request, at: now)
     }
 
-    private mutating func wake(at now: UInt64) {
+    private mutating func wake(at now: MonotonicTime) {
         for request in waiters.wake([ReadyJobs(queue: Self.queue, type: "t", count: 1)]) { look(request, at: now) }
     }
 
-    private mutating func look(_ request: UInt64, at now: UInt64) {
+    private mutating func look(_ request: UInt64, at now: MonotonicTime) {
         if outcomes[request] == nil, leased == completed, leased < enqueued {
             leased += 1
             outcomes[request] = leased

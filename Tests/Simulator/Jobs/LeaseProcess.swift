@@ -1,5 +1,6 @@
 import Cluster
 import JobEngine
+import Reactor
 import TestSupport
 
 /// One of two nodes that the shipping `LinkTable` joins. The first is a `LeaseLeader`. The second has workers that
@@ -46,7 +47,7 @@ struct LeaseProcess: SimulatedProcess {
         links = LinkTable(own: own, roster: ClusterLayout.roster(0..<2))
     }
 
-    private var now: UInt64 { moment.monotonic }
+    private var now: MonotonicTime { moment.monotonic }
 
     mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
         self.moment = moment
@@ -130,7 +131,8 @@ struct LeaseProcess: SimulatedProcess {
 
     private mutating func begin(job: UInt64) {
         jobs.append(job)
-        perform(requests.begin(UInt64(jobs.count - 1), JobPartitionID(rawValue: 0), bytes: 0, deadline: .max, at: now))
+        perform(
+            requests.begin(UInt64(jobs.count - 1), JobPartitionID(rawValue: 0), bytes: 0, deadline: .never, at: now))
     }
 
     private mutating func perform(_ directives: [JobRequestDirective]) {

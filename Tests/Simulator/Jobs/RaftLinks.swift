@@ -1,6 +1,8 @@
 import Cluster
 import JobEngine
 import Raft
+import Reactor
+import TestSupport
 
 /// One connection to each other machine: the one with the lower number dials, and dials again when it ends. `LinkTable`
 /// is tried in another plane; here a link only has to say who is at its end, and when it is lost.
@@ -15,7 +17,7 @@ struct RaftLinks {
         case copy(CopyMessage)
         case pulse(RaftPulse)
         /// Its wall clock, as a heartbeat has it.
-        case clock(UInt64)
+        case clock(WallTime)
         /// Sent by a `BootstrapProcess`.
         case question(JobManifestQuestion)
         case answer(JobManifestQuestion, JobManifestAnswer)
@@ -35,7 +37,7 @@ struct RaftLinks {
         /// Nil: the peer has not said who it is.
         var peer: RaftMember?
         var bytes: [UInt8] = []
-        var heardAt: UInt64
+        var heardAt: MonotonicTime
     }
 
     private let machine: Int
@@ -44,13 +46,13 @@ struct RaftLinks {
     private var links: [SocketID: Link] = [:]
     private var lastSocket: UInt64 = 1
     /// When to dial each higher-numbered machine that has no link.
-    private var dialAt: [Int: UInt64]
+    private var dialAt: [Int: MonotonicTime]
 
-    private static let redialTime: UInt64 = 200
+    private static let redialTime: Interval = 200
     /// A link that says nothing for so long is closed.
-    private static let silenceMax: UInt64 = 4_000
+    private static let silenceMax: Interval = 4_000
 
-    init(machine: Int, of machines: Int, own: RaftMember, at now: UInt64) {
+    init(machine: Int, of machines: Int, own: RaftMember, at now: MonotonicTime) {
         (self.machine, self.machines, self.own) = (machine, machines, own)
         dialAt = Dictionary(uniqueKeysWithValues: (machine + 1..<max(machines, machine + 1)).map { ($0, now) })
     }
@@ -58,13 +60,13 @@ struct RaftLinks {
     /// The data directories that the links have proved.
     var peers: [RaftMember] { links.values.compactMap(\.peer).sorted() }
 
-    var nextWake: UInt64 {
-        min(dialAt.values.min() ?? .max, links.values.map { $0.heardAt + Self.silenceMax }.min() ?? .max)
+    var nextWake: MonotonicTime {
+        min(dialAt.values.min() ?? .never, links.values.map { $0.heardAt + Self.silenceMax }.min() ?? .never)
     }
 
     /// Takes the events that concern links, and ignores the rest.
     mutating func handle(
-        _ event: ProcessEvent<RaftProcess.Configuration>, at now: UInt64, calls: inout [SystemCall]
+        _ event: ProcessEvent<RaftProcess.Configuration>, at now: MonotonicTime, calls: inout [SystemCall]
     ) -> [News] {
         switch event {
         case .timer: return wake(at: now, calls: &calls)
@@ -77,7 +79,7 @@ struct RaftLinks {
         return []
     }
 
-    private mutating func wake(at now: UInt64, calls: inout [SystemCall]) -> [News] {
+    private mutating func wake(at now: MonotonicTime, calls: inout [SystemCall]) -> [News] {
         for other in dialAt.keys.sorted() where dialAt[other]! <= now {
             dialAt[other] = nil
             lastSocket += 2
@@ -92,14 +94,14 @@ struct RaftLinks {
         return silent.flatMap { ended($0, isReset: false, at: now) }
     }
 
-    private mutating func opened(_ socket: SocketID, at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func opened(_ socket: SocketID, at now: MonotonicTime, calls: inout [SystemCall]) {
         if links[socket] == nil { links[socket] = Link(machine: nil, heardAt: now) }
         var hello = WireWriter()
         hello.append { $0.append(own) }
         calls.append(.write(socket, hello.bytes))
     }
 
-    private mutating func ended(_ socket: SocketID, isReset: Bool, at now: UInt64) -> [News] {
+    private mutating func ended(_ socket: SocketID, isReset: Bool, at now: MonotonicTime) -> [News] {
         guard let link = links.removeValue(forKey: socket) else { return [] }
         if let machine = link.machine { dialAt[machine] = now + Self.redialTime }
         guard let peer = link.peer else { return [] }
@@ -107,7 +109,7 @@ struct RaftLinks {
         return [.down(peer, isReset: isReset && !links.values.contains { $0.peer == peer })]
     }
 
-    private mutating func received(_ bytes: [UInt8], from socket: SocketID, at now: UInt64) -> [News] {
+    private mutating func received(_ bytes: [UInt8], from socket: SocketID, at now: MonotonicTime) -> [News] {
         guard var link = links[socket] else { return [] }
         link.heardAt = now
         link.bytes += bytes
@@ -202,7 +204,7 @@ struct RaftLinks {
             let length = Int(try reader.number(UInt32.self))
             let question = try JobManifestQuestion(reading: try reader.span(length))
             return .answer(question, try JobManifestAnswer(reading: try reader.span(reader.remaining)))
-        case 6: return .clock(try reader.number())
+        case 6: return .clock(try reader.time())
         case 7: return .call(try reader.number(), try reader.raw(reader.remaining))
         case 8:
             let number: UInt64 = try reader.number()

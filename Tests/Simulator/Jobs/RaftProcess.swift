@@ -1,5 +1,6 @@
 package import Cluster
 package import Raft
+import Reactor
 import TestSupport
 
 /// A node with one group: the shipping `RaftCore`, on a journal in place of SQLite.
@@ -61,7 +62,7 @@ package struct RaftProcess: SimulatedProcess {
     private var reads: [(ticket: UInt64, number: UInt64)] = []
     /// Reads that were confirmed, and what they wait for.
     private var confirmed: [(number: UInt64, index: LogIndex)] = []
-    private var compactAt: UInt64 = 0
+    private var compactAt: MonotonicTime = 0
     private var isLeaving = false
     private var toldMembers = RaftMembers.none
 
@@ -129,18 +130,18 @@ package struct RaftProcess: SimulatedProcess {
         }
         work(at: now, calls: &calls)
         if isLeaving, core?.role != .leader { calls.append(.exit) }
-        calls.append(.wake(at: min(links.nextWake, core?.deadline ?? .max, now + 60_000)))
+        calls.append(.wake(at: min(links.nextWake, core?.deadline ?? .never, now + 60_000)))
     }
 
     // MARK: Starting
 
-    private mutating func start(at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func start(at now: MonotonicTime, calls: inout [SystemCall]) {
         guard isNewborn else { return begin(at: now) }
         let token = wait(.identity)
         calls.append(.persist(token, name: "life", own.uid.low.littleEndianBytes))
     }
 
-    private mutating func begin(at now: UInt64) {
+    private mutating func begin(at now: MonotonicTime) {
         news.append(.started(store.machine, store.hardState))
         core = RaftCore(
             own: own, logID: logID, stored: store.stored, settings: Self.settings, seed: random.next(), at: now)
@@ -155,13 +156,13 @@ package struct RaftProcess: SimulatedProcess {
         return settings
     }()
 
-    private mutating func adoptTarget(at now: UInt64) {
+    private mutating func adoptTarget(at now: MonotonicTime) {
         core?.adopt(configuration.target(linked: links.peers), at: now)
     }
 
     // MARK: Links
 
-    private mutating func note(_ news: [RaftLinks.News], at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func note(_ news: [RaftLinks.News], at now: MonotonicTime, calls: inout [SystemCall]) {
         for news in news {
             switch news {
             case .up: adoptTarget(at: now)
@@ -186,8 +187,9 @@ package struct RaftProcess: SimulatedProcess {
     // MARK: Snapshots
 
     /// The copy gets a journal of its own, with this node's hard state; then the file `log` names it (Job rule 38).
-    private mutating func take(_ machine: RaftMachine, from peer: RaftMember, at now: UInt64, calls: inout [SystemCall])
-    {
+    private mutating func take(
+        _ machine: RaftMachine, from peer: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]
+    ) {
         // The leader waits for an answer, also from a node that is busy with its disk.
         guard let core else { return links.send(.installed(nil), to: peer, calls: &calls) }
         guard core.needs(snapshotAt: machine.last) else {
@@ -205,7 +207,7 @@ package struct RaftProcess: SimulatedProcess {
 
     // MARK: Clients
 
-    private mutating func ask(_ bytes: [UInt8], at now: UInt64) {
+    private mutating func ask(_ bytes: [UInt8], at now: MonotonicTime) {
         let number = UInt64(littleEndian: bytes)
         guard core != nil else { return news.append(.refused(number)) }
         // A command has a payload, a read has none.
@@ -228,7 +230,7 @@ package struct RaftProcess: SimulatedProcess {
         return lastToken
     }
 
-    private mutating func persisted(_ token: UInt64, at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func persisted(_ token: UInt64, at now: MonotonicTime, calls: inout [SystemCall]) {
         switch waits.removeValue(forKey: token)! {
         case .identity:
             if configuration.isFounder {
@@ -248,7 +250,7 @@ package struct RaftProcess: SimulatedProcess {
         }
     }
 
-    private mutating func work(at now: UInt64, calls: inout [SystemCall]) {
+    private mutating func work(at now: MonotonicTime, calls: inout [SystemCall]) {
         guard core != nil else { return }
         compactIfLong(at: now)
         while true {
@@ -293,7 +295,7 @@ package struct RaftProcess: SimulatedProcess {
         queue = Batch()
     }
 
-    private mutating func perform(_ write: RaftWrite, at now: UInt64) {
+    private mutating func perform(_ write: RaftWrite, at now: MonotonicTime) {
         if let term = write.entries.last?.term, term > store.last.term { news.append(.holds(term)) }
         let applied = store.perform(write)
         queue.write = write.number
@@ -340,7 +342,7 @@ package struct RaftProcess: SimulatedProcess {
         confirmed.removeAll { $0.index <= index }
     }
 
-    private mutating func compactIfLong(at now: UInt64) {
+    private mutating func compactIfLong(at now: MonotonicTime) {
         guard compactAt <= now else { return }
         compactAt = now + 1_000
         // A member that is away for long gets a snapshot.
@@ -352,7 +354,7 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     /// The core can't be talked into this bug, so the entry is put into its log, and it starts over from there.
-    private mutating func jumpToTarget(at now: UInt64) {
+    private mutating func jumpToTarget(at now: MonotonicTime) {
         guard let core, core.role == .leader, !isWriting else { return }
         let nodes = configuration.target(linked: []).nodes
         let voters = Set(links.peers + [own]).filter { nodes.contains($0.id) }

@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import TestSupport
 
 /// Goes through every state that a few voters can get into, in a few terms with a few entries. Anybody asks for votes
 /// at any time, a leader speaks to any follower, and processes die and start from their disks. One message is under

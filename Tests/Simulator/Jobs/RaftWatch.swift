@@ -1,4 +1,5 @@
 import Raft
+import Reactor
 
 /// Watches the members of one group, and knows what none of them does: all that was ever applied, by whomever.
 ///

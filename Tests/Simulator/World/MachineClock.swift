@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// The two clocks of a machine, as functions of simulated time.
 ///
@@ -21,7 +22,9 @@ struct MachineClock {
     }
 
     func moment(at time: SimulatedTime) -> Moment {
-        Moment(monotonic: monotonic(at: time) / 1_000, wall: wall(at: time) / 1_000)
+        Moment(
+            monotonic: MonotonicTime(milliseconds: monotonic(at: time) / 1_000),
+            wall: WallTime(milliseconds: wall(at: time) / 1_000))
     }
 
     /// When the monotonic clock will show `milliseconds`, if nobody touches it; now if it does already. Nil: it stands.

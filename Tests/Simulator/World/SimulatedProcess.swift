@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 package import TestSupport
 
 /// A socket as one process names it: dialled ones are numbered by the process, odd; accepted ones by its machine, even.
@@ -62,7 +63,7 @@ package enum SystemCall: Sendable {
     /// Adds a record to a journal, and confirms as `persist` does. Records get there in order.
     case append(UInt64, name: String, [UInt8])
     /// Replaces the wish before it. Milliseconds of the monotonic clock.
-    case wake(at: UInt64)
+    case wake(at: MonotonicTime)
     case exit
 }
 

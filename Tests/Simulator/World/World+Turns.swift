@@ -86,7 +86,7 @@ extension World {
         case .abort(let socket): abort(socket, of: machine)
         case .persist(let token, let name, let bytes): persist(token, name: name, bytes, isRecord: false, on: machine)
         case .append(let token, let name, let bytes): persist(token, name: name, bytes, isRecord: true, on: machine)
-        case .wake(let milliseconds): wake(machine, at: milliseconds)
+        case .wake(let time): wake(machine, at: time.milliseconds)
         case .exit: exit(machine)
         }
     }

@@ -1,3 +1,5 @@
+import Reactor
+
 /// Tracks nodes that were removed from the roster but have not left yet.
 ///
 /// Data that only they hold must reach other nodes first (Cache rule 18). So they keep their links and heartbeats,
@@ -9,13 +11,13 @@ extension ClusterCore {
     struct Departure: Sendable {
         let node: RosterNode
         /// Monotonic milliseconds.
-        let endsAt: UInt64
+        let endsAt: MonotonicTime
     }
 
     /// Starts a departure for each present node that `roster` removes, and cancels it for each node that is back.
     mutating func beginDepartures(to roster: Roster, at moment: Moment) {
         departures.removeAll { roster.index(of: $0.node.id) != nil }
-        guard departureTime > 0 else { return }
+        guard departureTime > .zero else { return }
         for node in links.roster.nodes where roster.index(of: node.id) == nil && isPresent(node.id) {
             guard !departures.contains(where: { $0.node.id == node.id }) else { continue }
             departures.append(Departure(node: node, endsAt: moment.monotonic + departureTime))
@@ -32,7 +34,7 @@ extension ClusterCore {
     /// Called at startup. These nodes may still be running, so each gets the full departure time again.
     mutating func resumeDepartures(at moment: Moment) {
         defer { formerCompany = [] }
-        guard departureTime > 0, !formerCompany.isEmpty else { return }
+        guard departureTime > .zero, !formerCompany.isEmpty else { return }
         departures = departingNodes(under: roster).map { Departure(node: $0, endsAt: moment.monotonic + departureTime) }
         if !departures.isEmpty { takeOver(roster, at: moment) }
     }
@@ -42,7 +44,7 @@ extension ClusterCore {
     mutating func tellDepartures(to peer: NodeID, at moment: Moment) {
         for departure in departures where departure.node.id != peer && departure.endsAt > moment.monotonic {
             guard let claim = membership.claim(about: departure.node.id) else { continue }
-            let timeLeft = departure.endsAt - moment.monotonic
+            let timeLeft = departure.endsAt.since(moment.monotonic)
             send(.departing(.init(node: departure.node, timeLeft: timeLeft, claim: claim)), to: peer, at: moment)
         }
     }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A node that has reached no peer since it started still serves, and the other nodes miss its writes. Nothing else
 /// reveals this, because to this node the others just look down. So it raises a condition that names the likely cause.
 ///
@@ -5,17 +7,17 @@
 extension ClusterCore {
     /// Milliseconds from startup, or from the first roster with peers, to the first warning. Long enough for a dial to
     /// time out.
-    package static let isolationPatience: UInt64 = 5_000
+    package static let isolationPatience = Interval.seconds(5)
     /// Milliseconds between updates of the warning, whose cause may change.
-    private static let isolationInterval: UInt64 = 60_000
+    private static let isolationInterval = Interval.minutes(1)
     /// The most nodes that the warning names.
     private static let obstaclesMax = 3
     /// Milliseconds for which a present member may be without a link.
-    package static let unlinkedPatience: UInt64 = 10_000
+    package static let unlinkedPatience = Interval.seconds(10)
     /// The least milliseconds between two checks of all links. Membership's rounds wake the core often enough.
-    private static let linkCheckInterval: UInt64 = 1_000
+    private static let linkCheckInterval = Interval.seconds(1)
 
-    mutating func watchIsolation(at now: UInt64) {
+    mutating func watchIsolation(at now: MonotonicTime) {
         guard phase == .running, !wasLinked, !links.peers.isEmpty else {
             guard isolationDueAt != nil else { return }
             isolationDueAt = nil
@@ -30,7 +32,7 @@ extension ClusterCore {
         hold(.isolated, isolationText)
     }
 
-    mutating func watchLinks(at now: UInt64) {
+    mutating func watchLinks(at now: MonotonicTime) {
         guard now >= linksCheckedAt + Self.linkCheckInterval else { return }
         linksCheckedAt = now
         let unlinked = members.filter {

@@ -1,3 +1,5 @@
+import Reactor
+
 /// Connects the link table to the other cores.
 extension ClusterCore {
     /// Passes on the services' frames, which are nearly all inputs, without the rest of a step. Returns nil for any
@@ -11,7 +13,7 @@ extension ClusterCore {
         }
         guard case .send(let messages) = input else { return nil }
         send(messages, at: moment)
-        if links.nextDeadline < (wakeAsked ?? .max) { plan() }
+        if links.nextDeadline < (wakeAsked ?? .never) { plan() }
         return takeOutbox()
     }
 
@@ -140,7 +142,7 @@ extension ClusterCore {
     // MARK: Requests
 
     mutating func ask(
-        _ token: UInt64, of peer: NodeID, _ payload: [UInt8], deadline: UInt64, at moment: Moment
+        _ token: UInt64, of peer: NodeID, _ payload: [UInt8], deadline: MonotonicTime, at moment: Moment
     ) {
         guard phase == .running else { return outbox.append(.answered(token, .noLink)) }
         perform(requests.ask(token, of: peer, payload: payload, deadline: deadline, at: moment), at: moment)

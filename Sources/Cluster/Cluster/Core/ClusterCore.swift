@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// A cluster node as one core: links, membership, roster, clock and placement behind one directive loop.
 ///
@@ -33,7 +33,7 @@ package struct ClusterCore: Sendable {
 
     /// The longest that a removed node stays linked to hand off its data, in milliseconds. With 0, it stays only until
     /// it has been sent the new roster.
-    package var departureTime: UInt64 = 0
+    package var departureTime = Interval.zero
     /// Set before the start: the nodes of the kept roster, and those that were departing when this node stopped.
     package var formerCompany: [RosterNode] = []
     var departures: [Departure] = []
@@ -41,21 +41,21 @@ package struct ClusterCore: Sendable {
     var gate: JoinGate
     var phase = Phase.created
     /// When to retry saving the first roster after a failure.
-    private var startAgainAt: UInt64?
+    private var startAgainAt: MonotonicTime?
     /// Whether any peer has accepted this node since it started. If so, a peer that refuses it because of an older
     /// roster is just lagging.
     var wasLinked = false
     /// When the next isolation check is due. Nil if this node has reached a peer or has no peers.
-    var isolationDueAt: UInt64?
+    var isolationDueAt: MonotonicTime?
     /// Since when each present member has been without a link, as of the last check.
-    var unlinkedSince: [NodeID: UInt64] = [:]
-    var linksCheckedAt: UInt64 = 0
+    var unlinkedSince: [NodeID: MonotonicTime] = [:]
+    var linksCheckedAt = MonotonicTime.zero
     var order: PlacementOrder
     /// When to recompute the placement. Nil if it is up to date.
-    var placementDueAt: UInt64?
-    var placementMadeAt: UInt64?
+    var placementDueAt: MonotonicTime?
+    var placementMadeAt: MonotonicTime?
     var conditionsHeld: [ClusterCondition: Condition] = [:]
-    var wakeAsked: UInt64?
+    var wakeAsked: MonotonicTime?
     /// The last `links.revision` reported to the shell.
     var linksTold: UInt64 = 0
     var outbox: [ClusterDirective] = []
@@ -71,19 +71,19 @@ package struct ClusterCore: Sendable {
     struct Condition: Sendable {
         let text: String
         /// When the condition expires, unless it is seen again.
-        let endsAt: UInt64?
+        let endsAt: MonotonicTime?
     }
 
     /// A clock that was too far ahead is accepted again once it leads by at most this many milliseconds. The hysteresis
     /// keeps its node from flapping.
-    private static let clockReturnMax = HybridClock.aheadMax - 100
+    private static let clockReturnMax = HybridClock.aheadMax - .milliseconds(100)
     /// Milliseconds by which `clockOrigins` may be off, so that not every late heartbeat makes a new snapshot.
     private static let clockOriginSlack: Int64 = 250
-    private static let startAgainTime: UInt64 = 1_000
+    private static let startAgainTime = Interval.seconds(1)
     /// Minimum milliseconds between placements, so that a thousand members coming up one by one cause only a few.
-    package static let placementGap: UInt64 = 20
+    package static let placementGap = Interval.milliseconds(20)
     /// Milliseconds that an intermittent condition lasts after it was last seen.
-    static let conditionTime: UInt64 = 30_000
+    static let conditionTime = Interval.seconds(30)
 
     package init(
         own: PeerIdentity, file: Roster, kept: Roster?, settings: MembershipSettings, at moment: Moment,
@@ -171,7 +171,7 @@ package struct ClusterCore: Sendable {
         case .rosterNotKept(let version, let reason):
             perform(keeper.notKept(version, reason: reason), at: moment)
             if phase == .starting { startAgainAt = moment.monotonic + Self.startAgainTime }
-        case .lag(let milliseconds): perform(membership.lagged(milliseconds, at: moment), at: moment)
+        case .lag(let lateness): perform(membership.lagged(lateness, at: moment), at: moment)
         case .ask(let token, let peer, let payload, let deadline):
             ask(token, of: peer, payload, deadline: deadline, at: moment)
         case .answer(let token, let payload):
@@ -325,7 +325,7 @@ package struct ClusterCore: Sendable {
         }
         guard isPresent != (event.previous == .alive || event.previous == .suspect) else { return }
         judgeClocks()
-        let due = max(moment.monotonic, placementMadeAt.map { $0 + Self.placementGap } ?? 0)
+        let due = max(moment.monotonic, placementMadeAt.map { $0 + Self.placementGap } ?? .zero)
         placementDueAt = min(placementDueAt ?? due, due)
     }
 
@@ -354,8 +354,8 @@ package struct ClusterCore: Sendable {
     // MARK: Clock
 
     /// Cache rule 15.
-    private mutating func compare(_ wall: UInt64, of peer: NodeID, at moment: Moment) {
-        let origin = Int64(min(wall, 1 << 48)) - Int64(moment.monotonic)
+    private mutating func compare(_ wall: WallTime, of peer: NodeID, at moment: Moment) {
+        let origin = Int64(min(wall, .hybridEnd).milliseconds) - Int64(moment.monotonic.milliseconds)
         if clockOrigins[peer].map({ abs($0 - origin) > Self.clockOriginSlack }) ?? true {
             clockOrigins[peer] = origin
             outbox.append(.clocks)
@@ -405,7 +405,7 @@ package struct ClusterCore: Sendable {
             replicas: roster.replicas, seed: PlacementSeed(clusterName: roster.cluster))
     }
 
-    private mutating func makePlacement(at now: UInt64) {
+    private mutating func makePlacement(at now: MonotonicTime) {
         placementDueAt = nil
         placementMadeAt = now
         let absent = members.filter { !$0.isPresent }.map(\.id)
@@ -427,7 +427,7 @@ package struct ClusterCore: Sendable {
         if before != text { outbox.append(.condition(condition, text: text)) }
     }
 
-    private mutating func endConditions(at now: UInt64) {
+    private mutating func endConditions(at now: MonotonicTime) {
         for condition in ClusterCondition.allCases {
             if let endsAt = conditionsHeld[condition]?.endsAt, endsAt <= now { hold(condition, nil) }
         }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// An input to `ClusterCore`. The shell passes events on and makes no decisions.
 package enum ClusterInput: Sendable {
     /// Must be the first input.
@@ -13,9 +15,9 @@ package enum ClusterInput: Sendable {
     case rosterKept(RosterVersion)
     case rosterNotKept(RosterVersion, reason: String)
     /// The worst lag of the node's loops since the last `lag` input.
-    case lag(milliseconds: UInt64)
+    case lag(Interval)
     /// Sends a request to another node, under a token that the caller chooses. Always followed by `answered`.
-    case ask(UInt64, of: NodeID, payload: [UInt8], deadline: UInt64)
+    case ask(UInt64, of: NodeID, payload: [UInt8], deadline: MonotonicTime)
     /// The answer to `asked`, under the token that it came with.
     case answer(UInt64, payload: [UInt8])
     /// Sends messages to other nodes, in order. A message that cannot be sent comes back in `unsent` if its type says
@@ -45,7 +47,7 @@ package enum ClusterDirective: Sendable {
     /// This node has heard of every other member or has stopped waiting. Issued once.
     case joined
     /// A request from another node. Reply with `answer` before `deadline`, which is on this node's monotonic clock.
-    case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: UInt64)
+    case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: MonotonicTime)
     /// The peer no longer waits for the answer to `asked`.
     case withdrawn(UInt64)
     /// The outcome of an `ask`. Issued once per request.
@@ -67,5 +69,5 @@ package enum ClusterDirective: Sendable {
     /// A condition was raised or changed, or has ended if `text` is nil.
     case condition(ClusterCondition, text: String?)
     /// Nothing is due before this monotonic time, in milliseconds. Replaces any earlier `wake`.
-    case wake(at: UInt64)
+    case wake(at: MonotonicTime)
 }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Decides when the services get the next `ClusterSnapshot`. A pure core; times are monotonic milliseconds.
 ///
 /// Each snapshot keeps the loop busy with all partitions. A death would bring two, the first of which would delay the
@@ -8,17 +10,19 @@ package struct SnapshotHold: Sendable {
     private var lost: NodeID?
     private var suspect: NodeID?
     private var hasOtherNews = false
-    private var end: UInt64 = 0
+    private var end = MonotonicTime.zero
 
     /// The verdict on a broken link usually comes within three.
-    private static let suspectTime: UInt64 = 25
+    private static let suspectTime = Interval.milliseconds(25)
     /// The verdict must leave first, or the survivors would do their work one after the other.
-    private static let verdictTime: UInt64 = 3
+    private static let verdictTime = Interval.milliseconds(3)
 
     package init() {}
 
     /// The snapshot waits until this time, if any. Begin with a new hold after each snapshot.
-    package var until: UInt64? { suspect != nil && suspect == lost && linkChanges == 1 && !hasOtherNews ? end : nil }
+    package var until: MonotonicTime? {
+        suspect != nil && suspect == lost && linkChanges == 1 && !hasOtherNews ? end : nil
+    }
 
     package mutating func noteLinkChange() { linkChanges += 1 }
 
@@ -26,7 +30,7 @@ package struct SnapshotHold: Sendable {
 
     package mutating func noteRoster() { hasOtherNews = true }
 
-    package mutating func note(_ event: MemberEvent, at now: UInt64) {
+    package mutating func note(_ event: MemberEvent, at now: MonotonicTime) {
         if suspect == nil, event.state == .suspect, event.cause == .evidence {
             suspect = event.id
             end = now + Self.suspectTime

@@ -24,7 +24,7 @@ package enum DurableLogRequest: Hashable, Sendable {
     case figures
 
     /// The request timeout, in milliseconds.
-    package static let time: UInt64 = 5_000
+    package static let time = Interval.seconds(5)
 
     package var isChange: Bool {
         switch self {

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// How far a node has come in switching to durable groups. From `switched` on there is no way back.
 package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     case off = 0
@@ -20,7 +22,7 @@ package struct DurableSwitch: Sendable {
     /// The mode on disk. Here `willing` means that the node has been willing since its first start.
     package var saved: DurableMode
     /// Until this time, a request for an old group may still be in flight.
-    package var quietAt: UInt64 = 0
+    package var quietAt = MonotonicTime.zero
     /// The mode that ought to be on the disk.
     package private(set) var goal: DurableMode
 
@@ -34,7 +36,7 @@ package struct DurableSwitch: Sendable {
     package var meansDurable: Bool { goal != .off }
 
     /// The mode to report to peers. They rely on it, so it never runs ahead of the disk.
-    package func reported(at now: UInt64) -> DurableMode {
+    package func reported(at now: MonotonicTime) -> DurableMode {
         if saved == .complete || (saved == .switched && now >= quietAt) { return saved }
         return isWanted || goal >= .switched ? .willing : .off
     }
@@ -42,7 +44,7 @@ package struct DurableSwitch: Sendable {
     /// - Parameters:
     ///   - others: all other nodes that may have clients.
     ///   - hasAnySwitched: a source other than `peers` shows that some node has switched.
-    package mutating func review(others: [NodeID], hasAnySwitched: Bool, at now: UInt64) {
+    package mutating func review(others: [NodeID], hasAnySwitched: Bool, at now: MonotonicTime) {
         let modes = others.map { peers[$0] ?? .off } + [reported(at: now)]
         if modes.contains(.complete) || modes.allSatisfy({ $0 == .switched }) {
             goal = .complete

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Identifies a node's data directory. It is random and stored there, so a wiped node gets a new one.
 package struct NodeUID: Hashable, Comparable, Sendable {
     package let high: UInt64
@@ -23,8 +25,8 @@ package struct BootID: Hashable, Comparable, Sendable {
         self.rawValue = rawValue
     }
 
-    package init(wall: UInt64, after last: BootID?, using random: inout some RandomNumberGenerator) {
-        let drawn = wall << 16 | UInt64(UInt16.random(in: 0...UInt16.max, using: &random))
+    package init(wall: WallTime, after last: BootID?, using random: inout some RandomNumberGenerator) {
+        let drawn = wall.hybrid | UInt64(UInt16.random(in: 0...UInt16.max, using: &random))
         rawValue = max(drawn, last.map { $0.rawValue + 1 } ?? 0)
     }
 

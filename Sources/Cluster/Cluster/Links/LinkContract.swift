@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Identifies a connection within this process. `LinkTable` gives odd numbers to dialled connections, and the transport
 /// gives even numbers to accepted ones. Numbers are never reused.
 package struct ConnectionID: Hashable, Comparable, Sendable {
@@ -121,23 +123,23 @@ package enum LinkDirective: Sendable {
 /// Link timeouts and delays, in milliseconds.
 package struct LinkSettings: Hashable, Sendable {
     /// Reconnect backoff: doubles each time, with jitter of 50 to 100 %.
-    package var redialMin: UInt64 = 100
-    package var redialMax: UInt64 = 5_000
+    package var redialMin = Interval.milliseconds(100)
+    package var redialMax = Interval.seconds(5)
     /// Extra delay for the node with the higher id, so that the two do not dial at once.
-    package var yieldTime: UInt64 = 100
+    package var yieldTime = Interval.milliseconds(100)
     /// Extra delay before the node that accepted the control link dials the bulk link.
-    package var bulkYieldTime: UInt64 = 1_000
+    package var bulkYieldTime = Interval.seconds(1)
     /// The timeout for a dial, including its handshake.
-    package var dialTime: UInt64 = 3_000
+    package var dialTime = Interval.seconds(3)
     /// The timeout for receiving HELLO.
-    package var helloTime: UInt64 = 3_000
+    package var helloTime = Interval.seconds(3)
     /// An end that has written but received nothing since sends a ping after half this time, and closes the link after
     /// all of it. Well above the time that membership takes to declare a silent member unreachable.
-    package var silenceMax: UInt64 = 10_000
+    package var silenceMax = Interval.seconds(10)
     /// The time that a connection gets to finish when it is replaced or closed after writing.
-    package var retireTime: UInt64 = 2_000
+    package var retireTime = Interval.seconds(2)
     /// How long a connection whose secret was removed stays open while waiting for a replacement.
-    package var outdatedTime: UInt64 = 30_000
+    package var outdatedTime = Interval.seconds(30)
 
     package init() {}
 }

@@ -1,10 +1,12 @@
+import Reactor
+
 // How connections and links end.
 extension LinkTable {
     // MARK: GOODBYE
 
     mutating func heardGoodbye(
         _ id: ConnectionID, _ reason: GoodbyeReason, _ session: Session, _ place: Int, _ kind: LinkKind,
-        at now: UInt64, using random: inout some RandomNumberGenerator
+        at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard peers[place][kind].current == id else {
             // Both ends have said GOODBYE, so all written frames have arrived.
@@ -34,7 +36,7 @@ extension LinkTable {
     }
 
     /// Retires a replaced connection. Reading continues until the peer has said GOODBYE too.
-    mutating func retire(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: UInt64) {
+    mutating func retire(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: MonotonicTime) {
         guard var session = session(id) else { return }
         writeOwn(GoodbyeReason.replaced.frame, on: id)
         guard !session.hasHeardGoodbye else { return drop(id, afterWriting: true) }
@@ -46,7 +48,7 @@ extension LinkTable {
     }
 
     /// Dials a replacement for a connection whose secret was removed.
-    mutating func outdated(_ id: ConnectionID, at now: UInt64) {
+    mutating func outdated(_ id: ConnectionID, at now: MonotonicTime) {
         guard let connection = connections[id] else { return }
         connections[id]?.isOutdated = true
         guard let session = session(id), !session.hasSaidGoodbye, let kind = connection.kind,
@@ -61,7 +63,7 @@ extension LinkTable {
     // MARK: Closing
 
     mutating func closed(
-        _ id: ConnectionID, _ cause: CloseCause, at now: UInt64, using random: inout some RandomNumberGenerator
+        _ id: ConnectionID, _ cause: CloseCause, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let connection = connections[id] else { return }
         guard let session = session(id), let kind = connection.kind, let place = place(of: session.peer.id) else {
@@ -86,7 +88,7 @@ extension LinkTable {
 
     /// Closes an open connection on this node's initiative.
     mutating func fail(
-        _ id: ConnectionID, _ reason: GoodbyeReason, evidence: LinkEvidence, at now: UInt64,
+        _ id: ConnectionID, _ reason: GoodbyeReason, evidence: LinkEvidence, at now: MonotonicTime,
         using random: inout some RandomNumberGenerator
     ) {
         guard let session = session(id), let kind = connections[id]?.kind, let place = place(of: session.peer.id) else {
@@ -99,7 +101,7 @@ extension LinkTable {
 
     /// Takes down a link that has lost its connection, and schedules a redial. Losing control also ends bulk.
     private mutating func lost(
-        _ place: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence, at now: UInt64,
+        _ place: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence, at now: MonotonicTime,
         using random: inout some RandomNumberGenerator
     ) {
         down(place, kind, peer, evidence)
@@ -153,9 +155,9 @@ extension LinkTable {
 
     // MARK: Time
 
-    mutating func tick(at now: UInt64, using random: inout some RandomNumberGenerator) {
+    mutating func tick(at now: MonotonicTime, using random: inout some RandomNumberGenerator) {
         guard nextDeadline <= now else { return }
-        nextDeadline = .max
+        nextDeadline = .never
         for id in connections.keys.sorted() { lookAt(id, at: now, using: &random) }
         dialWhatIsDue(at: now)
         for peer in peers {
@@ -166,7 +168,7 @@ extension LinkTable {
     }
 
     private mutating func lookAt(
-        _ id: ConnectionID, at now: UInt64, using random: inout some RandomNumberGenerator
+        _ id: ConnectionID, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let connection = connections[id] else { return }
         if let deadline = connection.deadline {
@@ -186,7 +188,8 @@ extension LinkTable {
     }
 
     private mutating func expired(
-        _ id: ConnectionID, _ connection: Connection, at now: UInt64, using random: inout some RandomNumberGenerator
+        _ id: ConnectionID, _ connection: Connection, at now: MonotonicTime,
+        using random: inout some RandomNumberGenerator
     ) {
         switch connection.phase {
         case .dialling: break

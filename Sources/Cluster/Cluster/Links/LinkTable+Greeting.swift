@@ -1,10 +1,12 @@
+import Reactor
+
 // The HELLO exchange: identifies the peer, checks compatibility, and picks between duplicate connections.
 extension LinkTable {
     /// Longer than the packets of any usual network, including jumbo frames.
     private static let longPing = Frame(type: .ping, payload: [UInt8](repeating: 0, count: 10_000))
     static let mtuHint = "if it runs, long packets may be lost on the way: compare the MTU of both machines"
 
-    mutating func accepted(_ id: ConnectionID, _ claimed: NodeID?, at now: UInt64) {
+    mutating func accepted(_ id: ConnectionID, _ claimed: NodeID?, at now: MonotonicTime) {
         precondition(connections[id] == nil && !id.isDialled, "connection \(id.rawValue) was accepted")
         guard !isLeaving else { return outbox.append(.close(id, afterWriting: false)) }
         connections[id] = Connection(phase: .accepted, peer: claimed, deadline: now + settings.helloTime)
@@ -12,7 +14,7 @@ extension LinkTable {
     }
 
     mutating func greeted(
-        _ id: ConnectionID, _ frame: Frame, at now: UInt64, using random: inout some RandomNumberGenerator
+        _ id: ConnectionID, _ frame: Frame, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let hello = try? Hello(frame) else {
             return reject(id, .malformed, "HELLO cannot be read", at: now, using: &random)
@@ -96,7 +98,9 @@ extension LinkTable {
         return new.isDialled == (own.uid < peer.uid)
     }
 
-    private mutating func open(_ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: UInt64) {
+    private mutating func open(
+        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: MonotonicTime
+    ) {
         if !id.isDialled { answer(id, kind) }
         connections[id]?.phase = .open(session)
         settleDials(id, place, kind)
@@ -113,7 +117,7 @@ extension LinkTable {
     }
 
     /// Takes a frame from `peer` as proof that long frames pass both ways.
-    mutating func prove(_ peer: PeerIdentity, _ place: Int, at now: UInt64) {
+    mutating func prove(_ peer: PeerIdentity, _ place: Int, at now: MonotonicTime) {
         guard !peers[place].control.isUp, let id = peers[place].control.current, session(id)?.peer == peer else {
             return
         }
@@ -122,10 +126,10 @@ extension LinkTable {
     }
 
     /// Begins to write to the current connection of a link.
-    private mutating func use(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: UInt64) {
+    private mutating func use(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: MonotonicTime) {
         guard let session = session(id) else { return }
         if !session.hasHeardGoodbye { connections[id]?.deadline = nil }
-        peers[place][kind].wait = 0
+        peers[place][kind].wait = .zero
         if kind == .control { peers[place].obstacle = nil }
         if !peers[place][kind].isUp {
             peers[place][kind].isUp = true
@@ -134,7 +138,7 @@ extension LinkTable {
         }
         if connections[id]?.isOutdated == true { outdated(id, at: now) }
         guard kind == .control, peers[place].bulk.current == nil else { return }
-        planDial(to: place, .bulk, in: 0, at: now)
+        planDial(to: place, .bulk, in: .zero, at: now)
         dialWhatIsDue(place, .bulk, at: now)
     }
 
@@ -158,7 +162,7 @@ extension LinkTable {
     /// Ends the connection that lost the tie-break. If this node dialled it, the peer has opened it and may have
     /// written to it.
     private mutating func lose(
-        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: UInt64
+        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: MonotonicTime
     ) {
         guard id.isDialled else { return refuse(id, .replaced) }
         peers[place][kind].dialled = nil
@@ -169,7 +173,7 @@ extension LinkTable {
 
     /// Refuses a connection and reports the reason.
     mutating func reject(
-        _ id: ConnectionID, _ reason: GoodbyeReason, _ detail: String, at now: UInt64,
+        _ id: ConnectionID, _ reason: GoodbyeReason, _ detail: String, at now: MonotonicTime,
         using random: inout some RandomNumberGenerator
     ) {
         let peer = connections[id]?.peer
@@ -186,7 +190,7 @@ extension LinkTable {
 
     /// Handles a dial that connected but failed in the HELLO exchange.
     mutating func failGreeting(
-        _ id: ConnectionID, at now: UInt64, using random: inout some RandomNumberGenerator
+        _ id: ConnectionID, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let kind = connections[id]?.kind, let peer = connections[id]?.peer, let place = place(of: peer),
             peers[place][kind].dialled == id

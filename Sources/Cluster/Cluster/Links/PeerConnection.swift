@@ -17,13 +17,13 @@ final class PeerConnection: ConnectionHandler {
     let id: ConnectionID
     let connection: TCPConnection
     /// When the current stage times out, in monotonic milliseconds. Nil if it has no timeout.
-    var deadline: UInt64?
+    var deadline: MonotonicTime?
     private(set) var stage: Stage
     private unowned let links: PeerLinks
     private var decoder = FrameDecoder()
     private var queue = OutboundQueue()
 
-    init(_ id: ConnectionID, _ connection: TCPConnection, of links: PeerLinks, stage: Stage, deadline: UInt64) {
+    init(_ id: ConnectionID, _ connection: TCPConnection, of links: PeerLinks, stage: Stage, deadline: MonotonicTime) {
         self.id = id
         self.connection = connection
         self.links = links
@@ -69,7 +69,7 @@ final class PeerConnection: ConnectionHandler {
     /// The sender is a stranger on the wrong port, or a node without a secret.
     func receivedPlainText() { connection.close() }
 
-    func checkDeadlines(now: UInt64) {}
+    func checkDeadlines(now: MonotonicTime) {}
 
     func closed() { links.ended(self, .reset) }
 
@@ -102,7 +102,7 @@ final class PeerConnection: ConnectionHandler {
     // MARK: End
 
     /// Flushes pending frames and then closes, by `deadline` at the latest.
-    func end(by deadline: UInt64) {
+    func end(by deadline: MonotonicTime) {
         stage = .ending
         self.deadline = deadline
         if queue.isEmpty { connection.finish() }

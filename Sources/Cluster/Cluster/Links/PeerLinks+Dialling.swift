@@ -6,7 +6,7 @@ final class PeerDial {
     let id: ConnectionID
     let node: RosterNode
     /// The deadline for all steps together.
-    let deadline: UInt64
+    let deadline: MonotonicTime
     /// The index of the secret being offered.
     var place = 0
     var addresses: [SocketAddress] = []
@@ -18,7 +18,7 @@ final class PeerDial {
         case securing(PeerConnection)
     }
 
-    init(_ id: ConnectionID, _ node: RosterNode, deadline: UInt64) {
+    init(_ id: ConnectionID, _ node: RosterNode, deadline: MonotonicTime) {
         self.id = id
         self.node = node
         self.deadline = deadline
@@ -72,7 +72,7 @@ extension PeerLinks {
     private func connect(_ dial: PeerDial, to addresses: [SocketAddress]) {
         dial.addresses = addresses
         let now = loop.monotonicNow
-        let time = dial.deadline > now ? dial.deadline - now : 0
+        let time = dial.deadline.since(now)
         let id = dial.id
         let attempt = TCPDial(loop: loop, to: addresses, time: time) { [self] result in
             switch result {

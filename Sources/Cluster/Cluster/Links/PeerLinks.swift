@@ -43,7 +43,7 @@ package final class PeerLinks: @unchecked Sendable {
 
     /// The limit on `strangers`.
     package static let strangersMax = 64
-    private static let sweepTime: UInt64 = 100
+    private static let sweepTime = Interval.milliseconds(100)
 
     /// Listens on `claim`, if any. Call on `loop`. `secrets` are newest first, or nil for no TLS. `own` is the name
     /// that this node authenticates as. `step` passes an input to the core, and may call `perform`.

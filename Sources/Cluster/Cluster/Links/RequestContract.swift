@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The outcome of a request to a peer.
 package enum RequestOutcome: Hashable, Sendable {
     case answer([UInt8])
@@ -18,7 +20,7 @@ package enum RequestDirective: Sendable {
     /// The request with this token has ended.
     case answered(UInt64, RequestOutcome)
     /// A peer's request. Call `answer` with this token before `deadline`, which is on this node's monotonic clock.
-    case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: UInt64)
+    case asked(UInt64, from: PeerIdentity, payload: [UInt8], deadline: MonotonicTime)
     /// The peer no longer waits for the answer to `asked`.
     case withdrawn(UInt64)
 }

@@ -1,4 +1,5 @@
 import HeapModule
+package import Reactor
 
 /// Tracks the requests in flight between this node and its peers, with their streams and deadlines.
 ///
@@ -12,14 +13,14 @@ package struct RequestTable: Sendable {
     /// Asked by this node.
     private struct Asked: Sendable {
         let token: UInt64
-        let deadline: UInt64
+        let deadline: MonotonicTime
     }
 
     /// Asked by a peer.
     private struct Serving: Sendable {
         let peer: PeerIdentity
         let stream: UInt32
-        let deadline: UInt64
+        let deadline: MonotonicTime
     }
 
     private struct Stream: Hashable, Sendable {
@@ -29,7 +30,7 @@ package struct RequestTable: Sendable {
 
     /// The deadline of an outgoing or incoming request. Equal deadlines are ordered by `number`.
     private struct Ending: Comparable, Sendable {
-        let deadline: UInt64
+        let deadline: MonotonicTime
         let number: UInt64
         let what: What
 
@@ -71,7 +72,7 @@ package struct RequestTable: Sendable {
     package static let payloadMax = LinkKind.control.payloadMax - timeSize
     private static let timeSize = 4
     /// The longest timeout that a peer may ask for, in milliseconds.
-    package static let timeMax: UInt64 = 600_000
+    package static let timeMax = Interval.minutes(10)
     /// The flags of a response that refuses the request.
     private static let refusal: UInt8 = 1
 
@@ -81,7 +82,7 @@ package struct RequestTable: Sendable {
     package var servingCount: Int { serving.count }
 
     /// A lower bound on when the next request times out.
-    package var nextDeadline: UInt64 { endings.min?.deadline ?? .max }
+    package var nextDeadline: MonotonicTime { endings.min?.deadline ?? .never }
 }
 
 // MARK: - Asking
@@ -89,7 +90,7 @@ package struct RequestTable: Sendable {
 extension RequestTable {
     /// The caller's `token` must be unique among requests in flight. `deadline` is in monotonic milliseconds.
     package mutating func ask(
-        _ token: UInt64, of peer: NodeID, payload: [UInt8], deadline: UInt64, at moment: Moment
+        _ token: UInt64, of peer: NodeID, payload: [UInt8], deadline: MonotonicTime, at moment: Moment
     ) -> [RequestDirective] {
         precondition(streams[token] == nil, "the token \(token) is in use")
         precondition(payload.count <= Self.payloadMax, "a request of \(payload.count) bytes")
@@ -101,7 +102,7 @@ extension RequestTable {
         counts[peer, default: Counts()].asked += 1
         plan(deadline, .asked(stream))
         var writer = WireWriter(capacity: Self.timeSize + payload.count)
-        writer.append(UInt32(min(deadline - moment.monotonic, Self.timeMax)))
+        writer.append(UInt32(min(deadline.since(moment.monotonic), Self.timeMax).milliseconds))
         writer.append(raw: payload)
         return [.send(Frame(type: .request, stream: stream.number, payload: writer.bytes), to: peer)]
     }
@@ -132,7 +133,7 @@ extension RequestTable {
         return [.send(Frame(type: .response, stream: request.stream, payload: payload), to: request.peer.id)]
     }
 
-    private mutating func serve(_ frame: Frame, from peer: PeerIdentity, at now: UInt64) {
+    private mutating func serve(_ frame: Frame, from peer: PeerIdentity, at now: MonotonicTime) {
         var reader = WireReader(frame.payload.span)
         let stream = Stream(peer: peer.id, number: frame.stream)
         guard let time = try? reader.number(UInt32.self), let payload = try? reader.raw(reader.remaining),
@@ -142,7 +143,7 @@ extension RequestTable {
                 .send(Frame(type: .response, flags: Self.refusal, stream: frame.stream), to: peer.id))
         }
         guard time > 0 else { return }
-        let deadline = now + min(UInt64(time), Self.timeMax)
+        let deadline = now + min(.milliseconds(UInt64(time)), Self.timeMax)
         lastServed += 1
         serving[lastServed] = Serving(peer: peer, stream: frame.stream, deadline: deadline)
         servingStreams[stream] = lastServed
@@ -207,7 +208,7 @@ extension RequestTable {
         return takeOutbox()
     }
 
-    private mutating func plan(_ deadline: UInt64, _ what: Ending.What, number: UInt64? = nil) {
+    private mutating func plan(_ deadline: MonotonicTime, _ what: Ending.What, number: UInt64? = nil) {
         lastEnding += 1
         endings.insert(Ending(deadline: deadline, number: number ?? lastEnding, what: what))
         guard endings.count > 2 * (asked.count + serving.count) + Self.endingsSlack else { return }

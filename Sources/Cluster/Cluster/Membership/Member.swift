@@ -1,3 +1,5 @@
+package import Reactor
+
 /// How others see a member.
 package enum MemberState: UInt8, CaseIterable, Sendable {
     case alive = 0
@@ -42,13 +44,13 @@ package struct Member: Hashable, Sendable {
     package let incarnation: Incarnation
     package let state: MemberState
     /// The member's last reported loop lag, in milliseconds.
-    package let lag: UInt64
+    package let lag: Interval
     /// Milliseconds since the member's last sign of life, or nil if there was none. 0 for this node.
-    package let heardAgo: UInt64?
+    package let heardAgo: Interval?
 
     package init(
-        id: NodeID, identity: PeerIdentity?, incarnation: Incarnation, state: MemberState, lag: UInt64,
-        heardAgo: UInt64?
+        id: NodeID, identity: PeerIdentity?, incarnation: Incarnation, state: MemberState, lag: Interval,
+        heardAgo: Interval?
     ) {
         self.id = id
         self.identity = identity

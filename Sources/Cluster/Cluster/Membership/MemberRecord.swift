@@ -1,3 +1,5 @@
+import Reactor
+
 /// This node's knowledge of one other roster node.
 struct MemberRecord: Sendable {
     typealias Accuser = MemberClaim.Accuser
@@ -10,31 +12,31 @@ struct MemberRecord: Sendable {
     /// The nodes that suspect the member. Empty unless it is suspect.
     var accusers: [Accuser] = []
     /// The member's last reported lag, in milliseconds.
-    var lag: UInt64 = 0
+    var lag = Interval.zero
 
     // The rest is local knowledge and is not gossiped. Times are monotonic milliseconds.
 
     /// The process at the other end of the control link.
     var linked: PeerIdentity?
     /// When the control link came up.
-    var linkedAt: UInt64?
+    var linkedAt: MonotonicTime?
     /// The last sign of life, direct or relayed.
-    var heardAt: UInt64?
+    var heardAt: MonotonicTime?
     /// When the last frame arrived on the member's current link.
-    var directAt: UInt64?
+    var directAt: MonotonicTime?
     /// When the last successful relayed probe was sent. Evidence against the member clears it.
-    var answeredAt: UInt64?
+    var answeredAt: MonotonicTime?
     /// When the wait for a sign of life began. Nil if the member is not present or was not probed.
-    var silentSince: UInt64?
+    var silentSince: MonotonicTime?
     /// When relays were last asked during this silence.
-    var relayedAt: UInt64?
+    var relayedAt: MonotonicTime?
     /// When the member began to answer through relays only, which means that the link is dead but the member is not.
-    var muteSince: UInt64?
+    var muteSince: MonotonicTime?
     /// When the member was last sent an extra heartbeat to tell it how it is seen.
-    var toldAt: UInt64?
+    var toldAt: MonotonicTime?
     /// The first and the last refused dial since the member became suspect.
-    var refusedAt: UInt64?
-    var refusedAgainAt: UInt64?
+    var refusedAt: MonotonicTime?
+    var refusedAgainAt: MonotonicTime?
     /// Whether the second dial after a refusal has been asked for.
     var isRedialled = false
 

@@ -1,3 +1,5 @@
+import Reactor
+
 /// Handles incoming messages and the claims that they carry.
 extension Membership {
     /// Handles a membership message from `peer`.

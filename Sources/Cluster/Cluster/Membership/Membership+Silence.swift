@@ -1,3 +1,5 @@
+package import Reactor
+
 /// From silence to unreachable.
 ///
 ///     0            suspectAfter / 2      suspectAfter               unreachableMin … unreachableMax
@@ -15,7 +17,7 @@ extension Membership {
                 outbox.append(.closeLinks(records[index].id))
             }
             guard let since = records[index].silentSince else { continue }
-            let silence = now - min(since, now)
+            let silence = now.since(since)
             if silence >= relayWait, now >= nextRelay(of: index) { askRelays(for: index, using: &random) }
             if silence >= suspectWait { accuse(index, wasRefused: false, cause: .silence) }
             if records[index].state == .suspect, silence >= unreachableWait(of: index) {
@@ -27,7 +29,7 @@ extension Membership {
     /// Sets `nextDeadline` to the earliest time at which a silence, a refusal, a round or an exchange is due.
     mutating func planDeadline() {
         var deadline = min(nextRoundAt, nextExchangeAt)
-        defer { nextDeadline = max(deadline, now + 1) }
+        defer { nextDeadline = max(deadline, now + .milliseconds(1)) }
         // A removed or leaving node judges no members.
         guard isMember, !isLeaving else { return }
         for index in records.indices where records[index].isPresent {
@@ -42,17 +44,19 @@ extension Membership {
         }
     }
 
-    private var relayWait: UInt64 { settings.suspectAfter / 2 * health.multiplier }
+    private var relayWait: Interval { settings.suspectAfter / 2 * health.multiplier }
 
     /// How long a member may answer only through relays before its link is closed and redialled: three heartbeats.
     /// Until then, frames written to that link are stuck.
-    private var muteWait: UInt64 { 3 * settings.heartbeat * health.multiplier }
+    private var muteWait: Interval { 3 * settings.heartbeat * health.multiplier }
 
-    private var suspectWait: UInt64 { settings.suspectAfter * health.multiplier }
+    private var suspectWait: Interval { settings.suspectAfter * health.multiplier }
 
-    private func nextRelay(of index: Int) -> UInt64 { records[index].relayedAt.map { $0 + settings.heartbeat } ?? 0 }
+    private func nextRelay(of index: Int) -> MonotonicTime {
+        records[index].relayedAt.map { $0 + settings.heartbeat } ?? .zero
+    }
 
-    private func unreachableWait(of index: Int) -> UInt64 {
+    private func unreachableWait(of index: Int) -> Interval {
         // Only live members can confirm. With three or more, one confirmation gives half the reduction and three give
         // all of it.
         let confirmersMax = min(MemberClaim.accusersMax - 1, othersAlive(than: index))
@@ -66,7 +70,7 @@ extension Membership {
     /// One heartbeat is added, up to `unreachableMax`: the member may have lived almost as long after its last one.
     package static func unreachableWait(
         confirmers: Int, of confirmersMax: Int, _ settings: MembershipSettings
-    ) -> UInt64 {
+    ) -> Interval {
         let shortest = settings.unreachableMin
         let longest = settings.unreachableMax
         let saved = (longest - shortest) * perMille(confirmers, of: confirmersMax) / 1_000
@@ -143,10 +147,10 @@ extension Membership {
     }
 
     /// Dates the sign of life to when the probe was sent, because the answer may have waited in a stalled relay.
-    private mutating func heardOverRelay(_ identity: PeerIdentity, at askedAt: UInt64) {
+    private mutating func heardOverRelay(_ identity: PeerIdentity, at askedAt: MonotonicTime) {
         guard let index = places[identity.id], records[index].identity == identity, askedAt <= now else { return }
-        records[index].heardAt = max(records[index].heardAt ?? 0, askedAt)
-        records[index].answeredAt = max(records[index].answeredAt ?? 0, askedAt)
+        records[index].heardAt = max(records[index].heardAt ?? .zero, askedAt)
+        records[index].answeredAt = max(records[index].answeredAt ?? .zero, askedAt)
         if isAllPairs, records[index].muteSince == nil, let directAt = records[index].directAt, directAt < askedAt {
             records[index].muteSince = now
         }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Failure detection: SWIM (Das, Gupta and Motivala, 2002) with Lifeguard (Dadgar, Phillips and Currey, 2018), over the
 /// existing links. A pure core: it takes messages and the time, and returns directives.
 ///
@@ -33,26 +35,26 @@ package struct Membership: Sendable {
     var rumours = Rumours()
 
     /// The time of the current input, in monotonic milliseconds.
-    var now: UInt64
+    var now: MonotonicTime
     /// The latest time for the next `tick`. An input that arrives long after it reveals a stall.
-    package internal(set) var nextDeadline: UInt64
+    package internal(set) var nextDeadline: MonotonicTime
     var sequence: UInt64 = 0
-    var lastRoundAt: UInt64
-    var nextRoundAt: UInt64
-    var nextExchangeAt: UInt64
+    var lastRoundAt: MonotonicTime
+    var nextRoundAt: MonotonicTime
+    var nextExchangeAt: MonotonicTime
     /// Members to exchange the whole state with as soon as a round has room for it.
     var exchangesDue: [NodeID] = []
     /// The probe order in a large cluster, and the position of the next member to probe.
     var probeOrder: [NodeID] = []
     var nextProbe = 0
     /// Set after a stall. Until this time, a broken link means that the peer gave up on this node, not that it is gone.
-    var mistrustsLinksUntil: UInt64 = 0
+    var mistrustsLinksUntil = MonotonicTime.zero
     var outbox: [MembershipDirective] = []
 
     /// The size limit for all claims in one heartbeat.
     package static let rumourBytesMax = 1_024
     /// Minimum milliseconds between the two refused dials that suffice as evidence without a third member.
-    package static let refusalGap: UInt64 = 50
+    package static let refusalGap = Interval.milliseconds(50)
 
     package init(
         own: PeerIdentity, roster: Roster, settings: MembershipSettings, at moment: Moment,
@@ -69,7 +71,7 @@ package struct Membership: Sendable {
         nextDeadline = now
         // Jitter keeps nodes that start together from exchanging in lockstep.
         nextExchangeAt =
-            now + UInt64.random(in: settings.exchangeInterval / 2...settings.exchangeInterval, using: &random)
+            now + .random(in: (settings.exchangeInterval / 2)...settings.exchangeInterval, using: &random)
         records = roster.nodes.filter { $0.id != own.id }.map { MemberRecord(id: $0.id) }
         indexRecords()
     }
@@ -81,14 +83,14 @@ package struct Membership: Sendable {
         var members = records.map { record in
             Member(
                 id: record.id, identity: record.identity, incarnation: record.incarnation, state: record.state,
-                lag: record.lag, heardAgo: record.heardAt.map { now - min($0, now) })
+                lag: record.lag, heardAgo: record.heardAt.map { now.since($0) })
         }
         guard isMember else { return members }
         let place = members.firstIndex { $0.id > own.id } ?? members.endIndex
         members.insert(
             Member(
                 id: own.id, identity: own, incarnation: incarnation, state: isLeaving ? .left : .alive,
-                lag: health.lag, heardAgo: 0),
+                lag: health.lag, heardAgo: .zero),
             at: place)
         return members
     }
@@ -136,7 +138,7 @@ package struct Membership: Sendable {
     }
 
     /// The worst lag of this node's loops since the last call, milliseconds.
-    package mutating func lagged(_ lag: UInt64, at moment: Moment) -> [MembershipDirective] {
+    package mutating func lagged(_ lag: Interval, at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         health.observe(lag: lag)
         if lag > settings.stallMax { recoverFromStall() }
@@ -147,7 +149,7 @@ package struct Membership: Sendable {
     /// the expected messages may still be unread in the sockets.
     mutating func advance(to moment: Moment) {
         now = max(now, moment.monotonic)
-        let late = now - min(nextDeadline, now)
+        let late = now.since(nextDeadline)
         health.observe(lag: late)
         if late > settings.stallMax {
             recoverFromStall()

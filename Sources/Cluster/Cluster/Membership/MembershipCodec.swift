@@ -48,7 +48,7 @@ package enum MembershipCodec {
         case .roster(let roster): write(roster, to: &writer)
         case .departing(let departure):
             writer.append(Kind.departing.rawValue)
-            writer.append(UInt32(clamping: departure.timeLeft))
+            writer.append(UInt32(clamping: departure.timeLeft.milliseconds))
             write(departure.claim, to: &writer)
             writer.append(raw: RosterText.write(departure.node))
         }
@@ -60,7 +60,7 @@ package enum MembershipCodec {
         writer.append(heartbeat.sequence)
         writer.append(heartbeat.incarnation.rawValue)
         writer.append(heartbeat.state.rawValue)
-        writer.append(UInt32(clamping: heartbeat.lag))
+        writer.append(UInt32(clamping: heartbeat.lag.milliseconds))
         writer.append(heartbeat.payload.clock)
         write(heartbeat.payload.roster, to: &writer)
         writer.append(heartbeat.payload.epoch)
@@ -156,10 +156,10 @@ package enum MembershipCodec {
         let incarnation = try incarnation(&reader)
         let state = try reader.word(MemberState.self)
         guard incarnation > .none, state == .alive || state == .left else { throw .invalid }
-        let lag = UInt64(try reader.number(UInt32.self))
+        let lag = Interval(milliseconds: UInt64(try reader.number(UInt32.self)))
         var payload = HeartbeatPayload(
             clock: try reader.number(), roster: try version(&reader), epoch: try reader.number(),
-            wall: try reader.number())
+            wall: try reader.time())
         let count = try reader.number(UInt8.self)
         guard count <= HeartbeatPayload.aheadMax else { throw .invalid }
         for _ in 0..<count { payload.ahead.append(try reader.nodeID()) }
@@ -175,7 +175,7 @@ package enum MembershipCodec {
         let step = try reader.word(MembershipMessage.RelayedProbe.Step.self)
         let origin = try reader.nodeID()
         let target = try reader.nodeID()
-        let askedAt = try reader.number(UInt64.self)
+        let askedAt = try reader.monotonicTime()
         let held = try held(&reader)
         let claim = try reader.flag() ? try claim(&reader) : nil
         let isAnswered = step == .answer || step == .result
@@ -196,7 +196,7 @@ package enum MembershipCodec {
     }
 
     private static func departure(_ reader: inout WireReader) throws(WireFault) -> MembershipMessage.Departure {
-        let timeLeft = UInt64(try reader.number(UInt32.self))
+        let timeLeft = Interval(milliseconds: UInt64(try reader.number(UInt32.self)))
         let claim = try claim(&reader)
         guard let node = RosterText.node(try reader.raw(reader.remaining)), node.id == claim.id else { throw .invalid }
         return .init(node: node, timeLeft: timeLeft, claim: claim)

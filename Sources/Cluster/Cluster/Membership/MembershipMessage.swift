@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A message of the membership protocol, sent in a `membership` frame on the control link.
 package enum MembershipMessage: Hashable, Sendable {
     case heartbeat(Heartbeat)
@@ -16,7 +18,7 @@ package enum MembershipMessage: Hashable, Sendable {
         /// `left` if the sender is leaving, otherwise `alive`.
         package var state: MemberState
         /// The sender's loop lag, in milliseconds.
-        package var lag: UInt64
+        package var lag: Interval
         package var payload: HeartbeatPayload
         /// The sender's or a third node's view of the receiver, which the receiver may have to refute.
         package var held: HeldView
@@ -25,7 +27,7 @@ package enum MembershipMessage: Hashable, Sendable {
         package var claims: [MemberClaim]
 
         package init(
-            sequence: UInt64, incarnation: Incarnation, state: MemberState = .alive, lag: UInt64 = 0,
+            sequence: UInt64, incarnation: Incarnation, state: MemberState = .alive, lag: Interval = .zero,
             payload: HeartbeatPayload, held: HeldView, wantsAnswer: Bool = false, claims: [MemberClaim] = []
         ) {
             self.sequence = sequence
@@ -58,7 +60,7 @@ package enum MembershipMessage: Hashable, Sendable {
         package var target: NodeID
         /// The origin's monotonic time when it asked, which the others just echo. An answer proves that the target was
         /// alive at that time.
-        package var askedAt: UInt64
+        package var askedAt: MonotonicTime
         /// The origin's view of the target, so that the target can refute it.
         package var held: HeldView
         /// The target's claim about itself. Set only in `answer` and `result`.
@@ -72,7 +74,8 @@ package enum MembershipMessage: Hashable, Sendable {
         }
 
         package init(
-            step: Step, origin: NodeID, target: NodeID, askedAt: UInt64, held: HeldView, claim: MemberClaim? = nil
+            step: Step, origin: NodeID, target: NodeID, askedAt: MonotonicTime, held: HeldView,
+            claim: MemberClaim? = nil
         ) {
             self.step = step
             self.origin = origin
@@ -102,11 +105,11 @@ package enum MembershipMessage: Hashable, Sendable {
     package struct Departure: Hashable, Sendable {
         package let node: RosterNode
         /// The most milliseconds that the node may stay.
-        package let timeLeft: UInt64
+        package let timeLeft: Interval
         package let claim: MemberClaim
 
         /// `claim` must be about `node`.
-        package init(node: RosterNode, timeLeft: UInt64, claim: MemberClaim) {
+        package init(node: RosterNode, timeLeft: Interval, claim: MemberClaim) {
             self.node = node
             self.timeLeft = timeLeft
             self.claim = claim
@@ -132,11 +135,11 @@ package struct HeartbeatPayload: Hashable, Sendable {
     /// The sender's placement epoch.
     package var epoch: UInt64
     /// The sender's wall clock, in milliseconds since 1970. Unlike `clock`, it is not affected by other nodes.
-    package var wall: UInt64
+    package var wall: WallTime
     /// Members whose clocks are ahead of the sender's by more than `HybridClock.aheadMax`.
     package var ahead: [NodeID]
 
-    package init(clock: UInt64, roster: RosterVersion, epoch: UInt64, wall: UInt64 = 0, ahead: [NodeID] = []) {
+    package init(clock: UInt64, roster: RosterVersion, epoch: UInt64, wall: WallTime = .zero, ahead: [NodeID] = []) {
         self.clock = clock
         self.roster = roster
         self.epoch = epoch

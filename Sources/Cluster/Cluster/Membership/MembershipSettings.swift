@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The `membership` settings, which decide how soon silence is noticed. Timeouts default to multiples of the heartbeat
 /// interval.
 package struct MembershipSettings: Equatable, Sendable {
@@ -14,21 +16,21 @@ package struct MembershipSettings: Equatable, Sendable {
         /// On one machine.
         case local
 
-        fileprivate var heartbeat: UInt64 {
+        fileprivate var heartbeat: Interval {
             switch self {
-            case .lan: 250
-            case .local: 100
+            case .lan: .milliseconds(250)
+            case .local: .milliseconds(100)
             }
         }
     }
 
     /// The values that were set explicitly, in milliseconds.
     private struct Given: Equatable, Sendable {
-        var heartbeat: UInt64?
-        var suspectAfter: UInt64?
-        var unreachableMin: UInt64?
-        var unreachableMax: UInt64?
-        var stallMax: UInt64?
+        var heartbeat: Interval?
+        var suspectAfter: Interval?
+        var unreachableMin: Interval?
+        var unreachableMax: Interval?
+        var stallMax: Interval?
     }
 
     /// Up to this many nodes, all pairs exchange heartbeats. Larger clusters use random probing.
@@ -36,33 +38,33 @@ package struct MembershipSettings: Equatable, Sendable {
     /// The number of peers asked to probe a silent member.
     package var indirectProbes = 3
     /// Milliseconds between full state exchanges.
-    package var exchangeInterval: UInt64 = 10_000
+    package var exchangeInterval = Interval.seconds(10)
 
-    package var heartbeat: UInt64 {
+    package var heartbeat: Interval {
         get { given.heartbeat ?? profile.heartbeat }
         set { given.heartbeat = newValue }
     }
 
     /// The silence after which a member becomes suspect. Default: 4 heartbeats.
-    package var suspectAfter: UInt64 {
+    package var suspectAfter: Interval {
         get { given.suspectAfter ?? 4 * heartbeat }
         set { given.suspectAfter = newValue }
     }
 
     /// The silence after which a member becomes unreachable, depending on the number of confirmations. Default: 10 to
     /// 16 heartbeats.
-    package var unreachableMin: UInt64 {
+    package var unreachableMin: Interval {
         get { given.unreachableMin ?? 10 * heartbeat }
         set { given.unreachableMin = newValue }
     }
 
-    package var unreachableMax: UInt64 {
+    package var unreachableMax: Interval {
         get { given.unreachableMax ?? 16 * heartbeat }
         set { given.unreachableMax = newValue }
     }
 
     /// A node whose own loop stalled for longer than this accuses no member. Default: 2 heartbeats.
-    package var stallMax: UInt64 {
+    package var stallMax: Interval {
         get { given.stallMax ?? 2 * heartbeat }
         set { given.stallMax = newValue }
     }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The audit log: the latest changes that this node has made or learnt of, with their authors.
 ///
 /// Keys under `state/` are notes that nodes write to each other; they are not logged.
@@ -40,11 +42,11 @@ package struct ChangeLog: Sendable {
     }
 
     /// Logs a change to something outside the registry. A key that is too long for a record is cut.
-    package mutating func note(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: UInt64) {
+    package mutating func note(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: WallTime) {
         var key = key
         while key.utf8.count > RegistryLimits.keyBytes { key.unicodeScalars.removeLast() }
         // Changes within one millisecond keep their order.
-        let time = records.last { $0.version.milliseconds == now }.map { $0.version.time + 1 } ?? now << 16
+        let time = records.last { $0.version.wall == now }.map { $0.version.time + 1 } ?? now.hybrid
         append([
             RegistryRecord(key: key, value: value, version: RegistryVersion(time: time, node: node), author: author)
         ])

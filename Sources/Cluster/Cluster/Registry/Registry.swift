@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The configuration that operators change at run time: a small map replicated to every node, without a leader or a
 /// quorum.
 ///
@@ -29,13 +31,13 @@ package struct Registry: Sendable {
 
     /// Sets a key on behalf of `author`, or deletes it if `value` is nil. `now` is in milliseconds since 1970.
     package mutating func change(
-        _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: UInt64? = nil,
+        _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: WallTime? = nil,
         at node: NodeID,
-        now: UInt64
+        now: WallTime
     ) throws(Refusal) -> RegistryRecord {
         let place = records.registryPlace(of: key)
         let replaced = place < records.count && records[place].key == key ? records[place] : nil
-        let time = max(now << 16, (replaced?.version.time ?? 0) + 1)
+        let time = max(now.hybrid, (replaced?.version.time ?? 0) + 1)
         let record = RegistryRecord(
             key: key, value: value, version: RegistryVersion(time: time, node: node), author: author, reason: reason,
             until: value == nil ? nil : until)
@@ -44,7 +46,7 @@ package struct Registry: Sendable {
         return record
     }
 
-    private func check(_ record: RegistryRecord, replacing old: RegistryRecord?, now: UInt64) throws(Refusal) {
+    private func check(_ record: RegistryRecord, replacing old: RegistryRecord?, now: WallTime) throws(Refusal) {
         guard (1...RegistryLimits.keyBytes).contains(record.key.utf8.count) else {
             throw .keyLength(max: RegistryLimits.keyBytes)
         }
@@ -60,7 +62,7 @@ package struct Registry: Sendable {
     }
 
     /// Merges records from another node or from disk. Returns those that were new.
-    package mutating func merge(_ others: [RegistryRecord], now: UInt64) -> [RegistryRecord] {
+    package mutating func merge(_ others: [RegistryRecord], now: WallTime) -> [RegistryRecord] {
         var news: [(record: RegistryRecord, removesValue: Bool)] = []
         for var record in others {
             if record.hasEnded(at: now) { record.value = nil }
@@ -76,7 +78,7 @@ package struct Registry: Sendable {
     }
 
     /// Removes expired values and drops old tombstones. Returns true if a value was removed.
-    package mutating func tidy(now: UInt64) -> Bool {
+    package mutating func tidy(now: WallTime) -> Bool {
         let before = values
         for place in records.indices where records[place].value != nil && records[place].hasEnded(at: now) {
             var record = records[place]
@@ -88,12 +90,12 @@ package struct Registry: Sendable {
     }
 
     /// Old tombstones of operators' settings stay, or a node that returns after months would bring the values back.
-    private static func isForgotten(_ record: RegistryRecord, now: UInt64) -> Bool {
+    private static func isForgotten(_ record: RegistryRecord, now: WallTime) -> Bool {
         record.isOldTombstone(at: now) && record.key.hasPrefix(ChangeLog.statePrefix)
     }
 
     /// Keeps the newest old tombstones that fit `RegistryLimits.oldTombstoneBytes`. Every node chooses the same.
-    private mutating func dropOldTombstones(now: UInt64) {
+    private mutating func dropOldTombstones(now: WallTime) {
         var room = RegistryLimits.oldTombstoneBytes
         var dropped: Set<String> = []
         let old = records.filter { $0.isOldTombstone(at: now) }
@@ -133,5 +135,5 @@ package struct Registry: Sendable {
     package var all: [RegistryRecord] { records }
 
     /// When the next value expires, or nil if none does.
-    package var nextEnd: UInt64? { records.lazy.filter { $0.value != nil }.compactMap(\.until).min() }
+    package var nextEnd: WallTime? { records.lazy.filter { $0.value != nil }.compactMap(\.until).min() }
 }

@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// The encoding of a record, between nodes and on disk: key | time 8 | node | author | reason | presence flags 1 |
 /// until 8? | value?. Texts and values have a two-byte length prefix.
@@ -25,13 +25,13 @@ extension WireReader {
         let key = try countedText(max: RegistryLimits.keyBytes)
         guard !key.isEmpty else { throw .invalid }
         let version = RegistryVersion(time: try number(), node: try nodeID())
-        guard version.milliseconds <= RegistryLimits.timeMax else { throw .invalid }
+        guard version.wall <= RegistryLimits.timeMax else { throw .invalid }
         let author = try countedText(max: RegistryLimits.textBytes)
         let reason = try countedText(max: RegistryLimits.textBytes)
         let parts = try number(UInt8.self)
         guard parts < 4 else { throw .invalid }
-        let until: UInt64? = parts & 1 == 0 ? nil : try number()
-        guard (until ?? 0) <= RegistryLimits.timeMax else { throw .invalid }
+        let until: WallTime? = parts & 1 == 0 ? nil : try time()
+        guard (until ?? .zero) <= RegistryLimits.timeMax else { throw .invalid }
         let value = parts & 2 == 0 ? nil : try counted(max: RegistryLimits.valueBytes)
         return RegistryRecord(
             key: key, value: value, version: version, author: author, reason: reason, until: until)
@@ -69,7 +69,7 @@ package enum RegistryFile {
     }
 
     /// `now`: milliseconds since 1970.
-    package static func read(_ bytes: [UInt8], now: UInt64) throws(WireFault) -> (Registry, ChangeLog) {
+    package static func read(_ bytes: [UInt8], now: WallTime) throws(WireFault) -> (Registry, ChangeLog) {
         guard bytes.count >= 8 else { throw .truncated }
         let end = bytes.count - 8
         var checksum = WireReader(bytes.span.extracting(end...))

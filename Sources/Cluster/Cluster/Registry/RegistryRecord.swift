@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A key of the registry with the newest change made to it.
 package struct RegistryRecord: Hashable, Sendable {
     package let key: String
@@ -9,11 +11,11 @@ package struct RegistryRecord: Hashable, Sendable {
     package let author: String
     package let reason: String
     /// When the value expires, in milliseconds since 1970. Nil if it never does.
-    package let until: UInt64?
+    package let until: WallTime?
 
     package init(
         key: String, value: [UInt8]?, version: RegistryVersion, author: String, reason: String = "",
-        until: UInt64? = nil
+        until: WallTime? = nil
     ) {
         self.key = key
         self.value = value
@@ -23,15 +25,15 @@ package struct RegistryRecord: Hashable, Sendable {
         self.until = until
     }
 
-    func hasEnded(at now: UInt64) -> Bool {
+    func hasEnded(at now: WallTime) -> Bool {
         guard let until else { return false }
         return until <= now
     }
 
     /// When the key of a tombstone lost its value, in milliseconds since 1970.
-    var endedAt: UInt64 { max(version.milliseconds, until ?? 0) }
+    var endedAt: WallTime { max(version.wall, until ?? .zero) }
 
-    func isOldTombstone(at now: UInt64) -> Bool { value == nil && endedAt + RegistryLimits.tombstoneAge <= now }
+    func isOldTombstone(at now: WallTime) -> Bool { value == nil && endedAt + RegistryLimits.tombstoneAge <= now }
 
     /// Bytes that count against `RegistryLimits.bytes`.
     package var size: Int { key.utf8.count + (value?.count ?? 0) + author.utf8.count + reason.utf8.count }
@@ -50,7 +52,7 @@ package struct RegistryVersion: Hashable, Comparable, Sendable {
         self.node = node
     }
 
-    package var milliseconds: UInt64 { time >> 16 }
+    package var wall: WallTime { WallTime(hybrid: time) }
 
     package static func < (left: RegistryVersion, right: RegistryVersion) -> Bool {
         (left.time, left.node) < (right.time, right.node)
@@ -59,7 +61,7 @@ package struct RegistryVersion: Hashable, Comparable, Sendable {
 
 package enum RegistryLimits {
     /// Milliseconds since 1970. A later time is refused: the next version and a tombstone's expiry must fit in 64 bits.
-    package static let timeMax: UInt64 = 1 << 47
+    package static let timeMax = WallTime(milliseconds: 1 << 47)
     /// The most keys that have a value.
     package static let keys = 10_000
     /// The total size of all records.
@@ -69,7 +71,7 @@ package enum RegistryLimits {
     /// The limit for the author's name, and separately for the reason.
     package static let textBytes = 1_024
     /// Every tombstone is kept this long, in milliseconds. Older ones under `state/` are dropped.
-    package static let tombstoneAge: UInt64 = 30 * 24 * 3_600_000
+    package static let tombstoneAge = Interval.days(30)
     /// The total size of the other tombstones beyond that age.
     package static let oldTombstoneBytes = 1 << 20
 }

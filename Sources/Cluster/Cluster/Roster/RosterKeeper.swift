@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Decides which roster is in force on this node.
 ///
 /// Rosters come from three sources: the operator's file, the data directory, and peers. The one whose version
@@ -27,17 +29,17 @@ package struct RosterKeeper: Sendable {
     private var named: RosterVersion?
     private var fetch: Fetch?
     /// Nodes that announced a roster and did not deliver it, each with the time when it may be asked again.
-    private var doubted: [NodeID: UInt64] = [:]
+    private var doubted: [NodeID: MonotonicTime] = [:]
     /// The text of `current`, which is sent in parts.
     private var text: [UInt8]
     private var outbox: [Directive] = []
 
     /// The timeout for one part, in milliseconds. After it, the next peer to announce a better roster is asked.
-    package static let partTimeout: UInt64 = 1_000
+    package static let partTimeout = Interval.seconds(1)
     /// The timeout for a whole fetch, in milliseconds.
-    package static let fetchTimeout: UInt64 = 5_000
+    package static let fetchTimeout = Interval.seconds(5)
     /// Milliseconds before a node that failed to deliver is asked again.
-    package static let doubtTime: UInt64 = 2_000
+    package static let doubtTime = Interval.seconds(2)
     /// How far above the current roster an announced generation still counts. Without a bound, one false announcement
     /// could use up all generations and block every future roster.
     package static let generationLeap = 1_000
@@ -47,10 +49,10 @@ package struct RosterKeeper: Sendable {
         let from: NodeID
         var text: [UInt8] = []
         var part = 0
-        let beganAt: UInt64
-        var askedAt: UInt64
+        let beganAt: MonotonicTime
+        var askedAt: MonotonicTime
 
-        func isLate(at now: UInt64) -> Bool {
+        func isLate(at now: MonotonicTime) -> Bool {
             now >= min(askedAt + RosterKeeper.partTimeout, beganAt + RosterKeeper.fetchTimeout)
         }
     }
@@ -166,7 +168,7 @@ package struct RosterKeeper: Sendable {
     }
 
     /// Handles a peer's announcement of its roster.
-    package mutating func heard(_ version: RosterVersion, from peer: NodeID, at now: UInt64) -> [Directive] {
+    package mutating func heard(_ version: RosterVersion, from peer: NodeID, at now: MonotonicTime) -> [Directive] {
         if version.generation <= newest.generation + Self.generationLeap {
             generationSeen = max(generationSeen, version.generation)
             if named.map(version.supersedes) ?? true { named = version }
@@ -181,14 +183,14 @@ package struct RosterKeeper: Sendable {
                         \(String(used, radix: 16)) is used; write generation \(generationToWrite)
                         """))
         }
-        if now >= (doubted[peer] ?? 0), beginFetch(of: version, from: peer, at: now) {
+        if now >= (doubted[peer] ?? .zero), beginFetch(of: version, from: peer, at: now) {
             outbox.append(.send(.want(version, part: 0), to: peer))
         }
         return take()
     }
 
     package mutating func received(
-        _ message: MembershipMessage.RosterMessage, from peer: NodeID, at now: UInt64
+        _ message: MembershipMessage.RosterMessage, from peer: NodeID, at now: MonotonicTime
     ) -> [Directive] {
         switch message {
         case .want(let version, let part): send(version, part: part, to: peer)
@@ -219,7 +221,7 @@ package struct RosterKeeper: Sendable {
     }
 
     private mutating func collect(
-        _ bytes: [UInt8], of version: RosterVersion, part: Int, of count: Int, from peer: NodeID, at now: UInt64
+        _ bytes: [UInt8], of version: RosterVersion, part: Int, of count: Int, from peer: NodeID, at now: MonotonicTime
     ) {
         // A roster arrives unrequested when it removes this node, just before the sender closes the link.
         if part == 0, fetch?.from != peer || fetch?.version != version {
@@ -246,7 +248,7 @@ package struct RosterKeeper: Sendable {
     // MARK: Choosing a peer to fetch from
 
     /// Returns false if that roster is no better, or the current fetch takes priority.
-    private mutating func beginFetch(of version: RosterVersion, from peer: NodeID, at now: UInt64) -> Bool {
+    private mutating func beginFetch(of version: RosterVersion, from peer: NodeID, at now: MonotonicTime) -> Bool {
         if let fetch, fetch.isLate(at: now) {
             giveUp(fetch, at: now)
             if fetch.from == peer { return false }
@@ -269,7 +271,7 @@ package struct RosterKeeper: Sendable {
         }
     }
 
-    private mutating func giveUp(_ fetch: Fetch, at now: UInt64) {
+    private mutating func giveUp(_ fetch: Fetch, at now: MonotonicTime) {
         self.fetch = nil
         doubted[fetch.from] = now + Self.doubtTime
     }

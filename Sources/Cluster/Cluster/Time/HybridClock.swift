@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The time and node of a write. Versions order all writes to a key.
 ///
 /// `time` is a hybrid logical clock (Kulkarni et al., 2014, "Logical Physical Clocks"): milliseconds since 1970 in the
@@ -35,7 +37,7 @@ package struct Version: Hashable, Comparable, Sendable {
 /// second.
 package struct HybridClock: Sendable {
     /// A stamp from a clock further ahead of ours than this is refused (Cache rule 15).
-    package static let aheadMax: UInt64 = 500
+    package static let aheadMax = Interval.milliseconds(500)
 
     package let node: UInt16
     /// The highest time issued or merged so far. Heartbeats carry it.
@@ -46,21 +48,32 @@ package struct HybridClock: Sendable {
     }
 
     /// The stamp of an event that happens now. `now`: milliseconds since 1970 by this node's clock.
-    package mutating func stamp(now: UInt64) -> Version {
-        precondition(now < 1 << 48, "\(now) ms do not fit 48 bits")
-        latest = max(latest + 1, now << 16)
+    package mutating func stamp(now: WallTime) -> Version {
+        precondition(now < .hybridEnd, "\(now) ms do not fit 48 bits")
+        latest = max(latest + 1, now.hybrid)
         return Version(time: latest, node: node)
     }
 
     /// The time to report to other nodes. No stamp issued so far exceeds it.
-    package func reading(now: UInt64) -> UInt64 { max(latest, now << 16) }
+    package func reading(now: WallTime) -> UInt64 { max(latest, now.hybrid) }
 
     /// Merges a stamp from another clock. Ignores it and returns false if it is more than `aheadMax` ahead.
     ///
     /// The check uses `now`, not `latest`, or two fast nodes could keep pulling each other further ahead.
-    package mutating func merge(_ other: Version, now: UInt64) -> Bool {
-        guard other.milliseconds <= now + Self.aheadMax else { return false }
+    package mutating func merge(_ other: Version, now: WallTime) -> Bool {
+        guard WallTime(hybrid: other.time) <= now + Self.aheadMax else { return false }
         latest = max(latest, other.time)
         return true
     }
+}
+
+extension WallTime {
+    /// The hybrid clock cannot express this time, in the year 10889, or any later one.
+    package static var hybridEnd: Self { Self(milliseconds: 1 << 48) }
+
+    /// Drops the counter of a time of the hybrid clock.
+    package init(hybrid: UInt64) { self.init(milliseconds: hybrid >> 16) }
+
+    /// The same moment on the hybrid clock, with a counter of zero.
+    package var hybrid: UInt64 { milliseconds << 16 }
 }

@@ -152,9 +152,9 @@ package enum ForwardCodec {
     }
 
     /// Reads a time in milliseconds. The bound keeps later arithmetic on it from overflowing.
-    private static func time(_ reader: inout WireReader) throws(WireFault) -> UInt64 {
-        let time = try reader.number(UInt64.self)
-        guard time < 1 << 48 else { throw .invalid }
+    private static func time(_ reader: inout WireReader) throws(WireFault) -> WallTime {
+        let time = try reader.time()
+        guard time < .hybridEnd else { throw .invalid }
         return time
     }
 

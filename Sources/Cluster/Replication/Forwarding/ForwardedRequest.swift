@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// Identifies a request in flight. The sender assigns it; its top 16 bits name the loop that awaits the answer.
 @usableFromInline  // Lets dictionaries in other targets hash and compare it without dynamic dispatch.
@@ -26,17 +27,17 @@ package struct RequestHead: Hashable, Sendable {
     /// An earlier change, with the fields of its own head as it was sent.
     package struct Predecessor: Hashable, Sendable {
         let id: WriteID
-        let issuedAt: UInt64
-        let deadline: UInt64
+        let issuedAt: WallTime
+        let deadline: WallTime
     }
 
     package let partition: PartitionID
     /// Assigned by the node that took the request from its client. Retries keep the same id (Cache rule 16).
     package let id: WriteID
     /// When that node took the request, in milliseconds since 1970.
-    package let issuedAt: UInt64
+    package let issuedAt: WallTime
     /// When that node stops waiting, in milliseconds since 1970 by its clock (Cache rule 10).
-    package var deadline: UInt64
+    package var deadline: WallTime
     /// The request changes nothing, so a complete copy may answer it while the primary is suspect (Cache rule 12).
     package let isRead: Bool
     /// The copies beyond the primary that the client demands. Nil for the default (Cache rule 14).
@@ -47,7 +48,7 @@ package struct RequestHead: Hashable, Sendable {
     package var after: Predecessor?
 
     package init(
-        partition: PartitionID, id: WriteID, issuedAt: UInt64, deadline: UInt64, isRead: Bool, acks: UInt8? = nil,
+        partition: PartitionID, id: WriteID, issuedAt: WallTime, deadline: WallTime, isRead: Bool, acks: UInt8? = nil,
         hops: UInt8 = 0
     ) {
         self.partition = partition

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 // The order of one client's writes. A pause, a broken link or a new primary can hand one request back while later ones
 // go on. So the primary checks the order itself, whatever way the requests took: see `WriteLine`.

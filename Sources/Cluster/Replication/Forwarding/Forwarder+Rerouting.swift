@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 // Takes back requests whose link or route has changed.
 extension Forwarder {

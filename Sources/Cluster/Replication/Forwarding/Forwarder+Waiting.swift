@@ -1,5 +1,6 @@
 import Cluster
 import DequeModule
+import Reactor
 
 // Requests that wait: parked behind their partition or the `RecordBudget`, or held back for a congested peer.
 extension Forwarder {
@@ -7,7 +8,7 @@ extension Forwarder {
         /// Sorted by request number.
         var requests: Deque<Request> = []
         /// When to dispatch the first request again, in monotonic milliseconds. `.max` if no retry is scheduled.
-        var retryAt = UInt64.max
+        var retryAt = MonotonicTime.never
 
         /// Uses a binary search, since thousands may come back in front of thousands.
         mutating func insert(_ request: Request) {
@@ -49,7 +50,7 @@ extension Forwarder {
         request.hasBegun = true
         // A change is retried only for as long as its outcome is remembered.
         guard request.traits.isChange, request.deadline > now + ForwardDeadline.changeTimeMax else { return }
-        request.cut = request.deadline - now - ForwardDeadline.changeTimeMax
+        request.cut = request.deadline.since(now) - ForwardDeadline.changeTimeMax
         request.deadline -= request.cut
     }
 
@@ -65,7 +66,7 @@ extension Forwarder {
         retry(request.head.partition, at: now + Limits.retryTime)
     }
 
-    func retry(_ partition: PartitionID, at time: UInt64) {
+    func retry(_ partition: PartitionID, at time: MonotonicTime) {
         guard let retryAt = parked[partition]?.retryAt else { return }
         parked[partition]?.retryAt = min(retryAt, time)
         nextRetryAt = min(nextRetryAt, time)
@@ -73,10 +74,10 @@ extension Forwarder {
 
     func resumeParked() {
         for partition in parked.compactMap({ $0.value.retryAt <= now ? $0.key : nil }).sorted() {
-            parked[partition]?.retryAt = .max
+            parked[partition]?.retryAt = .never
             resume(partition)
         }
-        nextRetryAt = parked.values.reduce(.max) { min($0, $1.retryAt) }
+        nextRetryAt = parked.values.reduce(.never) { min($0, $1.retryAt) }
     }
 
     func resume(_ partition: PartitionID) {

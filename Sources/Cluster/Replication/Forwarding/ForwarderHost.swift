@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The loop around a `Forwarder`: a `Coordinator`, or a simulated node.
 package protocol ForwarderHost: AnyObject {
@@ -102,10 +103,10 @@ package protocol ReplicaService: AnyObject {
     func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute
 
     /// Looks up a request that may have run before.
-    func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer
+    func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer
 
     /// Whether `answer` would return `.unknown`. This copies no outcome.
-    func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool
+    func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool
 
     /// Replicates the changes that a request has just made to the shard, and later reports `token` to the observer.
     /// Call this only while `route` says `execute`. `outcome` is remembered for retries. Returns the bytes of the
@@ -123,7 +124,7 @@ package protocol ReplicaService: AnyObject {
     var isStale: Bool { get }
 
     /// The same for a request that arrived earlier, at this monotonic time in milliseconds.
-    func isStale(since arrival: UInt64) -> Bool
+    func isStale(since arrival: MonotonicTime) -> Bool
 
     /// Whether the other nodes have excluded this one, or its clock is astray.
     var isOutside: Bool { get }

@@ -1,5 +1,6 @@
 import Cluster
 import DequeModule
+import Reactor
 
 /// Limits the bytes of cache records that one loop has sent to its followers and that still await their answers.
 ///
@@ -10,7 +11,7 @@ struct RecordBudget {
     private static let nodeBytesMax = 8 << 20
     private static let loopBytesMin = 1 << 20
     /// A record counts for at most this long (ms), or writes that await a missing copy would block the loop.
-    static let timeMax: UInt64 = 1_000
+    static let timeMax = Interval.seconds(1)
 
     let bytesMax: Int
     private(set) var bytes = 0

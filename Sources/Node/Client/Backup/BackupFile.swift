@@ -147,7 +147,7 @@ struct BackupSummary {
             }
             return String(decoding: json.bytes, as: UTF8.self) + "\n"
         }
-        let time = Timestamp(milliseconds: Int64(header.time)).rfc3339
+        let time = Timestamp(header.time).rfc3339
         let jobs = states.filter { $0.value > 0 }.map { ", \($0.value) \($0.key)" }.joined()
         let rows: [[String]?] = [
             ["backup", "\(path), \(ByteText.rounded(reader.count)), complete"],

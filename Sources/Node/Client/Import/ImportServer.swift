@@ -42,7 +42,7 @@ struct ImportServer {
             client = try RedisClient(
                 loop: loop, addresses: SocketAddress.resolve(url.address),
                 tls: tls, name: url.host,
-                silenceMax: UInt64(timeout))
+                silenceMax: .milliseconds(UInt64(timeout)))
         } catch {
             throw CommandFailure(kind: error is TLSFault ? .usage : .unreachable, message: "\(role) \(url): \(error)")
         }

@@ -5,22 +5,22 @@ enum JobHold: Hashable, Sendable {
     case limit
     /// An ordered queue is idle and has a free slot, but its first ready job is of a type that this worker does not
     /// take. The queue's rate may keep that job from its own worker for `rateTime` milliseconds.
-    case blocked(queue: String, id: String, type: String, rateTime: UInt64)
+    case blocked(queue: String, id: String, type: String, rateTime: Interval)
 }
 
 /// Decides how long a worker with `--until-empty` waits for held jobs. A pure core; times are monotonic milliseconds.
 struct HoldWatch {
-    private var blockedSince: [JobHold: UInt64] = [:]
+    private var blockedSince: [JobHold: MonotonicTime] = [:]
 
     /// A job that nobody takes within this time probably has no worker.
-    private static let blockedTimeMax: UInt64 = 5_000
+    private static let blockedTimeMax = Interval.seconds(5)
 
     /// Returns those of the current holds that are worth waiting for.
-    mutating func passing(_ holds: [JobHold], at now: UInt64) -> [JobHold] {
+    mutating func passing(_ holds: [JobHold], at now: MonotonicTime) -> [JobHold] {
         blockedSince = Dictionary(holds.map { ($0, blockedSince[$0] ?? now) }) { first, _ in first }
         return holds.filter { hold in
             guard case .blocked(_, _, _, let rateTime) = hold else { return true }
-            return now - (blockedSince[hold] ?? now) < rateTime + Self.blockedTimeMax
+            return now.since(blockedSince[hold] ?? now) < rateTime + Self.blockedTimeMax
         }
     }
 }
@@ -48,7 +48,8 @@ extension WorkerPlan {
             let first = try firstJob("queue=\(encoded)&state=ready"), !types.contains(first.type)
         else { return .limit }
         let rateTime = queue.root.member("rate")?.member("per")?.string.flatMap { DurationText.milliseconds(ofSum: $0) }
-        return .blocked(queue: name, id: first.id, type: first.type, rateTime: UInt64(clamping: rateTime ?? 0))
+        return .blocked(
+            queue: name, id: first.id, type: first.type, rateTime: .milliseconds(UInt64(clamping: rateTime ?? 0)))
     }
 
     private func hasOwnJob(in queue: String, states: [String]) throws(CommandFailure) -> Bool {

@@ -22,8 +22,8 @@ final class JobWorker: @unchecked Sendable {
     /// Why it ends before it was told to.
     private var failure: CommandFailure?
 
-    private static let pauseMin: UInt64 = 250
-    private static let pauseMax: UInt64 = 10_000
+    private static let pauseMin = Interval.milliseconds(250)
+    private static let pauseMax = Interval.seconds(10)
 
     init(_ plan: WorkerPlan) throws {
         self.plan = plan
@@ -168,12 +168,12 @@ final class JobWorker: @unchecked Sendable {
         run.command = nil
         guard !run.isLost else { return finish(run, "lost") }
         var outcome = JobOutcome(how, run.errors, discardCode: plan.discardCode)
-        if run.isTimedOut, let time = plan.timeout { outcome = JobOutcome(timeout: time, run.errors) }
+        if run.isTimedOut, let time = plan.timeout { outcome = JobOutcome(timeout: time.milliseconds, run.errors) }
         settle(run, outcome, until: loop.monotonicNow + plan.lease)
     }
 
     /// Insists for as long as the lease lasts: a job that is done but not noted as such would be done again.
-    private func settle(_ run: JobRun, _ outcome: JobOutcome, until deadline: UInt64) {
+    private func settle(_ run: JobRun, _ outcome: JobOutcome, until deadline: MonotonicTime) {
         let plan = plan
         let job = run.job
         loop.offload {
@@ -183,7 +183,7 @@ final class JobWorker: @unchecked Sendable {
                 return finish(run, status == 200 ? outcome.name : "lost")
             }
             guard loop.monotonicNow < deadline else { return finish(run, "lost") }
-            after(1_000) { [self] in settle(run, outcome, until: deadline) }
+            after(.seconds(1)) { [self] in settle(run, outcome, until: deadline) }
         }
     }
 
@@ -220,14 +220,14 @@ final class JobWorker: @unchecked Sendable {
         if isStopping, runs.isEmpty { end.signal(code: 0) }
     }
 
-    private func after(_ milliseconds: UInt64, _ action: @escaping () -> Void) {
+    private func after(_ delay: Interval, _ action: @escaping () -> Void) {
         var timer: LoopTimer?
         timer = LoopTimer(loop: loop) {
             timer?.close()
             timer = nil
             action()
         }
-        timer?.start(after: milliseconds)
+        timer?.start(after: delay)
     }
 
     private func say(_ text: String) { HostProcess.writeToStandardError("tribe: \(Terminal.printable(text))\n") }
@@ -242,13 +242,13 @@ private final class JobRun {
     var heartbeat: LoopTimer?
     var timeout: LoopTimer?
     /// When a node last granted or extended the lease: monotonic milliseconds.
-    var extendedAt: UInt64
+    var extendedAt: MonotonicTime
     /// Another worker has the job, or nobody is to do it.
     var isLost = false
     var isTimedOut = false
     var errors = ErrorOutput()
 
-    init(_ job: WorkerJob, now: UInt64) {
+    init(_ job: WorkerJob, now: MonotonicTime) {
         self.job = job
         extendedAt = now
     }

@@ -15,8 +15,8 @@ final class ShellCommand {
     private var onEnd: ((ChildProcess.End) -> Void)?
 
     /// Milliseconds from SIGTERM to SIGKILL, and between two looks at whether all have ended.
-    private static let graceTime: UInt64 = 5_000
-    private static let lookTime: UInt64 = 50
+    private static let graceTime = Interval.seconds(5)
+    private static let lookTime = Interval.milliseconds(50)
 
     /// The watcher is orphaned at once, so that the command does not find it among its children.
     private static let script = #"""

@@ -78,9 +78,9 @@ package struct WorkerCommand: ParsableCommand {
             let lease = try ClientOptions.milliseconds(lease ?? "30s", of: "--lease")
             guard lease >= 1_000 else { throw CommandFailure(kind: .usage, message: "--lease: at least 1s") }
             var client = try options.client()
-            let timeout = options.timeout.map { _ in UInt64(client.timeout) }
+            let timeout = options.timeout.map { _ in Interval.milliseconds(UInt64(client.timeout)) }
             client.timeout = NodeClient.timeoutDefault
-            var plan = WorkerPlan(command: exec, client: client, lease: UInt64(lease))
+            var plan = WorkerPlan(command: exec, client: client, lease: .milliseconds(UInt64(lease)))
             plan.timeout = timeout
             plan.queues = queues.isEmpty ? ["default"] : queues
             plan.types = types
@@ -101,9 +101,9 @@ struct WorkerPlan: Sendable {
     let command: String
     let client: NodeClient
     /// Milliseconds.
-    let lease: UInt64
+    let lease: Interval
     /// Milliseconds for one attempt; nil: no limit.
-    var timeout: UInt64?
+    var timeout: Interval?
     var queues: [String] = []
     var types: [String] = []
     var concurrency = 1
@@ -112,7 +112,7 @@ struct WorkerPlan: Sendable {
     var endsWhenEmpty = false
     var printsJSON = false
 
-    init(command: String, client: NodeClient, lease: UInt64) {
+    init(command: String, client: NodeClient, lease: Interval) {
         self.command = command
         self.client = client
         self.lease = lease

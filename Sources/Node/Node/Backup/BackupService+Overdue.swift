@@ -8,7 +8,7 @@ import Web
 extension BackupService {
     static let settings: [Setting] = [
         Setting(
-            "alerts.backupEvery", \.alerts.backupInterval, .optionalTime(1_000...366 * 86_400_000), .live,
+            "alerts.backupEvery", \.alerts.backupInterval, .optionalTime(.seconds(1) ... .days(366)), .live,
             "How often you make backups. The alert `backup-overdue` fires after one and a half times this without one.")
     ]
 
@@ -38,12 +38,12 @@ extension BackupService {
         var overdue = MetricFamily(
             MetricName.backupOverdue, .gauge, "1 while the last backup is older than 1.5 times alerts.backupEvery.",
             merging: .highest)
-        if let last = registry.view.lastBackup { time.add(last / 1_000) }
+        if let last = registry.view.lastBackup { time.add(last.wholeSeconds) }
         // A node that was away would miss the latest backup, or restart the count.
         if let interval, registry.peers?.isCaughtUp == true {
-            let expected = registry.view[RegistryView.backupsExpectedKey]?.version.milliseconds
+            let expected = registry.view[RegistryView.backupsExpectedKey]?.version.wall
             if expected == nil { note(RegistryView.backupsExpectedKey, Self.mark) }
-            let since = max(expected ?? loop.now, registry.view.lastBackup ?? 0)
+            let since = max(expected ?? loop.now, registry.view.lastBackup ?? .zero)
             overdue.add(loop.now > since + interval * 3 / 2 ? 1 : 0)
         }
         return [time, overdue]

@@ -11,7 +11,7 @@ actor BackupService: NodeService {
     nonisolated let loop: EventLoop
     private var restore: RestoreSession?
     /// `alerts.backupEvery`.
-    var interval: UInt64?
+    var interval: Interval?
 
     static let routes: [APIRoute] = [
         APIRoute(Route(.get, "/v1/backup", .getBackup, .anywhere(backup))),
@@ -20,7 +20,7 @@ actor BackupService: NodeService {
     ]
 
     /// Milliseconds for one piece of a restore: the last one of a partition has its whole file checked.
-    private static let pieceTime: UInt64 = 3_600_000
+    private static let pieceTime = Interval.hours(1)
     private static let flags = [("true", true), ("false", false)]
 
     init(_ start: ServiceStart) {

@@ -10,7 +10,7 @@ struct BackupStream {
 
     /// Milliseconds between two looks at a client that has not read what it was sent. The connection ends one that has
     /// stopped reading.
-    private static let pause: UInt64 = 2
+    private static let pause = Interval.milliseconds(2)
 
     private var first: EventLoop { node.group.loops[0] }
 
@@ -36,7 +36,7 @@ struct BackupStream {
                 case .header, .jobs, .settings, .cache: break
                 }
                 while stream.isOpen, stream.connection?.isCongested == true {
-                    await exchange.loop.sleep(milliseconds: Self.pause)
+                    await exchange.loop.sleep(for: Self.pause)
                 }
                 guard stream.isOpen else { return }
                 block = await next(from: &sources)

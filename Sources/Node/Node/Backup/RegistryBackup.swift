@@ -51,7 +51,7 @@ final class RegistryRestore: RestoreSink {
     func write(to json: inout JSONWriter) { json.member("settings", count) }
 
     private func setNext(_ completion: @escaping (Problem?) -> Void) {
-        settings = settings.drop { ($0.until ?? .max) <= HostProcess.wallMilliseconds }
+        settings = settings.drop { ($0.until ?? .never) <= WallClock.now }
         guard let next = settings.popFirst() else { return completion(nil) }
         registry.change(next.key, to: next.value, by: next.author, reason: next.reason, until: next.until) { [self] in
             switch $0 {

@@ -48,7 +48,7 @@ enum AuditHandlers {
 
     private static func write(_ record: RegistryRecord, to json: inout JSONWriter) {
         json.object { json in
-            json.member("at", Timestamp(milliseconds: Int64(clamping: record.version.milliseconds)).rfc3339.text)
+            json.member("at", Timestamp(record.version.wall).rfc3339.text)
             json.member("by", record.author)
             json.member("node", record.version.node.text)
             json.member("key", record.key)
@@ -60,7 +60,7 @@ enum AuditHandlers {
             }
             if !record.reason.isEmpty { json.member("reason", record.reason) }
             if let until = record.until {
-                json.member("until", Timestamp(milliseconds: Int64(clamping: until)).rfc3339.text)
+                json.member("until", Timestamp(until).rfc3339.text)
             }
         }
     }

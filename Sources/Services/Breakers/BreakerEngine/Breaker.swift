@@ -14,7 +14,7 @@ package struct Breaker: Sendable {
     /// While half open.
     private var probes = ProbeBook(count: 0)
     /// The service has asked to be left alone until then (monotonic milliseconds).
-    private var retryAt: UInt64 = 0
+    private var retryAt = MonotonicTime.zero
     /// The latest error that a caller named.
     private var errorClass = ""
 
@@ -34,12 +34,12 @@ package struct Breaker: Sendable {
 
     private mutating func begin(_ state: BreakerState, at moment: Moment) {
         verdict.state = state
-        verdict.epoch = max(verdict.epoch + 1, moment.wall << 16)
-        verdict.until = 0
+        verdict.epoch = max(verdict.epoch + 1, moment.wall.hybrid)
+        verdict.until = .zero
         verdict.lacksProbes = false
         reporters = [:]
         streak = FailureStreak()
-        retryAt = 0
+        retryAt = .zero
     }
 
     private mutating func close(at moment: Moment) {
@@ -52,11 +52,11 @@ package struct Breaker: Sendable {
     private mutating func open(
         _ settings: BreakerSettings, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
-        let asked = min(retryAt > moment.monotonic ? retryAt - moment.monotonic : 0, settings.openForMax)
-        let doubled = settings.openFor << UInt64(max(verdict.openings, 1) - 1)
-        let time = Double(min(doubled, settings.openForMax)) * Double.random(in: 0.8...1.2, using: &random)
+        let asked = min(retryAt.since(moment.monotonic), settings.openForMax)
+        let doubled = settings.openFor * (1 << UInt64(max(verdict.openings, 1) - 1))
+        let time = Double(min(doubled, settings.openForMax).milliseconds) * Double.random(in: 0.8...1.2, using: &random)
         begin(.open, at: moment)
-        verdict.until = moment.monotonic + max(UInt64(time), asked)
+        verdict.until = moment.monotonic + max(.milliseconds(UInt64(time)), asked)
     }
 
     /// Goes on from a verdict that another node holds, if that is newer: of an earlier owner, or of the other side of a
@@ -69,7 +69,7 @@ package struct Breaker: Sendable {
         verdict = held
         reporters = [:]
         streak = FailureStreak()
-        retryAt = 0
+        retryAt = .zero
         // Only the earlier owner knew which probes were out.
         if held.state == .halfOpen { open(settings, at: moment, using: &random) }
     }
@@ -78,7 +78,7 @@ package struct Breaker: Sendable {
 
     /// Takes what `peer` has counted. `now`: its monotonic clock. False: it has to tell the whole window.
     mutating func count(
-        _ seconds: [CallWindow.Second], isWhole: Bool, of peer: PeerIdentity, now: UInt64, at moment: Moment
+        _ seconds: [CallWindow.Second], isWhole: Bool, of peer: PeerIdentity, now: MonotonicTime, at moment: Moment
     ) -> Bool {
         guard verdict.state == .closed else { return true }
         var reporter = reporters[peer.id] ?? Reporter(peer: peer, lead: 0)
@@ -88,7 +88,7 @@ package struct Breaker: Sendable {
         } else if reporters[peer.id] == nil {
             return false
         }
-        reporter.lead = Int64(now) - Int64(moment.monotonic)
+        reporter.lead = Int64(now.milliseconds) - Int64(moment.monotonic.milliseconds)
         for second in seconds {
             reporter.window.replace(second)
             streak.take(second, of: peer.id, lead: reporter.lead)
@@ -97,7 +97,7 @@ package struct Breaker: Sendable {
         return true
     }
 
-    mutating func note(retryAt: UInt64, errorClass: String) {
+    mutating func note(retryAt: MonotonicTime, errorClass: String) {
         self.retryAt = max(self.retryAt, retryAt)
         if !errorClass.isEmpty { self.errorClass = errorClass }
     }
@@ -137,11 +137,11 @@ package struct Breaker: Sendable {
     /// Doubling ends here: 2^20 times the shortest `openFor` is above the longest `openForMax`.
     private static let openingsMax: UInt8 = 21
 
-    private mutating func countCalls(within window: UInt64, at moment: Moment) -> CallCounts {
+    private mutating func countCalls(within window: Interval, at moment: Moment) -> CallCounts {
         var total = CallCounts()
         for (id, var reporter) in reporters {
-            let theirs = UInt64(max(Int64(moment.monotonic) + reporter.lead, 0))
-            reporter.window.drop(before: (theirs - min(window, theirs)) / 1_000)
+            let theirs = UInt64(max(Int64(moment.monotonic.milliseconds) + reporter.lead, 0))
+            reporter.window.drop(before: (theirs - min(window.milliseconds, theirs)) / 1_000)
             reporters[id] = reporter.window.seconds.isEmpty ? nil : reporter
             for second in reporter.window.seconds { total += second.total }
         }
@@ -153,7 +153,7 @@ package struct Breaker: Sendable {
         let total = verdict.counts
         let error = errorClass.isEmpty ? "" : " (\(errorClass))"
         if settings.failuresInARow > 0, streak.count >= settings.failuresInARow, streak.span > settings.window {
-            let time = DurationText.approximate(milliseconds: streak.span)
+            let time = DurationText.approximate(milliseconds: streak.span.milliseconds)
             return "\(streak.count) calls in a row failed or hung, over \(time)\(error)"
         }
         guard total.calls >= settings.minimumCalls else { return nil }
@@ -184,13 +184,15 @@ package struct Breaker: Sendable {
     // MARK: Probes
 
     /// Milliseconds for which callers may lack probes before each node that asks gets one of its own.
-    private static let shortageMax: UInt64 = 10_000
+    private static let shortageMax = Interval.seconds(10)
 
     /// Probes for `peer`, which has some already, if there are any. `isUrgent`: callers are waiting for them there.
     ///
     /// A fixed number of probes can refuse for ever: they get stranded, are too few for new settings, or follow the
     /// last refusal while callers take the nodes in turn. So a shortage lasts for `shortageMax` at most.
-    mutating func giveProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool, now: UInt64) -> [UInt32] {
+    mutating func giveProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool, now: MonotonicTime)
+        -> [UInt32]
+    {
         guard verdict.state == .halfOpen else { return [] }
         self.probes.takeBack(from: peer, except: probes)
         if let since = self.probes.shortSince, now >= since + Self.shortageMax {

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 // The exchange of reports and verdicts between nodes.
 
@@ -55,7 +56,9 @@ extension BreakerCore {
 
     // MARK: Asking
 
-    private mutating func send(_ reports: [(report: BreakerReport, change: UInt64)], to owner: NodeID, now: UInt64) {
+    private mutating func send(
+        _ reports: [(report: BreakerReport, change: UInt64)], to owner: NodeID, now: MonotonicTime
+    ) {
         var writer = BreakerMessage.reportsHead(now: now)
         var told: [(name: String, change: UInt64)] = []
         for (report, change) in reports {
@@ -72,7 +75,9 @@ extension BreakerCore {
         ask(.reports(told), of: owner, writer.bytes)
     }
 
-    private mutating func send(_ verdicts: [(name: String, verdict: BreakerVerdict)], to member: NodeID, now: UInt64) {
+    private mutating func send(
+        _ verdicts: [(name: String, verdict: BreakerVerdict)], to member: NodeID, now: MonotonicTime
+    ) {
         var writer = BreakerMessage.verdictsHead
         var told: [String] = []
         for (name, verdict) in verdicts {
@@ -115,7 +120,9 @@ extension BreakerCore {
         return takeDirectives()
     }
 
-    private mutating func take(_ answer: BreakerAnswer, change: UInt64, in entry: inout BreakerEntry, at now: UInt64) {
+    private mutating func take(
+        _ answer: BreakerAnswer, change: UInt64, in entry: inout BreakerEntry, at now: MonotonicTime
+    ) {
         if answer.needsWhole { entry.tellAnew() } else { entry.confirm(change) }
         hold(answer.verdict, in: &entry, at: now)
         guard entry.held.epoch == answer.verdict.epoch else { return }
@@ -162,7 +169,7 @@ extension BreakerCore {
 
     /// Takes in a report about a breaker that this node owns. `theirs`: the monotonic clock of `peer`.
     private mutating func serve(
-        _ report: BreakerReport, of peer: PeerIdentity, now theirs: UInt64, in entry: inout BreakerEntry,
+        _ report: BreakerReport, of peer: PeerIdentity, now theirs: MonotonicTime, in entry: inout BreakerEntry,
         at moment: Moment, using random: inout some RandomNumberGenerator
     ) -> BreakerAnswer {
         var answer = BreakerAnswer(name: entry.name)

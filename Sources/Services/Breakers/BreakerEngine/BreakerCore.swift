@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The circuit breakers of a cluster, as one node takes part in them.
 ///
@@ -51,11 +52,11 @@ package struct BreakerCore: Sendable {
     }
 
     /// Milliseconds.
-    package static let tickTime: UInt64 = 100
+    package static let tickTime = Interval.milliseconds(100)
     /// How often (ms) members hear of counts that have changed.
-    static let countsTime: UInt64 = 1_000
+    static let countsTime = Interval.seconds(1)
     /// A node asks for probes of its own accord if callers came within this time (ms).
-    static let interestTime: UInt64 = 300_000
+    static let interestTime = Interval.minutes(5)
 
     package init(own: PeerIdentity, order: PlacementOrder, seed: PlacementSeed, countMax: Int) {
         self.own = own
@@ -202,7 +203,7 @@ package struct BreakerCore: Sendable {
     }
 
     /// Makes sure that there is an entry. False: there is no room for it.
-    mutating func find(_ name: String, at now: UInt64) -> Bool {
+    mutating func find(_ name: String, at now: MonotonicTime) -> Bool {
         guard entries[name] == nil else { return true }
         guard entries.count < countMax || makeRoom() else { return false }
         let partition = PartitionID(of: name.utf8.span, seed: seed)
@@ -233,14 +234,14 @@ package struct BreakerCore: Sendable {
     // MARK: Verdicts
 
     /// Takes a verdict if it is newer than the one that is held.
-    mutating func hold(_ verdict: BreakerVerdict, in entry: inout BreakerEntry, at now: UInt64) {
+    mutating func hold(_ verdict: BreakerVerdict, in entry: inout BreakerEntry, at now: MonotonicTime) {
         let before = entry.held
         guard entry.hold(verdict) else { return }
         unpublished.insert(entry.name)
         busy.insert(entry.name)
 
         guard verdict.state == .halfOpen else { return }
-        let isOfInterest = entry.calledAt > 0 && entry.calledAt + Self.interestTime > now
+        let isOfInterest = entry.calledAt > .zero && entry.calledAt + Self.interestTime > now
         if before.state != .halfOpen, isOfInterest { entry.need = .ifFree }
         if verdict.lacksProbes, !before.lacksProbes { directives.append(.withdraw(entry.name)) }
     }

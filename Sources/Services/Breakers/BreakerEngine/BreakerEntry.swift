@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// A breaker as all nodes see it.
 package struct BreakerStatus: Hashable, Sendable {
@@ -30,9 +31,9 @@ struct BreakerEntry: Sendable {
     var settings: BreakerSettings
     var override: BreakerOverride?
     /// When it was last used, as far as this node knows: monotonic milliseconds.
-    var usedAt: UInt64
+    var usedAt: MonotonicTime
     /// When callers of this node last used it; 0: never.
-    var calledAt: UInt64 = 0
+    var calledAt = MonotonicTime.zero
     /// The state that was last announced.
     var announced = BreakerState.closed
 
@@ -44,7 +45,7 @@ struct BreakerEntry: Sendable {
     var untold: Set<NodeID> = []
     /// The last verdict sent to the members, and when it was sent.
     var told: BreakerVerdict?
-    var toldAt: UInt64 = 0
+    var toldAt = MonotonicTime.zero
 
     // MARK: For the owner
 
@@ -59,20 +60,20 @@ struct BreakerEntry: Sendable {
     /// Probes that callers of this node may take or have taken, and whose end is not known.
     var probes: Set<UInt32> = []
     /// Those that were taken, with the times when they count as failed.
-    var taken: [UInt32: UInt64] = [:]
+    var taken: [UInt32: MonotonicTime] = [:]
     var settled: [(probe: SettledProbe, change: UInt64)] = []
     var need = ProbeNeed.none
-    var retryAt: UInt64 = 0
+    var retryAt = MonotonicTime.zero
     var errorClass = ""
 
     /// A probe whose end is not reported within this time (ms) has failed.
-    static let probeTime: UInt64 = 30_000
+    static let probeTime = Interval.seconds(30)
     /// A report counts its probes in one byte. The owner takes back those that it leaves out.
     private static let listedMax = Int(UInt8.max)
     /// Ends of probes that wait for the owner. More would not fit into a report, so the oldest is dropped.
     private static let settledMax = 500
 
-    init(name: String, partition: PartitionID, settings: BreakerSettings, usedAt: UInt64) {
+    init(name: String, partition: PartitionID, settings: BreakerSettings, usedAt: MonotonicTime) {
         self.name = name
         self.partition = partition
         self.settings = settings
@@ -88,7 +89,7 @@ struct BreakerEntry: Sendable {
         return owned.isIdle && untold.isEmpty && told == held
     }
 
-    mutating func take(_ news: BreakerNews, at now: UInt64) {
+    mutating func take(_ news: BreakerNews, at now: MonotonicTime) {
         usedAt = now
         calledAt = now
         guard news.epoch == held.epoch else { return }
@@ -96,7 +97,7 @@ struct BreakerEntry: Sendable {
         case .closed:
             guard !news.calls.isEmpty else { return }
             change += 1
-            for (caller, counts) in news.calls { window.add(counts, of: caller, in: now / 1_000, change: change) }
+            for (caller, counts) in news.calls { window.add(counts, of: caller, in: now.wholeSeconds, change: change) }
             retryAt = max(retryAt, news.retryAt)
             if !news.errorClass.isEmpty { errorClass = news.errorClass }
         case .halfOpen:
@@ -117,8 +118,8 @@ struct BreakerEntry: Sendable {
         if settled.count > Self.settledMax { settled.removeFirst() }
     }
 
-    mutating func endWhatIsOver(at now: UInt64) {
-        window.drop(before: (now - min(settings.window, now)) / 1_000)
+    mutating func endWhatIsOver(at now: MonotonicTime) {
+        window.drop(before: (now - settings.window).wholeSeconds)
         for probe in taken.filter({ $0.value <= now }).keys.sorted() { settle(probe, .failure) }
     }
 
@@ -131,7 +132,7 @@ struct BreakerEntry: Sendable {
             taken = [:]
             settled = []
             need = .none
-            retryAt = 0
+            retryAt = .zero
             errorClass = ""
             confirmed = change
         }

@@ -1,9 +1,10 @@
 import Cluster
+import Reactor
 
 /// A message between nodes about breakers. Deadlines are sent as the time remaining, because clocks differ.
 enum BreakerMessage {
     /// Sent to the owner, which returns a `BreakerAnswer` for each report.
-    case reports([BreakerReport], now: UInt64)
+    case reports([BreakerReport], now: MonotonicTime)
     /// Sent by the owner to every member, which answers with `received`.
     case verdicts([(name: String, verdict: BreakerVerdict)])
 
@@ -32,7 +33,7 @@ struct BreakerReport: Hashable, Sendable {
     var need = ProbeNeed.none
     /// With `need`: probes that the node has. Others that were given to it have never arrived.
     var probes: [UInt32] = []
-    var retryAt: UInt64 = 0
+    var retryAt = MonotonicTime.zero
     var errorClass = ""
 }
 
@@ -59,7 +60,7 @@ struct BreakerAnswer: Hashable, Sendable {
 
 extension BreakerMessage {
     /// The beginning of a question with reports.
-    static func reportsHead(now: UInt64) -> WireWriter {
+    static func reportsHead(now: MonotonicTime) -> WireWriter {
         var writer = WireWriter()
         writer.append(Kind.reports.rawValue)
         writer.append(now)
@@ -86,18 +87,18 @@ extension WireWriter {
         append(counts.slow)
     }
 
-    mutating func append(_ name: String, _ verdict: BreakerVerdict, now: UInt64) {
+    mutating func append(_ name: String, _ verdict: BreakerVerdict, now: MonotonicTime) {
         append(short: name)
         append(verdict.state.rawValue)
         append(verdict.epoch)
-        append(UInt32(clamping: verdict.until > now ? verdict.until - now : 0))
+        append(UInt32(clamping: verdict.until.since(now).milliseconds))
         append(verdict.openings)
         append(verdict.lacksProbes)
         append(verdict.counts)
         append(short: verdict.reason)
     }
 
-    mutating func append(_ report: BreakerReport, now: UInt64) {
+    mutating func append(_ report: BreakerReport, now: MonotonicTime) {
         append(report.name, report.held, now: now)
         append(report.isWhole)
         append(UInt16(report.seconds.count))
@@ -119,11 +120,11 @@ extension WireWriter {
         append(report.need.rawValue)
         append(UInt8(report.probes.count))
         for probe in report.probes { append(probe) }
-        append(UInt32(clamping: report.retryAt > now ? report.retryAt - now : 0))
+        append(UInt32(clamping: report.retryAt.since(now).milliseconds))
         append(short: report.errorClass)
     }
 
-    mutating func append(_ answer: BreakerAnswer, now: UInt64) {
+    mutating func append(_ answer: BreakerAnswer, now: MonotonicTime) {
         append(answer.name, answer.verdict, now: now)
         append(answer.needsWhole)
         append(UInt8(answer.probes.count))
@@ -140,13 +141,13 @@ extension BreakerReport {
 
 extension BreakerMessage {
     /// `now`: this node's monotonic clock.
-    init(reading bytes: [UInt8], now: UInt64) throws(WireFault) {
+    init(reading bytes: [UInt8], now: MonotonicTime) throws(WireFault) {
         var reader = WireReader(bytes.span)
         let kind = try reader.word(Kind.self)
         switch kind {
         case .reports:
-            let theirs = try reader.number(UInt64.self)
-            guard theirs < 1 << 48 else { throw .invalid }
+            let theirs = try reader.monotonicTime()
+            guard theirs < MonotonicTime(milliseconds: 1 << 48) else { throw .invalid }
             var reports: [BreakerReport] = []
             while reader.remaining > 0 { reports.append(try reader.report(now: now)) }
             self = .reports(reports, now: theirs)
@@ -157,7 +158,7 @@ extension BreakerMessage {
         }
     }
 
-    static func answers(_ bytes: [UInt8], now: UInt64) throws(WireFault) -> [BreakerAnswer] {
+    static func answers(_ bytes: [UInt8], now: MonotonicTime) throws(WireFault) -> [BreakerAnswer] {
         var reader = WireReader(bytes.span)
         var answers: [BreakerAnswer] = []
         while reader.remaining > 0 {
@@ -180,7 +181,7 @@ extension WireReader {
         CallCounts(calls: try number(), failures: try number(), slow: try number())
     }
 
-    fileprivate mutating func verdict(now: UInt64) throws(WireFault) -> (name: String, verdict: BreakerVerdict) {
+    fileprivate mutating func verdict(now: MonotonicTime) throws(WireFault) -> (name: String, verdict: BreakerVerdict) {
         let name = try short()
         var verdict = BreakerVerdict()
         verdict.state = try word()
@@ -188,8 +189,8 @@ extension WireReader {
         verdict.epoch = try number()
         // The next one is above it.
         guard verdict.epoch <= UInt64.max / 2 else { throw .invalid }
-        let left = UInt64(try number(UInt32.self))
-        verdict.until = verdict.state == .open ? now + left : 0
+        let left = Interval(milliseconds: UInt64(try number(UInt32.self)))
+        verdict.until = verdict.state == .open ? now + left : .zero
         verdict.openings = try number()
         verdict.lacksProbes = try flag()
         verdict.counts = try counts()
@@ -197,7 +198,7 @@ extension WireReader {
         return (name, verdict)
     }
 
-    fileprivate mutating func report(now: UInt64) throws(WireFault) -> BreakerReport {
+    fileprivate mutating func report(now: MonotonicTime) throws(WireFault) -> BreakerReport {
         let (name, held) = try verdict(now: now)
         var report = BreakerReport(name: name, held: held, isWhole: try flag())
         for _ in 0..<(try number(UInt16.self)) {
@@ -215,8 +216,8 @@ extension WireReader {
         }
         report.need = try word()
         for _ in 0..<(try number(UInt8.self)) { report.probes.append(try number()) }
-        let left = UInt64(try number(UInt32.self))
-        report.retryAt = left > 0 ? now + left : 0
+        let left = Interval(milliseconds: UInt64(try number(UInt32.self)))
+        report.retryAt = left > .zero ? now + left : .zero
         report.errorClass = try short()
         return report
     }

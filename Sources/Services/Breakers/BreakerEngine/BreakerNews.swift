@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A breaker's activity on one loop since that loop last reported to the first loop.
 package struct BreakerNews: Hashable, Sendable {
     /// The epoch of the verdict that the loop held. News from another epoch no longer counts.
@@ -11,7 +13,7 @@ package struct BreakerNews: Hashable, Sendable {
     /// A caller was refused while the breaker was half open.
     package var lacksProbes = false
     /// See `Breaker.note`.
-    package private(set) var retryAt: UInt64 = 0
+    package private(set) var retryAt = MonotonicTime.zero
     package private(set) var errorClass = ""
 
     package init(epoch: UInt64) { self.epoch = epoch }
@@ -31,7 +33,7 @@ package struct BreakerNews: Hashable, Sendable {
         if let probe { settled.append(SettledProbe(number: probe, outcome: outcome)) } else { unnamed.append(outcome) }
     }
 
-    package mutating func note(retryAt: UInt64, errorClass: String?) {
+    package mutating func note(retryAt: MonotonicTime, errorClass: String?) {
         self.retryAt = max(self.retryAt, retryAt)
         if let errorClass { self.errorClass = errorClass.prefix(utf8: Self.errorClassMax) }
     }

@@ -1,7 +1,9 @@
+package import Reactor
+
 /// When a circuit breaker opens, and how it recovers. Durations are in milliseconds.
 package struct BreakerSettings: Hashable, Sendable {
     /// Only calls that ended within this time count.
-    package var window: UInt64 = 30_000
+    package var window = Interval.seconds(30)
     /// Fewer calls in the window open nothing: one failure of one call says little.
     package var minimumCalls = 20
     /// The share of failed calls that opens the breaker.
@@ -11,13 +13,13 @@ package struct BreakerSettings: Hashable, Sendable {
     /// The share of slow calls that opens it.
     package var slowCallRate = 1.0
     /// A call that takes this long is slow.
-    package var slowCallDuration: UInt64 = 5_000
+    package var slowCallDuration = Interval.seconds(5)
     /// The rates must also be reached without the calls of the worst callers, one fewer than this. So a single host
     /// with a bad password does not open the circuit for all. Capped by the number of callers in the window.
     package var reporters = 2
     /// How long the breaker stays open at first. Doubles each time that a probe fails.
-    package var openFor: UInt64 = 5_000
-    package var openForMax: UInt64 = 300_000
+    package var openFor = Interval.seconds(5)
+    package var openForMax = Interval.minutes(5)
     /// Calls let through, in the whole cluster, to find out whether the service has recovered.
     package var probes = 3
     /// Probes that must succeed.
@@ -70,11 +72,12 @@ package struct BreakerOverride: Hashable, Sendable {
     /// When it was made, on the clock that epochs are taken from.
     package let version: UInt64
     /// Milliseconds since 1970; nil: it has no end.
-    package let until: UInt64?
+    package let until: WallTime?
     package let author: String
     package let reason: String
 
-    package init(state: BreakerState, version: UInt64, until: UInt64? = nil, author: String = "", reason: String = "") {
+    package init(state: BreakerState, version: UInt64, until: WallTime? = nil, author: String = "", reason: String = "")
+    {
         self.state = state
         self.version = version
         self.until = until

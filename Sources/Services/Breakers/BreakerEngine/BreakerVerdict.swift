@@ -1,3 +1,5 @@
+package import Reactor
+
 package enum BreakerState: UInt8, CaseIterable, Sendable {
     /// Calls go through and are counted.
     case closed = 0
@@ -34,7 +36,7 @@ package struct BreakerVerdict: Hashable, Sendable {
     /// the higher epoch counts. 0: nothing has been decided yet.
     package var epoch: UInt64 = 0
     /// While open: when probes are let through, in milliseconds of this machine's monotonic clock.
-    package var until: UInt64 = 0
+    package var until = MonotonicTime.zero
     /// How many times in a row it has opened without recovering.
     package var openings: UInt8 = 0
     /// Callers wait for probes, and there are none left: nodes give back those that they have no use for.

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// The calls since the last success, however long ago that was. A quiet service never has enough calls in its window
 /// for a failure rate, so its breaker opens on failures in a row.
@@ -24,7 +25,7 @@ struct FailureStreak: Sendable {
     /// Calls that have failed or still hang.
     var count: Int { steps.reduce(0) { $0 + $1.calls } }
     /// Milliseconds from the first of them to the last.
-    var span: UInt64 { steps.first.map { UInt64(steps[steps.count - 1].time - $0.time) } ?? 0 }
+    var span: Interval { steps.first.map { .milliseconds(UInt64(steps[steps.count - 1].time - $0.time)) } ?? .zero }
 
     /// `lead`: by how many milliseconds the clock of `node` is ahead of the owner's.
     mutating func take(_ second: CallWindow.Second, of node: NodeID, lead: Int64) {

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// How a call ended, as its caller reports it.
 package enum CallOutcome: UInt8, Sendable {
@@ -19,7 +20,7 @@ struct ProbeBook: Hashable, Sendable {
     private(set) var failures = 0
     private var latest: UInt32 = 0
     /// When a node with refused callers first found no probe, in monotonic milliseconds.
-    var shortSince: UInt64?
+    var shortSince: MonotonicTime?
 
     init(count: Int) { free = count }
 

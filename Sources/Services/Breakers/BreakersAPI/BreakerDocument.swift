@@ -5,7 +5,7 @@ import Reactor
 struct BreakerDocument {
     private let status: BreakerStatus
     /// Milliseconds until calls go through again. A breaker that was forced open makes no probe.
-    private let timeLeft: UInt64?
+    private let timeLeft: Interval?
 
     init(_ breaker: LoopBreaker, _ loop: EventLoop) {
         status = breaker.status
@@ -19,7 +19,7 @@ struct BreakerDocument {
             json.member("name", status.name)
             json.member("state", status.state.word)
             if isNew { json.member("new", true) }
-            if let timeLeft { json.member("nextProbe", Self.duration(timeLeft)) }
+            if let timeLeft { json.member("nextProbe", timeLeft.text) }
             if !status.verdict.reason.isEmpty { json.member("reason", status.verdict.reason) }
             json.object("window") { json in
                 json.member("calls", Int(counts.calls))
@@ -41,22 +41,22 @@ struct BreakerDocument {
         json.member("reason", override.reason)
         guard let until = override.until else { return }
         json.key("until")
-        json.string(utf8: Timestamp(milliseconds: Int64(until)).rfc3339.span)
+        json.string(utf8: Timestamp(until).rfc3339.span)
     }
 
     static func write(_ settings: BreakerSettings, to json: inout JSONWriter) {
         json.object { json in
-            json.member("window", duration(settings.window))
+            json.member("window", settings.window.text)
             json.member("minimumCalls", settings.minimumCalls)
             json.key("failureRate")
             json.double(settings.failureRate)
             json.member("failuresInARow", settings.failuresInARow)
             json.key("slowCallRate")
             json.double(settings.slowCallRate)
-            json.member("slowCallDuration", duration(settings.slowCallDuration))
+            json.member("slowCallDuration", settings.slowCallDuration.text)
             json.member("reporters", settings.reporters)
-            json.member("openFor", duration(settings.openFor))
-            json.member("openForMax", duration(settings.openForMax))
+            json.member("openFor", settings.openFor.text)
+            json.member("openForMax", settings.openForMax.text)
             json.member("probes", settings.probes)
             json.member("successesToClose", settings.successesToClose)
             json.array("ignoreStatus") { json in for pattern in settings.ignoreStatus { json.string(pattern.text) } }
@@ -64,9 +64,5 @@ struct BreakerDocument {
             json.key("fallback")
             json.raw(fallback.span)
         }
-    }
-
-    private static func duration(_ milliseconds: UInt64) -> String {
-        DurationText.render(.milliseconds(Int64(milliseconds)))
     }
 }

@@ -41,7 +41,7 @@ enum BreakerHandlers {
             json.member("state", (breaker?.status.state ?? .closed).word)
             breaker?.status.writeSlowTime(to: &json)
             if let wait = breaker?.status.timeLeft(monotonic: loop.monotonicNow, wall: loop.now) {
-                json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+                json.member("retryAfter", wait.text)
             }
         }
         exchange.answer(json: json.span)
@@ -91,7 +91,7 @@ extension CallerID {
 
 extension CallReport {
     /// Longest duration of a call, in milliseconds.
-    private static let durationMax: UInt64 = 86_400_000
+    private static let durationMax = Interval.days(1)
     private static let errorClassMax = 256
 
     static let shape = JSONShape<CallReport>.object { fields in
@@ -100,12 +100,12 @@ extension CallReport {
         var report = CallReport(token: token, outcome: outcome?.outcome ?? .ignored)
         report.isRunning = outcome == .running
         report.wasRunning = fields.optional("wasRunning", .boolean) ?? false
-        report.duration = fields.optional("duration", .duration(in: 0...durationMax)) ?? 0
+        report.duration = fields.optional("duration", .duration(in: .zero...durationMax)) ?? .zero
         report.status = fields.optional("status", .integer(in: 0...999))
         report.errorClass = fields.optional(
             "class", .text("at most \(errorClassMax) bytes") { $0.utf8.count <= errorClassMax ? $0 : nil })
         report.isLocal = fields.optional("local", .boolean) ?? false
-        report.retryAfter = fields.optional("retryAfter", .duration(in: 0...durationMax))
+        report.retryAfter = fields.optional("retryAfter", .duration(in: .zero...durationMax))
         return outcome == nil ? nil : report
     }
 

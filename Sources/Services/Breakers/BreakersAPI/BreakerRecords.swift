@@ -10,7 +10,7 @@ enum BreakerRecords {
     /// Stands for all breakers.
     static let all = "*"
     /// How long (ms) a reset is kept: nodes that are away for longer learn of it from the owner.
-    private static let resetTime: UInt64 = 600_000
+    private static let resetTime = Interval.minutes(10)
 
     static func settingsKey(_ name: String) -> String { settingsPrefix + name }
     static func stateKey(_ name: String) -> String { statePrefix + name }
@@ -20,7 +20,8 @@ enum BreakerRecords {
     }
 
     /// The value and expiry of an override's record. `now` is in milliseconds since 1970.
-    static func change(to state: BreakerState, for time: UInt64?, now: UInt64) -> (value: [UInt8], until: UInt64?) {
+    static func change(to state: BreakerState, for time: Interval?, now: WallTime) -> (value: [UInt8], until: WallTime?)
+    {
         let until = state == .closed ? now + resetTime : time.map { now + $0 }
         return (Array(#"{"state":"\#(state.word)"}"#.utf8), until)
     }

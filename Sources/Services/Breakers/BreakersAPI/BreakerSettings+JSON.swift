@@ -3,8 +3,8 @@ import Reactor
 import Web
 
 extension BreakerSettings {
-    private static let windows: ClosedRange<UInt64> = 1_000...120_000
-    private static let times: ClosedRange<UInt64> = 100...86_400_000
+    private static let windows: ClosedRange<Interval> = .seconds(1) ... .minutes(2)
+    private static let times: ClosedRange<Interval> = .milliseconds(100) ... .days(1)
     private static let rates = 0.01...1.0
     private static let probeCounts = 1...100
     private static let patternsMax = 32
@@ -21,7 +21,8 @@ extension BreakerSettings {
         settings.failuresInARow = fields.optional("failuresInARow", .integer(in: 0...100)) ?? settings.failuresInARow
         settings.slowCallRate = fields.optional("slowCallRate", .number(in: rates)) ?? settings.slowCallRate
         settings.slowCallDuration =
-            fields.optional("slowCallDuration", .duration(in: 1...times.upperBound)) ?? settings.slowCallDuration
+            fields.optional("slowCallDuration", .duration(in: .milliseconds(1)...times.upperBound))
+            ?? settings.slowCallDuration
         settings.reporters = fields.optional("reporters", .integer(in: 1...100)) ?? settings.reporters
         settings.openFor = fields.optional("openFor", .duration(in: times)) ?? settings.openFor
         settings.openForMax =

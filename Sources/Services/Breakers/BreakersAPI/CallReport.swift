@@ -1,4 +1,5 @@
 import BreakerEngine
+import Reactor
 
 /// One call as its caller reports it.
 struct CallReport: Sendable {
@@ -10,13 +11,13 @@ struct CallReport: Sendable {
     /// The call was reported before, while it ran.
     var wasRunning = false
     /// Milliseconds.
-    var duration: UInt64 = 0
+    var duration = Interval.zero
     var status: Int?
     var errorClass: String?
     /// The caller let it through by itself, by a verdict that it held.
     var isLocal = false
     /// How long (ms) the service has asked to be left alone.
-    var retryAfter: UInt64?
+    var retryAfter: Interval?
 }
 
 /// The token that `acquire` returns: the epoch in which the call is allowed and, for a probe, its number.

@@ -13,18 +13,18 @@ final class LoopBreaker {
     /// The response that allows a call. It is the same for all callers in an epoch.
     private var permission: [UInt8]
     /// Since when this loop holds the epoch.
-    private var heldSince: UInt64
+    private var heldSince: MonotonicTime
     /// This loop has held an earlier verdict, so calls from before `heldSince` belong to that one.
     private var hasEarlierEpoch = false
 
-    init(_ status: BreakerStatus, now: UInt64) {
+    init(_ status: BreakerStatus, now: MonotonicTime) {
         self.status = status
         heldSince = now
         news = BreakerNews(epoch: status.verdict.epoch)
         permission = Self.permission(status, CallToken(epoch: status.verdict.epoch))
     }
 
-    func adopt(_ status: BreakerStatus, now: UInt64) {
+    func adopt(_ status: BreakerStatus, now: MonotonicTime) {
         let epoch = status.verdict.epoch
         if epoch != self.status.verdict.epoch {
             news = BreakerNews(epoch: epoch)
@@ -54,7 +54,7 @@ final class LoopBreaker {
     // MARK: Callers
 
     /// Whether a call may be made, as JSON. `now`: the loop's clocks.
-    func acquire(monotonic: UInt64, wall: UInt64) -> [UInt8] {
+    func acquire(monotonic: MonotonicTime, wall: WallTime) -> [UInt8] {
         switch status.state {
         case .closed, .disabled, .observe: return permission
         case .halfOpen:
@@ -66,7 +66,7 @@ final class LoopBreaker {
         case .open, .forcedOpen: break
         }
         figures.refused += 1
-        return refusal(wait: status.timeLeft(monotonic: monotonic, wall: wall) ?? 0)
+        return refusal(wait: status.timeLeft(monotonic: monotonic, wall: wall) ?? .zero)
     }
 
     private static func permission(_ status: BreakerStatus, _ token: CallToken) -> [UInt8] {
@@ -80,12 +80,12 @@ final class LoopBreaker {
         return json.bytes
     }
 
-    private func refusal(wait: UInt64) -> [UInt8] {
+    private func refusal(wait: Interval) -> [UInt8] {
         var json = JSONWriter(capacity: 64)
         json.object { json in
             json.member("allow", false)
             json.member("state", status.state.word)
-            json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+            json.member("retryAfter", wait.text)
             guard let fallback = status.settings.fallback else { return }
             json.key("fallback")
             json.raw(fallback.span)
@@ -96,7 +96,7 @@ final class LoopBreaker {
     /// Counts calls that a client has refused by itself.
     func count(refused: UInt64) { figures.refused += refused }
 
-    func take(_ report: CallReport, of caller: CallerID, now: UInt64) {
+    func take(_ report: CallReport, of caller: CallerID, now: MonotonicTime) {
         // The error is the caller's own, but it shows that the service answers.
         let isCallerError = report.outcome != .success && report.status.map(status.settings.ignores) ?? false
         let isSlow = report.isRunning || report.duration >= status.settings.slowCallDuration
@@ -109,20 +109,20 @@ final class LoopBreaker {
         switch status.verdict.state {
         case .closed:
             // Calls from an outage run into their timeouts long after it, and would open the breaker again.
-            if report.token == nil, hasEarlierEpoch, report.duration > now - heldSince { return }
+            if report.token == nil, hasEarlierEpoch, report.duration > now.since(heldSince) { return }
             // A success that is no call ends a streak, and stays out of the failure rate.
             let answer = isCallerError ? CallCounts(successes: 1) : nil
             guard let counts = Self.counts(of: report, outcome, isSlow: isSlow) ?? answer else { return }
             news.count(counts, of: caller)
             guard outcome == .failure else { return }
-            news.note(retryAt: report.retryAfter.map { now + $0 } ?? 0, errorClass: report.errorClass)
+            news.note(retryAt: report.retryAfter.map { now + $0 } ?? .zero, errorClass: report.errorClass)
         case .halfOpen:
             guard !report.wasRunning else { return }
             let result = isCallerError ? .success : outcome
             let outcome = report.isRunning || (isSlow && result == .success) ? .failure : result
             if let probe = report.token?.probe {
                 news.settle(probe, outcome)
-            } else if !report.isLocal, report.duration <= now - heldSince {
+            } else if !report.isLocal, report.duration <= now.since(heldSince) {
                 news.settle(nil, outcome)
             }
             if outcome == .failure, let wait = report.retryAfter { news.note(retryAt: now + wait, errorClass: nil) }
@@ -143,21 +143,21 @@ final class LoopBreaker {
 extension BreakerStatus {
     /// A caller that is refused comes back this much (ms) after the breaker is due to let calls through, when the nodes
     /// have the probes.
-    private static let probingTime: UInt64 = 250
+    private static let probingTime = Interval.milliseconds(250)
 
     /// Milliseconds until it is worth asking again; nil: calls go through.
-    func timeLeft(monotonic: UInt64, wall: UInt64) -> UInt64? {
+    func timeLeft(monotonic: MonotonicTime, wall: WallTime) -> Interval? {
         switch state {
         case .closed, .disabled, .observe: nil
         case .halfOpen: Self.probingTime
-        case .open: max(verdict.until, monotonic) - monotonic + Self.probingTime
-        case .forcedOpen: override?.until.map { max($0, wall) - wall + Self.probingTime } ?? settings.openFor
+        case .open: verdict.until.since(monotonic) + Self.probingTime
+        case .forcedOpen: override?.until.map { $0.since(wall) + Self.probingTime } ?? settings.openFor
         }
     }
 
     /// Tells callers when to report a call that has not ended.
     func writeSlowTime(to json: inout JSONWriter) {
-        json.member("slowAfter", DurationText.render(.milliseconds(Int64(settings.slowCallDuration))))
+        json.member("slowAfter", settings.slowCallDuration.text)
     }
 
     /// The state as callers need it to decide by themselves. On `loop`.
@@ -166,7 +166,7 @@ extension BreakerStatus {
             json.member("name", name)
             json.member("state", state.word)
             guard let wait = timeLeft(monotonic: loop.monotonicNow, wall: loop.now) else { return }
-            json.member("retryAfter", DurationText.render(.milliseconds(Int64(wait))))
+            json.member("retryAfter", wait.text)
         }
     }
 }

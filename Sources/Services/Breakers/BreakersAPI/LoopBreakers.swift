@@ -15,7 +15,7 @@ final class LoopBreakers: LoopPart {
     private let registry: BreakerRegistry
 
     /// Milliseconds.
-    private static let tellTime: UInt64 = 50
+    private static let tellTime = Interval.milliseconds(50)
     /// New breakers beyond `countMax`. The core has to hear of one before it can evict another for it.
     private static let surplusMax = 64
 
@@ -75,15 +75,15 @@ final class LoopBreakers: LoopPart {
         let breaker = LoopBreaker(BreakerStatus(name: name), now: loop.monotonicNow)
         breakers[name] = breaker
         // Other loops are asked about a new breaker at once.
-        note(breaker, within: 0)
+        note(breaker, within: .zero)
         return breaker
     }
 
-    private func note(_ breaker: LoopBreaker, within time: UInt64) {
+    private func note(_ breaker: LoopBreaker, within time: Interval) {
         guard !breaker.isChanged else { return }
         breaker.isChanged = true
         changed.append(breaker.status.name)
-        guard changed.count == 1 || time == 0 else { return }
+        guard changed.count == 1 || time == .zero else { return }
         let timer = timer ?? LoopTimer(loop: loop) { [unowned self] in tellChanges() }
         timer.start(after: time)
         self.timer = timer

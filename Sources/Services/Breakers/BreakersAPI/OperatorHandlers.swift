@@ -45,7 +45,7 @@ enum OperatorHandlers {
     static let disable = change(to: .disabled)
     static let observe = change(to: .observe)
 
-    private static let timeMax: UInt64 = 365 * 86_400_000
+    private static let timeMax = Interval.days(365)
 
     /// `POST /v1/breakers/{name}/open` and its like.
     private static func change(to state: BreakerState) -> Handler {
@@ -53,7 +53,7 @@ enum OperatorHandlers {
             guard let name = BreakerName.read(exchange) else { return }
             let read = exchange.readJSON(body, isOptional: true) { fields in
                 let reason = fields.optional("reason", .reason) ?? ""
-                let time = state == .closed ? nil : fields.optional("for", .duration(in: 1_000...timeMax))
+                let time = state == .closed ? nil : fields.optional("for", .duration(in: .seconds(1)...timeMax))
                 return (reason: reason, time: time)
             }
             guard let (reason, time) = read else { return }
@@ -72,7 +72,7 @@ enum OperatorHandlers {
     }
 
     private static func change(
-        _ name: String, to state: BreakerState, for time: UInt64? = nil, _ reason: String, _ service: APIService,
+        _ name: String, to state: BreakerState, for time: Interval? = nil, _ reason: String, _ service: APIService,
         _ exchange: HTTPExchange, completion: @escaping @Sendable () -> Void
     ) {
         let (value, until) = BreakerRecords.change(to: state, for: time, now: service.loop.now)

@@ -22,14 +22,14 @@ extension CacheService {
     private static func keyed(
         _ action: KeyedAction, _ method: HTTPMethod, _ pattern: String, _ operation: Operation,
         bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
-        wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)? = nil
+        wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil
     ) -> (action: KeyedAction, route: APIRoute) {
         let route = Route<RouteHandler>(method, pattern, operation, .anywhere(action.handler))
         return (action, APIRoute(route, bodyMax: bodyMax, wait: wait))
     }
 
-    private static func longPoll(_ query: Span<UInt8>) -> UInt64 {
-        CacheQuery.mayHave("wait", in: query) ? CacheQuery(query, allowed: CacheQuery.Name.allCases).wait : 0
+    private static func longPoll(_ query: Span<UInt8>) -> Interval {
+        CacheQuery.mayHave("wait", in: query) ? CacheQuery(query, allowed: CacheQuery.Name.allCases).wait : .zero
     }
 
     private static let otherRoutes: [APIRoute] = [
@@ -55,7 +55,7 @@ extension CacheService {
             "cache.valueMax", \.valueMax, .size(1...NodeSettings.valueMaxCeiling), .live,
             "Largest value. At most 64MiB with a settings file, since values travel between nodes."),
         Setting(
-            "cache.snapshot.every", \.snapshotInterval, .optionalTime(1_000...30 * 86_400_000), .live,
+            "cache.snapshot.every", \.snapshotInterval, .optionalTime(.seconds(1) ... .days(30)), .live,
             """
             How often the cache is saved to `dataDir`. It is then also saved when the node stops, and loaded when it \
             starts.

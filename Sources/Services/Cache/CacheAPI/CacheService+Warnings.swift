@@ -9,7 +9,7 @@ extension CacheService {
     /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
     private static let lossNoticeTime = 3_600
     /// Versions that are this many milliseconds ahead of the wall clock cause a warning.
-    private static let versionLeadMax: UInt64 = 60_000
+    private static let versionLeadMax = Interval.minutes(1)
 
     package var warnings: [String] {
         var warnings: [String] = []
@@ -60,7 +60,9 @@ extension CacheService {
     /// A node without peers compares no versions with others.
     private var versionsAheadUntil: Timestamp? {
         let newest = directory.shards.map(\.newestVersionTime).max() ?? 0
-        guard newest > loop.now + Self.versionLeadMax, !LoopCache.of(loop).replicas.isAlone else { return nil }
+        guard newest > (loop.now + Self.versionLeadMax).milliseconds, !LoopCache.of(loop).replicas.isAlone else {
+            return nil
+        }
         return Timestamp(milliseconds: min(Int64(newest), Timestamp.range.upperBound))
     }
 

@@ -124,7 +124,7 @@ package actor CacheService: NodeService {
     /// (Cache rule 15: clocks that run ahead are refused).
     private func invalidate(_ payload: [UInt8], completion: @escaping @Sendable ([UInt8]) -> Void) {
         guard let question = try? TagQuestion(decoding: payload.span),
-            question.time >> 16 <= loop.now + HybridClock.aheadMax
+            WallTime(hybrid: question.time) <= loop.now + HybridClock.aheadMax
         else { return completion([]) }
         loop.run { [node = cluster.node] in
             await node.invalidate(question)

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The time that most nodes agree on, which leaders go by instead of their own clock (Job rule 19). A pure core.
 package struct ClusterClock: Hashable, Sendable {
@@ -17,23 +18,23 @@ package struct ClusterClock: Hashable, Sendable {
     package private(set) var trust: Trust
     /// The cluster's time minus the monotonic clock, in milliseconds. If nil, the machine's wall clock is used.
     private var origin: Int64?
-    private let startedAt: UInt64
+    private let startedAt: MonotonicTime
     /// When this node started, by the slowest clock. Nil until it has heard another clock.
-    private(set) var slowestStart: UInt64?
+    private(set) var slowestStart: WallTime?
     /// Whether this node's own clock was chosen in the last comparison. Nil until it has heard another clock.
     private var wasOwnRight: Bool?
 
     /// In milliseconds: how far clocks may differ and still agree, and how long `unknown` and `unchecked` may last.
     private static let tolerance: Int64 = 1_000
-    private static let unknownTime: UInt64 = 3_000
-    private static let uncheckedTime: UInt64 = 60_000
+    private static let unknownTime = Interval.seconds(3)
+    private static let uncheckedTime = Interval.minutes(1)
 
-    package static let machine = ClusterClock(.sole, startedAt: 0)
+    package static let machine = ClusterClock(.sole, startedAt: .zero)
 
     /// - Parameter now: monotonic milliseconds.
-    package init(startingAt now: UInt64) { self.init(.unknown, startedAt: now) }
+    package init(startingAt now: MonotonicTime) { self.init(.unknown, startedAt: now) }
 
-    private init(_ trust: Trust, startedAt: UInt64) {
+    private init(_ trust: Trust, startedAt: MonotonicTime) {
         self.trust = trust
         self.startedAt = startedAt
     }
@@ -42,8 +43,8 @@ package struct ClusterClock: Hashable, Sendable {
     var isCertain: Bool { trust == .agreed && wasOwnRight == true }
 
     /// Milliseconds since 1970.
-    package func wall(at moment: Moment) -> UInt64 {
-        origin.map { UInt64(max(0, $0 + Int64(moment.monotonic))) } ?? moment.wall
+    package func wall(at moment: Moment) -> WallTime {
+        origin.map { WallTime(milliseconds: UInt64(max(0, $0 + Int64(moment.monotonic.milliseconds)))) } ?? moment.wall
     }
 
     /// To be called when the other clocks change, and once a second.
@@ -59,11 +60,13 @@ package struct ClusterClock: Hashable, Sendable {
             return
         }
 
-        let own = Int64(moment.wall) - Int64(moment.monotonic)
+        let own = Int64(moment.wall.milliseconds) - Int64(moment.monotonic.milliseconds)
         let all = (others + [own]).sorted()
-        if !others.isEmpty { slowestStart = UInt64(max(0, all[0] + Int64(startedAt))) }
+        if !others.isEmpty {
+            slowestStart = WallTime(milliseconds: UInt64(max(0, all[0] + Int64(startedAt.milliseconds))))
+        }
         let agreed = zip(all, all.dropFirst(nodes / 2)).first { $1 - $0 <= Self.tolerance }?.0
-        let uptime = moment.monotonic - startedAt
+        let uptime = moment.monotonic.since(startedAt)
         guard agreed != nil || trust != .unknown || uptime >= Self.unknownTime else { return }
         guard !others.isEmpty else {
             trust = wasOwnRight == nil && uptime < Self.uncheckedTime ? .unchecked : .disputed

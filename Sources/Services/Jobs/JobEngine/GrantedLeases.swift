@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+package import Reactor
 
 /// The lease requests that a leader has recently granted (Job rule 30). A pure core; times are monotonic milliseconds.
 ///
@@ -8,29 +9,29 @@ import DequeModule
 package struct GrantedLeases: Sendable {
     private var partitions: [WriteID: JobPartitionID] = [:]
     /// The keys of `partitions`, oldest first.
-    private var grants: Deque<(id: WriteID, time: UInt64)> = []
+    private var grants: Deque<(id: WriteID, time: MonotonicTime)> = []
 
     /// As long as a partition remembers the outcome of a request.
-    package static let keptTime: UInt64 = 120_000
+    package static let keptTime = Interval.minutes(2)
     package static let countMax = 100_000
 
     package init() {}
 
-    package mutating func note(_ id: WriteID, in partition: JobPartitionID, at now: UInt64) {
+    package mutating func note(_ id: WriteID, in partition: JobPartitionID, at now: MonotonicTime) {
         guard partitions.updateValue(partition, forKey: id) == nil else { return }
         grants.append((id, now))
         forgetOld(at: now)
     }
 
     /// If `call` was granted, returns the call that only repeats that grant: it neither waits nor looks elsewhere.
-    package mutating func repetition(of call: LeaseCall, at now: UInt64) -> LeaseCall? {
+    package mutating func repetition(of call: LeaseCall, at now: MonotonicTime) -> LeaseCall? {
         forgetOld(at: now)
         guard let partition = partitions[call.id], let part = call.parts.first(where: { $0.partition == partition })
         else { return nil }
         return LeaseCall(id: call.id, waits: false, parts: [part])
     }
 
-    private mutating func forgetOld(at now: UInt64) {
+    private mutating func forgetOld(at now: MonotonicTime) {
         while let oldest = grants.first, grants.count > Self.countMax || oldest.time + Self.keptTime <= now {
             partitions[grants.removeFirst().id] = nil
         }

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// A partition's answer to a `JobCommand` or a `JobQuery`.
 package enum JobAnswer: Hashable, Sendable {
@@ -115,8 +116,8 @@ package struct LeasedJob: Hashable, Sendable {
     package var attemptsMax: UInt32
     package var token: JobToken
     /// Milliseconds since 1970.
-    package var expiresAt: UInt64
-    package var enqueuedAt: UInt64
+    package var expiresAt: WallTime
+    package var enqueuedAt: WallTime
     package var priority: UInt8
     package var tags: [String]
     /// Set if the job's queue is pushed. It contains secrets, so it is not encoded with the answer.
@@ -124,7 +125,7 @@ package struct LeasedJob: Hashable, Sendable {
 
     package init(
         id: JobID, queue: String, type: String, payload: [UInt8], attempt: UInt32, attemptsMax: UInt32,
-        token: JobToken, expiresAt: UInt64, enqueuedAt: UInt64, priority: UInt8, tags: [String]
+        token: JobToken, expiresAt: WallTime, enqueuedAt: WallTime, priority: UInt8, tags: [String]
     ) {
         self.id = id
         self.queue = queue
@@ -142,7 +143,7 @@ package struct LeasedJob: Hashable, Sendable {
 
 package enum Settled: Hashable, Sendable {
     /// `expiresAt` is the new end of an extended lease, in milliseconds since 1970.
-    case done(JobState, expiresAt: UInt64?)
+    case done(JobState, expiresAt: WallTime?)
     /// The job has been leased again, or was already settled in a different way.
     case leaseLost
     case cancelled
@@ -158,15 +159,15 @@ package struct JobSummary: Hashable, Sendable {
     package var attempt: UInt32
     package var attemptsMax: UInt32
     /// Milliseconds since 1970.
-    package var enqueuedAt: UInt64
+    package var enqueuedAt: WallTime
     /// Depending on the state: when the job is due, loses its lease, became ready or settled, in milliseconds since
     /// 1970. It is 0 for a job that keeps its place between two runs.
-    package var stateAt: UInt64
+    package var stateAt: WallTime
     package var tags: [String]
 
     package init(
         id: JobID, queue: String, type: String, state: JobState, priority: UInt8, attempt: UInt32,
-        attemptsMax: UInt32, enqueuedAt: UInt64, stateAt: UInt64, tags: [String]
+        attemptsMax: UInt32, enqueuedAt: WallTime, stateAt: WallTime, tags: [String]
     ) {
         self.id = id
         self.queue = queue
@@ -219,13 +220,13 @@ package struct JobAttempt: Hashable, Sendable {
     package var number: UInt32
     package var worker: String
     /// Milliseconds since 1970.
-    package var startedAt: UInt64
-    package var endedAt: UInt64?
+    package var startedAt: WallTime
+    package var endedAt: WallTime?
     package var ending: Ending
     package var error: JobError?
 
     package init(
-        number: UInt32, worker: String, startedAt: UInt64, endedAt: UInt64? = nil, ending: Ending = .running,
+        number: UInt32, worker: String, startedAt: WallTime, endedAt: WallTime? = nil, ending: Ending = .running,
         error: JobError? = nil
     ) {
         self.number = number
@@ -244,7 +245,7 @@ package struct QueueFigures: Hashable, Sendable {
     /// By `JobState.rawValue`.
     package var counts: [Int]
     /// When the oldest ready job became ready, in milliseconds since 1970. Nil if no job is ready.
-    package var oldestReadyAt: UInt64?
+    package var oldestReadyAt: WallTime?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0
     /// Totals since the queue was created.

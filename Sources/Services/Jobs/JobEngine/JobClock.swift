@@ -1,24 +1,26 @@
+package import Reactor
+
 /// The clock for a partition's entries (Job rule 19). It never goes back, and setting the machine's clock expires no
 /// lease: it follows the monotonic clock, and runs up to 10 % faster or slower to approach the wall clock.
 package struct JobClock: Sendable {
     /// Microseconds since 1970. In milliseconds, the correction of a short step would round to zero.
     private var time: UInt64
     /// Milliseconds on a clock that never steps, at `time`.
-    private var monotonic: UInt64
+    private var monotonic: MonotonicTime
 
     /// All times are milliseconds. `wall` is that of the machine's clock, and `last` that of the last entry.
-    package init(wall: UInt64, monotonic: UInt64, last: UInt64) {
-        time = max(wall, last) * 1_000
+    package init(wall: WallTime, monotonic: MonotonicTime, last: WallTime) {
+        time = max(wall, last).milliseconds * 1_000
         self.monotonic = monotonic
     }
 
     /// Returns milliseconds since 1970. Pass nil for `wall` if the wall clock cannot be trusted.
-    package mutating func now(wall: UInt64?, monotonic: UInt64) -> UInt64 {
-        let elapsed = (monotonic - min(self.monotonic, monotonic)) * 1_000
+    package mutating func now(wall: WallTime?, monotonic: MonotonicTime) -> WallTime {
+        let elapsed = monotonic.since(self.monotonic).milliseconds * 1_000
         self.monotonic = max(self.monotonic, monotonic)
         let expected = time + elapsed
         let correction = elapsed / 10
-        time = min(max(wall.map { $0 * 1_000 } ?? expected, expected - correction), expected + correction)
-        return time / 1_000
+        time = min(max(wall.map { $0.milliseconds * 1_000 } ?? expected, expected - correction), expected + correction)
+        return WallTime(milliseconds: time / 1_000)
     }
 }

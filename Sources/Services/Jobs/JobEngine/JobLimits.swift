@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Limits on the requests, answers and steps of the job plane.
 package enum JobLimits {
     /// Jobs that one entry touches (Job rule 7).
@@ -46,11 +48,11 @@ package enum JobLimits {
     /// A job dies after this many expired leases in a row (Job rule 23).
     package static let lostLeasesMax = 3
     /// Milliseconds for which the outcome of a request is known (Job rule 5): longer than any request lives.
-    package static let requestMemory: UInt64 = 120_000
+    package static let requestMemory = Interval.minutes(2)
     /// Milliseconds for which dead jobs are kept (Job rule 25).
-    package static let deadKeptFor: UInt64 = 30 * 86_400_000
+    package static let deadKeptFor = Interval.days(30)
     /// A death counts as recent for this many milliseconds. At most `rowsPerPageMax` are counted.
-    package static let recentTime: UInt64 = 300_000
+    package static let recentTime = Interval.minutes(5)
     /// The longest delay of a job: ten years, in milliseconds.
-    package static let waitMax: UInt64 = 3_650 * 86_400_000
+    package static let waitMax = Interval.days(3_650)
 }

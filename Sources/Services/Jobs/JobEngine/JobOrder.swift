@@ -1,3 +1,5 @@
+import Reactor
+
 /// The sort order of a list (Job rule 26). Merging the pages of several partitions needs it too.
 extension JobFilter {
     private enum Order {
@@ -19,7 +21,8 @@ extension JobFilter {
         let rank =
             switch order {
             case .id: UInt64(0)
-            case .rank, .fallingRank: job.state == .ready ? JobRank.ready(job.priority, at: job.stateAt) : job.stateAt
+            case .rank, .fallingRank:
+                job.state == .ready ? JobRank.ready(job.priority, at: job.stateAt) : job.stateAt.milliseconds
             }
         return JobPosition(rank: rank, id: job.id)
     }

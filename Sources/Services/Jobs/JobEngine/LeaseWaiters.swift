@@ -5,6 +5,7 @@
 // each node starts at a different position in the line.
 
 import DequeModule
+package import Reactor
 
 /// Wakes workers for jobs that became ready. A pure core; times are monotonic milliseconds.
 package struct LeaseWaiters: Sendable {
@@ -15,13 +16,13 @@ package struct LeaseWaiters: Sendable {
         /// The most jobs that the worker takes at once.
         package var max: Int
         /// When it began to wait.
-        package var since: UInt64
+        package var since: MonotonicTime
         /// The number of nodes that the worker waits on. `place` is this node's index among them.
         package var nodes: Int
         package var place: Int
 
         package init(
-            queues: [String], types: [String] = [], max: Int = 1, since: UInt64, nodes: Int = 1, place: Int = 0
+            queues: [String], types: [String] = [], max: Int = 1, since: MonotonicTime, nodes: Int = 1, place: Int = 0
         ) {
             self.queues = queues
             self.types = types
@@ -43,7 +44,7 @@ package struct LeaseWaiters: Sendable {
     }
 
     private struct Ticket: Comparable, Sendable {
-        let since: UInt64
+        let since: MonotonicTime
         let id: UInt64
 
         static func < (left: Ticket, right: Ticket) -> Bool { (left.since, left.id) < (right.since, right.id) }

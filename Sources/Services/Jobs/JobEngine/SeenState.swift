@@ -1,10 +1,12 @@
+package import Reactor
+
 /// A job's state as a caller saw it. A retry that names it is safe to repeat: it cannot skip the job's next wait too.
 package struct SeenState: Hashable, Sendable {
     package let state: JobState
     /// The job's `JobSummary.shownAt`. Nil compares only the state.
-    package let at: UInt64?
+    package let at: WallTime?
 
-    package init(_ state: JobState, at: UInt64?) {
+    package init(_ state: JobState, at: WallTime?) {
         self.state = state
         self.at = at
     }
@@ -14,5 +16,5 @@ package struct SeenState: Hashable, Sendable {
 
 extension JobSummary {
     /// `stateAt` as answers give it. The rank of a job at the front of its queue holds no time.
-    package var shownAt: UInt64 { stateAt == JobRank.front ? enqueuedAt : stateAt }
+    package var shownAt: WallTime { stateAt == JobRank.front ? enqueuedAt : stateAt }
 }

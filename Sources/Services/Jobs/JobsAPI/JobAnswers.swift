@@ -118,7 +118,7 @@ extension JobAttempt {
 
 extension QueueFigures {
     /// `now` is in milliseconds since 1970.
-    func write(to json: inout JSONWriter, now: UInt64) {
+    func write(to json: inout JSONWriter, now: WallTime) {
         json.member("name", name)
         json.member("paused", isPaused)
         setup?.rules.write(to: &json)
@@ -126,7 +126,7 @@ extension QueueFigures {
             for state in JobState.allCases { json.member(state.word, count(of: state)) }
         }
         if let oldestReadyAt {
-            json.member("oldestAge", duration: now > oldestReadyAt ? now - oldestReadyAt : 0)
+            json.member("oldestAge", duration: now.since(oldestReadyAt))
         } else {
             json.nullMember("oldestAge")
         }

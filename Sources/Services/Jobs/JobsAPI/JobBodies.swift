@@ -62,11 +62,11 @@ struct JobBody: Sendable {
         let time = fields.optional("runAt", .time)
         if delay != nil, time != nil {
             fields.fault("runAt", "give delay or runAt, not both")
-        } else if let time, time > WallClock.microseconds / 1_000 + JobLimits.waitMax {
-            fields.fault("runAt", "expected a time within \(JobLimits.waitMax / 86_400_000) days from now")
+        } else if let time, time > WallClock.now + JobLimits.waitMax {
+            fields.fault("runAt", "expected a time within \(JobLimits.waitMax.milliseconds / 86_400_000) days from now")
         }
         if let time { return .at(time) }
-        return delay.map { $0 > 0 ? .after($0) : .now }
+        return delay.map { $0 > .zero ? .after($0) : .now }
     }
 
     private static let backoff = JSONShape<Backoff>.object { fields in
@@ -96,7 +96,7 @@ struct JobBody: Sendable {
     /// Without `max`, steady changes put a job off by at most so many times its delay.
     private static let debounceFactor: UInt64 = 10
 
-    private static let debounce = JSONShape<(key: UniqueKey, delay: UInt64)>.object { fields in
+    private static let debounce = JSONShape<(key: UniqueKey, delay: Interval)>.object { fields in
         let key = fields.required("key", .jobName)
         let delay = fields.required("for", .duration(in: JobRanges.window))
         let max = fields.optional("max", .duration(in: JobRanges.delay))
@@ -129,7 +129,7 @@ struct JobBody: Sendable {
 struct LeaseBody: Sendable {
     var request: LeaseRequest
     /// How long to wait for a job, in milliseconds.
-    var wait: UInt64
+    var wait: Interval
 
     /// `queue` is the queue named in the path. If it is nil, the body must list `queues`.
     static func read(_ fields: inout JSONFields, queue: String?) -> LeaseBody? {
@@ -143,7 +143,7 @@ struct LeaseBody: Sendable {
         request.max = fields.optional("max", .integer(in: 1...JobLimits.jobsPerEntryMax)) ?? 1
         request.time = fields.optional("lease", .duration(in: JobRanges.lease))
         request.types = fields.optional("types", .array(of: .jobName, countMax: JobLimits.typesPerLeaseMax)) ?? []
-        let wait = fields.optional("wait", .duration(in: JobRanges.wait)) ?? 0
+        let wait = fields.optional("wait", .duration(in: JobRanges.wait)) ?? .zero
         return queues.map { _ in LeaseBody(request: request, wait: wait) }
     }
 }
@@ -151,14 +151,14 @@ struct LeaseBody: Sendable {
 /// The values that the job plane accepts. All but `attemptsMax` are in milliseconds.
 enum JobRanges {
     static let attemptsMax: UInt32 = 1_000
-    static let delay = 0...JobLimits.waitMax
-    static let backoff: ClosedRange<UInt64> = 1...30 * 86_400_000
-    static let lease: ClosedRange<UInt64> = 100...86_400_000
-    static let window: ClosedRange<UInt64> = 1...365 * 86_400_000
-    static let keyKept: ClosedRange<UInt64> = 1_000...7 * 86_400_000
-    static let ratePeriod: ClosedRange<UInt64> = 1...30 * 86_400_000
-    static let wait: ClosedRange<UInt64> = 0...60_000
-    static let retentionAge = 0...JobLimits.waitMax
+    static let delay = .zero...JobLimits.waitMax
+    static let backoff: ClosedRange<Interval> = .milliseconds(1) ... .days(30)
+    static let lease: ClosedRange<Interval> = .milliseconds(100) ... .days(1)
+    static let window: ClosedRange<Interval> = .milliseconds(1) ... .days(365)
+    static let keyKept: ClosedRange<Interval> = .seconds(1) ... .days(7)
+    static let ratePeriod: ClosedRange<Interval> = .milliseconds(1) ... .days(30)
+    static let wait: ClosedRange<Interval> = .zero ... .minutes(1)
+    static let retentionAge = .zero...JobLimits.waitMax
 }
 
 extension JSONShape where Output == String {

@@ -12,13 +12,13 @@ struct JobExchange: Sendable {
     let node: NodeContext
     let jobs: JobService
     /// The request's timeout, in milliseconds.
-    let time: UInt64
+    let time: Interval
     /// The caller's token, if it is restricted to some queues.
     private let bound: Token?
 
     /// The connection's deadline is this many milliseconds after `time`. The job service must time out first, because
     /// its reply explains why the request is late.
-    private static let graceTime: UInt64 = 500
+    private static let graceTime = Interval.milliseconds(500)
 
     init(_ service: APIService, _ exchange: HTTPExchange) {
         self.exchange = exchange
@@ -30,7 +30,7 @@ struct JobExchange: Sendable {
     }
 
     /// Lets the request last `wait` milliseconds longer than usual.
-    func allow(wait: UInt64) { exchange.expire(after: time + wait + Self.graceTime) }
+    func allow(wait: Interval) { exchange.expire(after: time + wait + Self.graceTime) }
 
     private static func bound(_ exchange: HTTPExchange) -> Token? {
         guard let token = exchange.caller as? Token, !token.hasAllQueues else { return nil }

@@ -10,7 +10,7 @@ enum JobHandlers {
         guard let id = call.jobInPath() else { return }
         let head = exchange.head
         var query = QueryFields(head.query)
-        let wait = query.duration("wait", in: JobRanges.wait) ?? 0
+        let wait = query.duration("wait", in: JobRanges.wait) ?? .zero
         guard query.finish(exchange) else { return }
         call.allow(wait: wait)
         call.perform { try await call.watch(id, for: wait) }
@@ -51,11 +51,11 @@ enum JobHandlers {
 
 extension JobExchange {
     /// The shortest and longest pause between polls, in milliseconds.
-    private static let watchPauses: ClosedRange<UInt64> = 20...500
+    private static let watchPauses: ClosedRange<Interval> = .milliseconds(20) ... .milliseconds(500)
 
     /// Responds with the job once it has finished, or with its current state after `wait` milliseconds. Polling with
     /// backoff is enough: clients wait for few jobs, and most jobs take longer than a pause.
-    fileprivate func watch(_ id: JobID, for wait: UInt64) async throws {
+    fileprivate func watch(_ id: JobID, for wait: Interval) async throws {
         let end = exchange.loop.monotonicNow + wait
         var pause = Self.watchPauses.lowerBound
         while exchange.isAnswerable {
@@ -63,7 +63,7 @@ extension JobExchange {
             guard exchange.isAnswerable, admits([job.summary.queue]) else { return }
             let now = exchange.loop.monotonicNow
             guard !job.summary.state.isSettled, now < end else { return answer { job.write(to: &$0) } }
-            await exchange.loop.sleep(milliseconds: min(pause, end - now))
+            await exchange.loop.sleep(for: min(pause, end.since(now)))
             pause = min(pause * 2, Self.watchPauses.upperBound)
         }
     }

@@ -82,7 +82,7 @@ extension Problem {
             parts.append("\(leftovers.schedules) schedule\(leftovers.schedules == 1 ? "" : "s")")
         }
         if let end = leftovers.keysUntil {
-            let time = Timestamp(milliseconds: min(Int64(clamping: end), Timestamp.range.upperBound)).rfc3339
+            let time = Timestamp(end).rfc3339
             parts.append("idempotency or unique keys, until \(String(copying: time.span))")
         }
         self.init(.conflict, "The queue still has \(parts.joined(separator: ", and ")).")

@@ -8,11 +8,11 @@ import Web
 
 extension JobService {
     /// Sends all commands at once, and returns the replies in the same order.
-    nonisolated func run(_ commands: [(JobCommand, JobPartitionID)], time: UInt64) async -> [JobReply] {
+    nonisolated func run(_ commands: [(JobCommand, JobPartitionID)], time: Interval) async -> [JobReply] {
         await replies(to: commands) { run($0, in: $1, on: loop, time: time, completion: $2) }
     }
 
-    nonisolated func ask(_ queries: [(JobQuery, JobPartitionID)], time: UInt64) async -> [JobReply] {
+    nonisolated func ask(_ queries: [(JobQuery, JobPartitionID)], time: Interval) async -> [JobReply] {
         await replies(to: queries) { ask($0, in: $1, on: loop, time: time, completion: $2) }
     }
 

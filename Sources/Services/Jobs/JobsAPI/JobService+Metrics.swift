@@ -73,7 +73,7 @@ extension JobService {
         return families + [waiting(Set(named.map(\.name)))]
     }
 
-    private static func sizes(_ rows: [Row], _ merging: MetricFamily.Merging, now: UInt64) -> [MetricFamily] {
+    private static func sizes(_ rows: [Row], _ merging: MetricFamily.Merging, now: WallTime) -> [MetricFamily] {
         var jobs = MetricFamily(
             MetricName.jobs, .gauge, "Jobs of the partitions that this node leads, by queue and state.",
             merging: merging)
@@ -93,7 +93,7 @@ extension JobService {
             }
             dead.add(row.queues.reduce(0) { $0 + $1.deadRecently }, ("queue", row.name))
             let oldest = row.queues.compactMap(\.oldestReadyAt).min()
-            ages.add(oldest.map { Double(max(now, $0) - $0) / 1e3 } ?? 0, ("queue", row.name))
+            ages.add(oldest.map { Double(now.since($0).milliseconds) / 1e3 } ?? 0, ("queue", row.name))
         }
         return [jobs, ages, dead, paused]
     }

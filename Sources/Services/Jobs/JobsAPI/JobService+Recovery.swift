@@ -25,7 +25,7 @@ extension JobService.Parts {
     typealias RecoveryCompletion = (Result<JobRecovery, Problem>) -> Void
 
     /// Starts the job service without waiting for these nodes, which have never been up.
-    func begin(without nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
+    func begin(without nodes: [NodeID], time: Interval, completion: @escaping RecoveryCompletion) {
         guard keeper.manifest == nil || keeper.isUnconfirmed else {
             let detail = "Jobs have already begun. If a node has lost its disk: tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
@@ -44,7 +44,7 @@ extension JobService.Parts {
     }
 
     /// Restarts the partitions that lack a majority without these nodes, from the best remaining copy or else empty.
-    func recover(_ nodes: [NodeID], time: UInt64, completion: @escaping RecoveryCompletion) {
+    func recover(_ nodes: [NodeID], time: Interval, completion: @escaping RecoveryCompletion) {
         guard keeper.manifest != nil else {
             let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
             return completion(.failure(Problem(.conflict, detail)))
@@ -81,7 +81,7 @@ extension JobService.Parts {
     }
 
     /// Restarts the partitions that have no intact copy, using the readable parts of this node's damaged files.
-    func salvage(time: UInt64, completion: @escaping RecoveryCompletion) {
+    func salvage(time: Interval, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
         let damaged = zip(held.all, held.views).filter { partition, group in
             guard partition.assumeIsolated({ $0.isVacant }) else { return false }
@@ -136,7 +136,7 @@ extension JobService.Parts {
     }
 
     private func found(
-        _ founders: [JobPartitionID: NodeID], without nodes: [NodeID], _ recovery: JobRecovery, _ time: UInt64,
+        _ founders: [JobPartitionID: NodeID], without nodes: [NodeID], _ recovery: JobRecovery, _ time: Interval,
         _ completion: @escaping RecoveryCompletion
     ) {
         let before = keeper.manifest

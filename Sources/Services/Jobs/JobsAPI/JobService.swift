@@ -227,11 +227,12 @@ extension JobService.Parts {
 
 extension JobService {
     func beginSearch(
-        _ request: LeaseRequest, ticket: UInt64, wait: UInt64, time: UInt64, completion: @escaping (JobReply) -> Void
+        _ request: LeaseRequest, ticket: UInt64, wait: Interval, time: Interval,
+        completion: @escaping (JobReply) -> Void
     ) {
         guard let parts else { return completion(.draining) }
         let search = LeaseSearch(
-            request, wait: isDraining ? 0 : wait, time: time, parts.calls, loop: loop,
+            request, wait: isDraining ? .zero : wait, time: time, parts.calls, loop: loop,
             partition: partition
         ) { [self] reply in
             searches[ticket] = nil

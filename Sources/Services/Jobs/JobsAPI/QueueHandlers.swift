@@ -182,7 +182,7 @@ struct RedriveBody: Sendable {
 
 struct RetentionBody: Sendable {
     var count: Int?
-    var age: UInt64?
+    var age: Interval?
     var bytes: Int?
 
     static let shape = JSONShape<RetentionBody>.object { fields in

@@ -27,11 +27,11 @@ extension JobExchange {
     /// the oldest, which the command takes first.
     ///
     /// - Parameter diedBy: milliseconds since 1970. Nil stands for the newest dead job's time.
-    func redrive(_ queue: String, _ asked: RedriveBody, diedBy: UInt64?) {
+    func redrive(_ queue: String, _ asked: RedriveBody, diedBy: WallTime?) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
             var left = try await deadJobs(in: queue, asked, after: diedBy.map(JobPosition.init(diedBy:))).jobs
-            let diedBy = diedBy ?? left.first?.stateAt ?? 0
+            let diedBy = diedBy ?? left.first?.stateAt ?? .zero
             var count = 0
             // An unknown queue has an empty list, but gets 404.
             if left.isEmpty { _ = try await ask(.queue(queue), in: jobs.partition(of: queue)) }
@@ -52,7 +52,7 @@ extension JobExchange {
     }
 
     /// Responds with the number of dead jobs that a redrive would retry.
-    func countDead(in queue: String, _ asked: RedriveBody, diedBy: UInt64?) {
+    func countDead(in queue: String, _ asked: RedriveBody, diedBy: WallTime?) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2
             var count = 0
@@ -71,7 +71,7 @@ extension JobExchange {
         }
     }
 
-    private func mayGoOn(until end: UInt64) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
+    private func mayGoOn(until end: MonotonicTime) -> Bool { exchange.isAnswerable && exchange.loop.monotonicNow < end }
 
     private func change(_ queue: String, _ command: JobCommand) async throws -> (count: Int, hasMore: Bool) {
         guard case .changed(let count, let hasMore) = try await run(command, in: jobs.partition(of: queue)) else {
@@ -98,5 +98,5 @@ extension JobExchange {
 
 extension JobPosition {
     /// The jobs that had died by this time follow it in a list. `JobFilter.to` would compare the time of the enqueue.
-    fileprivate init(diedBy time: UInt64) { self.init(rank: time + 1, id: JobID(rawValue: 0)) }
+    fileprivate init(diedBy time: WallTime) { self.init(rank: time.milliseconds + 1, id: JobID(rawValue: 0)) }
 }

@@ -57,13 +57,13 @@ enum RecoveryHandlers {
 
     private static let nodesMax = 100
     /// Extra milliseconds for the response, on top of the time that the nodes get to agree.
-    private static let answerTime: UInt64 = 5_000
+    private static let answerTime = Interval.seconds(5)
     /// The extra time for a salvage, which first copies whole files.
-    private static let salvageTime: UInt64 = 3_600_000
+    private static let salvageTime = Interval.hours(1)
 
     /// Runs `action` on the first loop.
     private static func act(
-        _ call: JobExchange, within time: UInt64 = answerTime,
+        _ call: JobExchange, within time: Interval = answerTime,
         _ action: @escaping @Sendable (JobService.Parts, @escaping JobService.Parts.RecoveryCompletion) -> Void
     ) {
         guard !call.isBound else {

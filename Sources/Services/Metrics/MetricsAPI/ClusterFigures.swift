@@ -30,7 +30,7 @@ struct ClusterFigures: Sendable {
     let conditions: [String]
 
     /// How long (ms) members have to answer.
-    static let answerTime: UInt64 = 300
+    static let answerTime = Interval.milliseconds(300)
 
     /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.
     var hasAllQueues: Bool {
@@ -79,7 +79,7 @@ struct ClusterFigures: Sendable {
 }
 
 extension ClusterFigures {
-    init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport], now: UInt64) {
+    init(of snapshot: ClusterSnapshot, own: NodeReport, others: [NodeID: NodeReport], now: WallTime) {
         conditions = snapshot.conditions.map(\.1)
         var reports = others
         reports[snapshot.own.id] = own

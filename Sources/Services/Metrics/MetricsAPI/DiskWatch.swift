@@ -9,10 +9,10 @@ final class DiskWatch {
     private let path: String?
     private var isAsking = false
     /// Monotonic milliseconds.
-    private var dueAt: UInt64 = 0
+    private var dueAt = MonotonicTime.zero
 
     /// Milliseconds between two measurements.
-    private static let interval: UInt64 = 5_000
+    private static let interval = Interval.seconds(5)
 
     init(loop: EventLoop, path: String?) {
         self.loop = loop

@@ -30,7 +30,7 @@ enum HealthHandlers {
         let isUnhealthy = health.status == .unhealthy
         let response = exchange.respond(isUnhealthy ? HTTPStatus(503) : .ok)
         response.jsonHeaders()
-        if isUnhealthy { response.header("Retry-After", "\(Metrics.watchInterval / 1_000)") }
+        if isUnhealthy { response.header("Retry-After", "\(Metrics.watchInterval.wholeSeconds)") }
         response.finish(body: json.span)
     }
 }

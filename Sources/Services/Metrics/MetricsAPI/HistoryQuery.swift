@@ -11,13 +11,13 @@ struct HistoryQuery {
     private(set) var selection = HistorySelection.requests
     /// The line of the timeline that `series=dashboard:…` names instead.
     private(set) var line: String?
-    private(set) var from: UInt64?
+    private(set) var from: WallTime?
     /// As the caller wrote it, for the other nodes.
     private(set) var series = [UInt8]()
     /// Milliseconds.
     private(set) var step = HistoryPoint.step
     /// Milliseconds since 1970; a point counts if it begins within.
-    private(set) var times: ClosedRange<UInt64> = 0...UInt64.max
+    private(set) var times: ClosedRange<WallTime> = .zero...WallTime.never
     private(set) var faults: [Problem.Fault] = []
 
     private static let linePrefix = "dashboard:".utf8
@@ -37,12 +37,12 @@ struct HistoryQuery {
         let stepText = fields.bytes("step")
         if let stepText { readStep(stepText) }
         from = fields.bytes("from").flatMap { time(.from, $0) }
-        let to = fields.bytes("to").flatMap { time(.to, $0) } ?? .max
+        let to = fields.bytes("to").flatMap { time(.to, $0) } ?? .never
         faults += fields.allFaults
         if line != nil, stepText != nil, !step.isMultiple(of: 60_000) {
             fault(.step, "A multiple of 1m: dashboard series have one value a minute.")
         }
-        let first = from ?? 0
+        let first = from ?? .zero
         if first <= to { times = first...to } else { fault(.to, "Must not be before from.") }
     }
 
@@ -63,9 +63,9 @@ struct HistoryQuery {
         step = UInt64(time)
     }
 
-    private mutating func time(_ name: Name, _ value: [UInt8]) -> UInt64? {
+    private mutating func time(_ name: Name, _ value: [UInt8]) -> WallTime? {
         do throws(Timestamp.Fault) {
-            return UInt64(max(0, try Timestamp(rfc3339: value.span).milliseconds))
+            return WallTime(milliseconds: UInt64(max(0, try Timestamp(rfc3339: value.span).milliseconds)))
         } catch {
             fault(name, error.detail)
             return nil

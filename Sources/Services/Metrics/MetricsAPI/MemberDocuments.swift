@@ -26,11 +26,11 @@ enum MemberDocuments {
     /// Asks all members at once, and returns the documents that have come whole within `ClusterFigures.answerTime`.
     static func fetch(_ request: Request, _ node: NodeContext) async -> MemberAnswers<[UInt8]> {
         await node.askMembers { cluster, id in
-            let deadline = EventLoop.nanoseconds / 1_000_000 + ClusterFigures.answerTime
+            let deadline = MonotonicClock.now + ClusterFigures.answerTime
             var document = [UInt8]()
             var position = Position()
-            while case let now = EventLoop.nanoseconds / 1_000_000, now < deadline {
-                let answer = await cluster.ask(id, .metrics, position.bytes(request), time: deadline - now)
+            while case let now = MonotonicClock.now, now < deadline {
+                let answer = await cluster.ask(id, .metrics, position.bytes(request), time: deadline.since(now))
                 guard let page = answer.flatMap({ Page($0) }) else { break }
                 document += page.content
                 if document.count == page.total { return document }

@@ -1,4 +1,5 @@
 import MetricsEngine
+import Reactor
 import Web
 
 // The routes of what applications report, as `/openapi.json` describes them.

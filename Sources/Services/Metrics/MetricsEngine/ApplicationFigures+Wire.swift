@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 // As nodes send it to each other. A histogram and a sketch are mostly zeros, so they go as pairs of place and value
 // unless that would take more.
@@ -48,7 +49,7 @@ extension SeriesFigures {
         try reader.list(max: countMax) { reader throws(WireFault) in
             SeriesFigures(
                 key: try reader.seriesKey(), total: try reader.tally(),
-                value: Double(bitPattern: try reader.number()), time: try reader.number())
+                value: Double(bitPattern: try reader.number()), time: try reader.time())
         }
     }
 }
@@ -69,9 +70,9 @@ extension ErrorGroup {
         try reader.list(max: ErrorGroups.groupsMax) { reader throws(WireFault) in
             let group = ErrorGroup(
                 kind: try reader.text(), route: try reader.text(), count: try reader.number(),
-                first: try reader.number(), last: try reader.number(), example: try reader.text())
+                first: try reader.time(), last: try reader.time(), example: try reader.text())
             // Later than that no date can be written.
-            guard max(group.first, group.last) < 1 << 47 else { throw .invalid }
+            guard max(group.first, group.last) < WallTime(milliseconds: 1 << 47) else { throw .invalid }
             return group
         }
     }

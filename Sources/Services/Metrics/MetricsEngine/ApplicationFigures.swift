@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Application activity in the last minute, as reported to one node or merged from several.
 package struct ApplicationFigures: Equatable, Sendable {
     /// Since the nodes started.
@@ -69,7 +71,7 @@ package struct SeriesFigures: Hashable, Sendable {
     package var total: Tally
     /// The last reported value, and its time (milliseconds since 1970).
     package var value: Double
-    package var time: UInt64
+    package var time: WallTime
     package var run = FailureRun()
 
     /// The same series of several nodes, added up; of a gauge the newest value counts.

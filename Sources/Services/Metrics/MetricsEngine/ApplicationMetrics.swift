@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// Stores the metrics that applications have reported to this node.
 ///
@@ -18,13 +19,13 @@ package struct ApplicationMetrics: Sendable {
     private var users = ActiveUsers()
     private var groups = ErrorGroups()
     /// Monotonic milliseconds before which nothing can be old enough to make room.
-    private var sweepAt: UInt64 = 0
+    private var sweepAt = MonotonicTime.zero
 
     /// Microseconds of a query that counts as slow.
     package static let slowQuery: UInt64 = 1_000_000
     /// Milliseconds after which a series without events makes room for a new one.
-    private static let idleMax: UInt64 = 3_600_000
-    private static let sweepInterval: UInt64 = 60_000
+    private static let idleMax = Interval.hours(1)
+    private static let sweepInterval = Interval.minutes(1)
 
     package init(seriesMax: Int) { self.seriesMax = seriesMax }
 
@@ -42,7 +43,7 @@ package struct ApplicationMetrics: Sendable {
                 ErrorGroup(kind: kind, route: route, count: 1, first: now.wall, last: now.wall, example: message))
             if let index = indexes[SeriesKey(.operation, route)] { noteOutcome(isFailure: true, of: index, at: now) }
         case .user(let hash):
-            users.insert(hash: hash, minute: now.monotonic / 60_000)
+            users.insert(hash: hash, minute: now.monotonic.milliseconds / 60_000)
         case .operation(let name, let isError, let duration):
             let index = record(Double(duration), isError: isError, in: SeriesKey(.operation, name), at: now)
             // Clients also report a declined card as a failure, so only an error fails an operation.
@@ -120,7 +121,7 @@ package struct ApplicationMetrics: Sendable {
             let tally = series.lastMinute(at: now)
             if tally.count > 0 { figures.add(series.key.name, tally) }
         }
-        figures.users = users.users(upTo: now.monotonic / 60_000)
+        figures.users = users.users(upTo: now.monotonic.milliseconds / 60_000)
         return figures
     }
 
@@ -130,7 +131,7 @@ package struct ApplicationMetrics: Sendable {
     /// The same for the cluster's figures, with the newer gauges that were seen at other nodes.
     package var sharedSeries: [SeriesFigures] { figures(with: \.newest) }
 
-    private func figures(with last: (MetricSeries) -> (value: Double, time: UInt64)) -> [SeriesFigures] {
+    private func figures(with last: (MetricSeries) -> (value: Double, time: WallTime)) -> [SeriesFigures] {
         series.map {
             SeriesFigures(key: $0.key, total: $0.total, value: last($0).value, time: last($0).time, run: $0.run)
         }

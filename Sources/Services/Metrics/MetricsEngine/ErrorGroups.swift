@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Errors of one class at one route.
 package struct ErrorGroup: Hashable, Sendable {
     /// The class.
@@ -6,8 +8,8 @@ package struct ErrorGroup: Hashable, Sendable {
     package let route: String
     package var count: UInt64
     /// Milliseconds since 1970.
-    package var first: UInt64
-    package var last: UInt64
+    package var first: WallTime
+    package var last: WallTime
     /// The message of the last one.
     package var example: String
 

@@ -1,63 +1,64 @@
 package import Cluster
+package import Reactor
 
 /// The failures of a route or an operation since its last success. A pure core; times are milliseconds since 1970.
 ///
 /// A rate of errors says nothing on a quiet site, but a run does. Failures count only if they are some seconds apart,
 /// so that one burst is no run.
 package struct FailureRun: Hashable, Sendable {
-    package private(set) var succeededAt: UInt64 = 0
+    package private(set) var succeededAt = WallTime.zero
     /// Up to `length` failures, oldest first and ending with the latest. All are after `succeededAt`, and at least
     /// `gapMin` apart.
-    private var failures: [UInt64] = []
+    private var failures: [WallTime] = []
 
     private static let length = 3
-    private static let gapMin: UInt64 = 15_000
+    private static let gapMin = Interval.seconds(15)
     /// Failures that are further apart make no run. A daily cron route may rest for a weekend.
-    private static let gapMax: UInt64 = 74 * 3_600_000
+    private static let gapMax = Interval.hours(74)
     /// A run ends after this long without a failure, or after twice its longest gap if that is longer.
-    private static let quietTimeMin: UInt64 = 6 * 3_600_000
+    private static let quietTimeMin = Interval.hours(6)
     /// A run with a gap this long is daily, and ends only after `gapMax`. Otherwise each Sunday would end it.
-    private static let dailyGapMin: UInt64 = 12 * 3_600_000
+    private static let dailyGapMin = Interval.hours(12)
     /// A full table keeps a series for this long after a failure that has not made a run yet.
-    private static let keptTime: UInt64 = 12 * 3_600_000
+    private static let keptTime = Interval.hours(12)
 
     package init() {}
 
     /// The run of a cluster, from those of its nodes.
     package init(merging runs: [FailureRun]) {
-        succeededAt = runs.map(\.succeededAt).max() ?? 0
+        succeededAt = runs.map(\.succeededAt).max() ?? .zero
         for time in runs.flatMap(\.failures).sorted() { fail(at: time) }
     }
 
     /// A success wins over a failure of the same millisecond.
-    mutating func succeed(at time: UInt64) {
+    mutating func succeed(at time: WallTime) {
         succeededAt = max(succeededAt, time)
         if !failures.isEmpty { failures.removeAll { $0 <= time } }
     }
 
-    mutating func fail(at time: UInt64) {
+    mutating func fail(at time: WallTime) {
         guard time > succeededAt, failures.last.map({ time >= $0 + Self.gapMin }) ?? true else { return }
         if failures.count == Self.length {
             // The retries of a nightly route must not push out the gap that shows it to be nightly.
-            let firstGap = failures[1] - failures[0]
-            failures.remove(at: firstGap <= Self.gapMax && firstGap > time - failures[1] ? Self.length - 1 : 0)
+            let firstGap = failures[1].since(failures[0])
+            failures.remove(at: firstGap <= Self.gapMax && firstGap > time.since(failures[1]) ? Self.length - 1 : 0)
         }
         failures.append(time)
     }
 
     /// Whether it is failing, or has a failure that can still become part of a run.
-    func canCount(at now: UInt64) -> Bool { hasFailed(within: Self.gapMax, at: now) || isFailing(at: now) }
+    func canCount(at now: WallTime) -> Bool { hasFailed(within: Self.gapMax, at: now) || isFailing(at: now) }
 
-    func isWorthKeeping(at now: UInt64) -> Bool { hasFailed(within: Self.keptTime, at: now) || isFailing(at: now) }
+    func isWorthKeeping(at now: WallTime) -> Bool { hasFailed(within: Self.keptTime, at: now) || isFailing(at: now) }
 
-    package func isFailing(at now: UInt64) -> Bool {
+    package func isFailing(at now: WallTime) -> Bool {
         guard failures.count == Self.length else { return false }
-        let gap = zip(failures, failures.dropFirst()).map { $1 - $0 }.max() ?? 0
+        let gap = zip(failures, failures.dropFirst()).map { $1.since($0) }.max() ?? .zero
         let quietTime = gap >= Self.dailyGapMin ? Self.gapMax : max(Self.quietTimeMin, 2 * gap)
         return gap <= Self.gapMax && hasFailed(within: quietTime, at: now)
     }
 
-    private func hasFailed(within time: UInt64, at now: UInt64) -> Bool {
+    private func hasFailed(within time: Interval, at now: WallTime) -> Bool {
         failures.last.map { now < $0 + time } ?? false
     }
 }
@@ -69,9 +70,9 @@ extension FailureRun {
     }
 
     package init(reading reader: inout WireReader) throws(WireFault) {
-        succeededAt = try reader.number()
-        let times = try reader.list(max: Self.length) { reader throws(WireFault) in try reader.number(UInt64.self) }
-        guard times.allSatisfy({ $0 < 1 << 48 }) else { throw .invalid }
+        succeededAt = try reader.time()
+        let times = try reader.list(max: Self.length) { reader throws(WireFault) in try reader.time() }
+        guard times.allSatisfy({ $0 < .hybridEnd }) else { throw .invalid }
         for time in times { fail(at: time) }
     }
 }

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// Which values a plot shows.
 package enum HistorySelection: Hashable, Sendable {
@@ -10,7 +11,7 @@ package enum HistorySelection: Hashable, Sendable {
 /// The values of ten seconds, or of several such spans.
 package struct HistoryPoint: Hashable, Sendable {
     /// When it begins, in milliseconds since 1970.
-    package var time: UInt64
+    package var time: WallTime
     package var tally: Tally
 
     /// Milliseconds from one point to the next.
@@ -19,7 +20,8 @@ package struct HistoryPoint: Hashable, Sendable {
     /// The value of `line` in `minute` as a point, if there is one.
     package static func of(_ line: String, in minute: Timeline.Minute) -> HistoryPoint? {
         guard let found = minute.values.first(where: { $0.line == line }) else { return nil }
-        return HistoryPoint(time: minute.number * 60_000, tally: Tally(count: 1, sum: found.value))
+        return HistoryPoint(
+            time: WallTime(milliseconds: minute.number * 60_000), tally: Tally(count: 1, sum: found.value))
     }
 
     /// The points of several nodes as one line, with a point for each `step` that has values. `step`: a multiple of
@@ -27,7 +29,7 @@ package struct HistoryPoint: Hashable, Sendable {
     package static func merged(_ points: [HistoryPoint], step: UInt64) -> [HistoryPoint] {
         var merged: [HistoryPoint] = []
         for point in points.sorted(by: { $0.time < $1.time }) {
-            let time = point.time / step * step
+            let time = WallTime(milliseconds: point.time.milliseconds / step * step)
             if merged.last?.time != time { merged.append(HistoryPoint(time: time, tally: Tally())) }
             merged[merged.count - 1].tally += point.tally
         }
@@ -41,14 +43,16 @@ extension ApplicationMetrics {
     /// Slots are counted by the monotonic clock, which differs from node to node. So their times are rounded to whole
     /// steps of the wall clock: the points of all nodes lie upon each other, at most half a step off.
     package func history(of selection: HistorySelection, at now: Moment) -> [HistoryPoint] {
-        let present = now.monotonic / HistoryPoint.step
+        let present = now.monotonic.milliseconds / HistoryPoint.step
         let selected = series(of: selection)
         return (0..<min(present, UInt64(MetricSeries.longSlotCount))).reversed().compactMap { age in
             var tally = Tally()
             for series in selected { tally += series.tally(ofSlot: present - age) }
             guard tally.count > 0 else { return nil }
-            let began = now.wall - min(now.wall, now.monotonic - (present - age) * HistoryPoint.step)
-            let time = (began + HistoryPoint.step / 2) / HistoryPoint.step * HistoryPoint.step
+            let began =
+                now.wall.milliseconds
+                - min(now.wall.milliseconds, now.monotonic.milliseconds - (present - age) * HistoryPoint.step)
+            let time = WallTime(milliseconds: (began + HistoryPoint.step / 2) / HistoryPoint.step * HistoryPoint.step)
             return HistoryPoint(time: time, tally: tally)
         }
     }
@@ -64,7 +68,7 @@ extension HistoryPoint {
 
     package static func read(from reader: inout WireReader) throws(WireFault) -> [HistoryPoint] {
         try reader.list(max: MetricSeries.longSlotCount) { reader throws(WireFault) in
-            HistoryPoint(time: try reader.number(), tally: try reader.tally())
+            HistoryPoint(time: try reader.time(), tally: try reader.tally())
         }
     }
 }

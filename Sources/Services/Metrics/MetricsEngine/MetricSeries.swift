@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// The values of one series over the last hour, in a constant 24,640 bytes; 6,720 if they are no durations.
 package struct MetricSeries: Sendable {
@@ -6,11 +7,11 @@ package struct MetricSeries: Sendable {
     /// Since the series began.
     private(set) var total = Tally()
     /// The value reported last, and when (milliseconds since 1970).
-    private(set) var latest: (value: Double, time: UInt64) = (0, 0)
+    private(set) var latest: (value: Double, time: WallTime) = (0, .zero)
     /// The later of `latest` and the newest value seen at another node, which may restart and forget it.
-    private(set) var newest: (value: Double, time: UInt64) = (0, 0)
+    private(set) var newest: (value: Double, time: WallTime) = (0, .zero)
     /// Monotonic milliseconds.
-    private(set) var usedAt: UInt64 = 0
+    private(set) var usedAt = MonotonicTime.zero
     /// Empty unless `key.hasRuns`.
     var run = FailureRun()
     private var seconds = TallyRing(slots: 60)
@@ -32,24 +33,24 @@ package struct MetricSeries: Sendable {
         latest = (value, now.wall)
         newest = latest
         usedAt = now.monotonic
-        seconds.add(isError: isError, value: value, in: now.monotonic / 1_000)
-        hour.add(isError: isError, value: value, in: now.monotonic / Self.longSlot)
-        durations?.record(microseconds: UInt64(value), in: now.monotonic / Self.longSlot)
+        seconds.add(isError: isError, value: value, in: now.monotonic.wholeSeconds)
+        hour.add(isError: isError, value: value, in: now.monotonic.milliseconds / Self.longSlot)
+        durations?.record(microseconds: UInt64(value), in: now.monotonic.milliseconds / Self.longSlot)
     }
 
-    mutating func see(_ value: Double, reportedAt time: UInt64) { if time > newest.time { newest = (value, time) } }
+    mutating func see(_ value: Double, reportedAt time: WallTime) { if time > newest.time { newest = (value, time) } }
 
-    func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic / 1_000) }
+    func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic.wholeSeconds) }
 
     /// Adds the durations of the last minute, plus up to ten more seconds.
     func addDurations(to histogram: inout DurationHistogram, at now: Moment) {
-        durations?.add(to: &histogram, upTo: now.monotonic / Self.longSlot)
+        durations?.add(to: &histogram, upTo: now.monotonic.milliseconds / Self.longSlot)
     }
 
     func recent(at now: Moment) -> RecentSeries {
         var recent = RecentSeries(key)
         recent.minute = lastMinute(at: now)
-        recent.hour = hour.sum(last: Self.longSlotCount, upTo: now.monotonic / Self.longSlot)
+        recent.hour = hour.sum(last: Self.longSlotCount, upTo: now.monotonic.milliseconds / Self.longSlot)
         (recent.value, recent.time) = newest
         guard key.kind.isTimed, recent.minute.count > 0 else { return recent }
         var histogram = DurationHistogram()

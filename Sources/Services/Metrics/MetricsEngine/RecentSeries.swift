@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The recent activity of one series, as reported to one node or merged from several.
 package struct RecentSeries: Equatable, Sendable {
@@ -9,7 +10,7 @@ package struct RecentSeries: Equatable, Sendable {
     package var durations: DurationHistogram?
     /// The last reported value, and its time (milliseconds since 1970).
     package var value = 0.0
-    package var time: UInt64 = 0
+    package var time = WallTime.zero
 
     package init(_ key: SeriesKey) { self.key = key }
 
@@ -97,7 +98,7 @@ extension RecentSeries {
         minute = try reader.tally()
         hour = try reader.tally()
         value = Double(bitPattern: try reader.number())
-        time = try reader.number()
+        time = try reader.time()
         if try reader.flag() { durations = try reader.histogram() }
     }
 }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The data of plots: up to 125 lines with a value for every ten seconds of the last hour. A pure core.
 ///
 /// To keep more than an hour, save the minutes that `record` returns. After a restart, pass them to `restore`. Slots
@@ -46,7 +48,7 @@ package struct Timeline: Sendable {
 
     package static let linesMax = 125
     /// Milliseconds.
-    package static let step: UInt64 = 10_000
+    package static let step = Interval.seconds(10)
     package static let slotCount = 360
     private static let slotsPerMinute: UInt64 = 6
 
@@ -68,9 +70,9 @@ package struct Timeline: Sendable {
 
     /// Returns the last complete minute when a new one begins. `time`: milliseconds since 1970. If the clock goes back,
     /// readings are ignored until it has caught up.
-    package mutating func record(_ readings: [Reading], at time: UInt64) -> Minute? {
-        let finished = advance(to: time / Self.step)
-        guard time / Self.step == slot else { return finished }
+    package mutating func record(_ readings: [Reading], at time: WallTime) -> Minute? {
+        let finished = advance(to: time.milliseconds / Self.step.milliseconds)
+        guard time.milliseconds / Self.step.milliseconds == slot else { return finished }
         let place = Int(slot % UInt64(Self.slotCount))
         for reading in readings where reading.value.isFinite {
             guard hasRoom(for: reading.line) else { continue }
@@ -93,8 +95,8 @@ package struct Timeline: Sendable {
     }
 
     /// Adds minutes saved before a restart. Call it before `record`. Minutes older than an hour are ignored.
-    package mutating func restore(_ minutes: [Minute], at time: UInt64) {
-        slot = time / Self.step
+    package mutating func restore(_ minutes: [Minute], at time: WallTime) {
+        slot = time.milliseconds / Self.step.milliseconds
         for minute in minutes {
             let slots = minute.number * Self.slotsPerMinute..<(minute.number + 1) * Self.slotsPerMinute
             for slot in slots where slot <= self.slot && slot + UInt64(Self.slotCount) > self.slot {
@@ -145,8 +147,8 @@ package struct Timeline: Sendable {
     }
 
     /// The last hour up to the current slot, with lines sorted by name. Nil: nothing was recorded.
-    package func lastHour(at time: UInt64) -> (from: UInt64, lines: [(name: String, values: [Double?])]) {
-        let last = max(time / Self.step, slot)
+    package func lastHour(at time: WallTime) -> (from: WallTime, lines: [(name: String, values: [Double?])]) {
+        let last = max(time.milliseconds / Self.step.milliseconds, slot)
         let first = last - min(last, UInt64(Self.slotCount - 1))
         let found = lines.sorted { $0.key < $1.key }.map { name, line in
             let values = (first...last).map { number -> Double? in
@@ -155,6 +157,6 @@ package struct Timeline: Sendable {
             }
             return (name: name, values: values)
         }
-        return (first * Self.step, found)
+        return (WallTime(milliseconds: first * Self.step.milliseconds), found)
     }
 }

@@ -8,7 +8,7 @@ package final class TimelineFile: Sendable {
     private enum Item: Sendable {
         case keep(Timeline.Minute)
         case read(Span, reply: @Sendable ([Timeline.Minute]) -> Void)
-        case keepAlert([UInt8], endedAt: UInt64)
+        case keepAlert([UInt8], endedAt: WallTime)
         case readAlerts(reply: @Sendable ([[UInt8]]) -> Void)
         case close(reply: @Sendable () -> Void)
     }
@@ -60,7 +60,7 @@ package final class TimelineFile: Sendable {
     }
 
     /// `time`: milliseconds since 1970.
-    package func keepAlert(_ json: [UInt8], endedAt time: UInt64) { thread.send(.keepAlert(json, endedAt: time)) }
+    package func keepAlert(_ json: [UInt8], endedAt time: WallTime) { thread.send(.keepAlert(json, endedAt: time)) }
 
     /// Calls `reply` on the thread of the file.
     package func readAlerts(reply: @escaping @Sendable ([[UInt8]]) -> Void) { thread.send(.readAlerts(reply: reply)) }
@@ -141,13 +141,13 @@ private final class TimelineTable: @unchecked Sendable {
         return minutes
     }
 
-    func keepAlert(_ json: [UInt8], endedAt time: UInt64) {
+    func keepAlert(_ json: [UInt8], endedAt time: WallTime) {
         attempt { database throws(DatabaseFault) in
             let text = String(decoding: json, as: UTF8.self)
             try database.prepare("INSERT INTO alerts (ended, json) VALUES (?, ?)").bind(time).bind(text).run()
             let trim = try database.prepare(
                 "DELETE FROM alerts WHERE ended < ? OR id <= (SELECT max(id) FROM alerts) - ?")
-            try trim.bind(time - min(time, TimelineFile.minutesMax * 60_000)).bind(TimelineFile.alertsMax).run()
+            try trim.bind(time - .minutes(TimelineFile.minutesMax)).bind(TimelineFile.alertsMax).run()
         }
     }
 

@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Reactor
 package import Settings
 import Synchronization
 
@@ -40,9 +40,9 @@ package final class LiveSettings: Sendable {
         jobPayload = Atomic(settings.jobs.payloadMax)
         pipeline = Atomic(settings.limits.pipelineMax)
         bodyRate = Atomic(settings.limits.bodyRateMin)
-        requestMilliseconds = Atomic(settings.limits.requestTime)
-        drainMilliseconds = Atomic(settings.limits.drainTime)
-        drainDelayMilliseconds = Atomic(settings.drainDelay)
+        requestMilliseconds = Atomic(settings.limits.requestTime.milliseconds)
+        drainMilliseconds = Atomic(settings.limits.drainTime.milliseconds)
+        drainDelayMilliseconds = Atomic(settings.drainDelay.milliseconds)
         copies = Atomic(settings.replicas)
         refuses = Atomic(settings.eviction == .refuse)
         fileGeneration = Atomic(settings.generation)
@@ -75,9 +75,9 @@ package final class LiveSettings: Sendable {
         jobPayload.store(settings.jobs.payloadMax, ordering: .relaxed)
         pipeline.store(settings.limits.pipelineMax, ordering: .relaxed)
         bodyRate.store(settings.limits.bodyRateMin, ordering: .relaxed)
-        requestMilliseconds.store(settings.limits.requestTime, ordering: .relaxed)
-        drainMilliseconds.store(settings.limits.drainTime, ordering: .relaxed)
-        drainDelayMilliseconds.store(settings.drainDelay, ordering: .relaxed)
+        requestMilliseconds.store(settings.limits.requestTime.milliseconds, ordering: .relaxed)
+        drainMilliseconds.store(settings.limits.drainTime.milliseconds, ordering: .relaxed)
+        drainDelayMilliseconds.store(settings.drainDelay.milliseconds, ordering: .relaxed)
         copies.store(settings.replicas, ordering: .relaxed)
         fileGeneration.store(settings.generation, ordering: .relaxed)
     }
@@ -101,9 +101,9 @@ extension LiveSettings {
     }
 
     /// How long (ms) a Redis client may be idle before its connection is closed. 0 means no limit.
-    package var silenceMax: UInt64 {
-        get { silentMilliseconds.load(ordering: .relaxed) }
-        set { silentMilliseconds.store(newValue, ordering: .relaxed) }
+    package var silenceMax: Interval {
+        get { .milliseconds(silentMilliseconds.load(ordering: .relaxed)) }
+        set { silentMilliseconds.store(newValue.milliseconds, ordering: .relaxed) }
     }
 
     /// Loop stalls of at least this length (ms) are recorded. 0 disables recording.
@@ -138,11 +138,11 @@ extension LiveSettings {
     package var bodyRateMin: Int { bodyRate.load(ordering: .relaxed) }
     package var pipelineMax: Int { pipeline.load(ordering: .relaxed) }
     /// `limits.requestTimeout`, milliseconds.
-    package var requestTime: UInt64 { requestMilliseconds.load(ordering: .relaxed) }
+    package var requestTime: Interval { .milliseconds(requestMilliseconds.load(ordering: .relaxed)) }
     /// `limits.drainTimeout`, milliseconds.
-    package var drainTime: UInt64 { drainMilliseconds.load(ordering: .relaxed) }
+    package var drainTime: Interval { .milliseconds(drainMilliseconds.load(ordering: .relaxed)) }
     /// `limits.drainDelay`, milliseconds.
-    package var drainDelay: UInt64 { drainDelayMilliseconds.load(ordering: .relaxed) }
+    package var drainDelay: Interval { .milliseconds(drainDelayMilliseconds.load(ordering: .relaxed)) }
     package var replicas: Int { copies.load(ordering: .relaxed) }
     /// The generation of the settings file.
     var generation: Int { fileGeneration.load(ordering: .relaxed) }

@@ -14,10 +14,10 @@ package protocol LoopPart: AnyObject {
     /// `LiveSettings.hasDurableGroups` has changed.
     func groupsSwitched()
     /// Called every 100 ms with the milliseconds by which the loop's timer was late.
-    func look(lateness: UInt64)
+    func look(lateness: Interval)
     func add(to reading: inout LoopReading)
     /// Closes the service's port and ends its connections, cutting those that take over `time` milliseconds.
-    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void)
+    func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void)
 }
 
 extension LoopPart {
@@ -26,9 +26,9 @@ extension LoopPart {
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
     package func groupsSwitched() {}
-    package func look(lateness: UInt64) {}
+    package func look(lateness: Interval) {}
     package func add(to reading: inout LoopReading) {}
-    package func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
+    package func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
 }
 
 /// A node's per-loop state, which any code running on the loop can look up.
@@ -97,7 +97,7 @@ package final class LoopParts {
     }
 
     /// Ends the event streams and the connections of services. See `LoopPart.drain`.
-    package func drain(time: UInt64, completion: @escaping @Sendable (_ cut: Int) -> Void) {
+    package func drain(time: Interval, completion: @escaping @Sendable (_ cut: Int) -> Void) {
         cluster.events.end()
         let cuts = Collected<Int>(from: services.count) { completion($0.reduce(0, +)) }
         for part in services { part.drain(time: time) { cuts.add([$0]) } }

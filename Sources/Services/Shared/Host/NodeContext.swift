@@ -97,7 +97,7 @@ package struct NodeIdentity: Sendable {
 
     static func nextBoot(after last: BootID?) -> BootID {
         var random = SystemRandom()
-        return BootID(wall: UInt64(max(0, HostProcess.wallMilliseconds)), after: last, using: &random)
+        return BootID(wall: WallClock.now, after: last, using: &random)
     }
 
     /// As peers know it.

@@ -52,7 +52,7 @@ package struct NodeSettings: Sendable {
     /// The size of the largest allowed value.
     package var valueMax = 64 << 20
     /// The time between snapshots on disk. Nil disables them.
-    package var snapshotInterval: UInt64?
+    package var snapshotInterval: Interval?
     package var wantsDurableGroups = false
     /// An IP address for all three ports. If nil, the node listens on its host in the roster.
     package var listen: String?
@@ -65,7 +65,7 @@ package struct NodeSettings: Sendable {
     /// The request body limit of the Upstash front. Raising it allows larger values and pipelines.
     package var upstashBodyMax = 10_000_000
     /// How long a stopping node keeps serving, while it reports that it is draining, before it closes its ports.
-    package var drainDelay: UInt64 = 0
+    package var drainDelay = Interval.zero
 
     // MARK: Jobs, channels, breakers, metrics, alerts
 
@@ -135,7 +135,7 @@ package struct JobSettings: Equatable, Sendable {
     package var awaitsRestore = false
     /// Per-queue retention of settled jobs. The first limit reached applies.
     package var retentionCount = 100_000
-    package var retentionAge: UInt64 = 7 * 86_400_000
+    package var retentionAge = Interval.days(7)
     package var retentionBytes = 1 << 30
     /// The total page cache size for all job files.
     package var memory = 64 << 20
@@ -153,9 +153,9 @@ package struct AlertSettings: Equatable, Sendable {
     package var webhookURLs: [String] = []
     package var heartbeatURL: String?
     /// The interval at which an alert that is still firing is sent again.
-    package var repeatInterval: UInt64 = 4 * 3_600_000
+    package var repeatInterval = Interval.hours(4)
     /// Milliseconds. Nil if no backups are expected.
-    package var backupInterval: UInt64?
+    package var backupInterval: Interval?
 }
 
 extension NodeSettings {

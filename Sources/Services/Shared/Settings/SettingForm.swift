@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// How the values of one type are written: in the file as JSON, in variables and flags as text.
 package struct SettingForm<Value: Sendable>: Sendable {
@@ -134,18 +134,17 @@ extension SettingForm where Value == Int {
     }
 }
 
-extension SettingForm where Value == UInt64 {
-    /// Milliseconds.
+extension SettingForm where Value == Interval {
     package static func time(
-        _ range: ClosedRange<UInt64> = 1...UInt64(DurationText.longest.milliseconds)
+        _ range: ClosedRange<Interval> = .milliseconds(1)...Interval(DurationText.longest)
     ) -> SettingForm {
-        let render: @Sendable (UInt64) -> String = { DurationText.render(.milliseconds(Int64($0))) }
+        let render: @Sendable (Interval) -> String = \.text
         return SettingForm(
             noun: "a duration", phrase: #"a duration such as "500ms", "30s" or "5m""#,
             bounds: "\(render(range.lowerBound)) to \(render(range.upperBound))", kinds: [.string, .number],
             parse: { text, _ in
                 do throws(DurationText.Fault) {
-                    let time = UInt64(try DurationText.parse(text.utf8.span).milliseconds)
+                    let time = Interval(try DurationText.parse(text.utf8.span))
                     return Self.range(time, range, render).map { .failure($0) } ?? .success(time)
                 } catch {
                     return .failure(
@@ -265,9 +264,9 @@ extension SettingForm where Value == String? {
     package static var optionalURL: SettingForm { SettingForm<String>.url.optional }
 }
 
-extension SettingForm where Value == UInt64? {
-    package static func optionalTime(_ range: ClosedRange<UInt64>) -> SettingForm {
-        SettingForm<UInt64>.time(range).optional
+extension SettingForm where Value == Interval? {
+    package static func optionalTime(_ range: ClosedRange<Interval>) -> SettingForm {
+        SettingForm<Interval>.time(range).optional
     }
 }
 

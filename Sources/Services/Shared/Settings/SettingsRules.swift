@@ -133,7 +133,7 @@ struct SettingsRules {
             let isLast = later.0 == "membership.unreachableMax"
             guard isLast ? later.1 < earlier.1 : later.1 <= earlier.1 else { continue }
             let key = origins[later.0] == nil && origins[earlier.0] != nil ? earlier.0 : later.0
-            let render = { (time: UInt64) in DurationText.render(.milliseconds(Int64(time))) }
+            let render = { (time: Interval) in time.text }
             add(
                 key, root, "\(later.0) (\(render(later.1))) is not above \(earlier.0) (\(render(earlier.1)))",
                 hint: "heartbeat < suspectAfter < unreachableMin ≤ unreachableMax", code: .outOfRange)

@@ -36,7 +36,7 @@ extension SettingsTable {
             "limits.outputMax", \.outputMax, .size(64 << 10...1 << 40), .live,
             "Unread messages per subscriber, or replies per Redis pipeline. All together may hold twice that."),
         Setting(
-            "limits.drainDelay", \.drainDelay, .time(0...3_600_000), .live,
+            "limits.drainDelay", \.drainDelay, .time(.zero ... .hours(1)), .live,
             "How long a stopping node keeps serving, so that load balancers notice. Restarts take that much longer."),
         Setting(
             "limits.drainTimeout", \.limits.drainTime, .time(), .live,
@@ -54,23 +54,24 @@ extension SettingsTable {
             the settings below changes single values of `lan`.
             """),
         Setting(
-            "membership.heartbeat", \.membership.heartbeat, .time(10...10_000), .live, default: "250ms; `local`: 100ms",
+            "membership.heartbeat", \.membership.heartbeat, .time(.milliseconds(10) ... .seconds(10)), .live,
+            default: "250ms; `local`: 100ms",
             "Interval of heartbeats. Shorter intervals detect failures sooner and cost more traffic."),
         Setting(
-            "membership.suspectAfter", \.membership.suspectAfter, .time(20...600_000), .live,
+            "membership.suspectAfter", \.membership.suspectAfter, .time(.milliseconds(20) ... .minutes(10)), .live,
             default: "4 × heartbeat",
             "Silence after which a node is suspect. A shorter time also suspects slow nodes."),
         Setting(
-            "membership.unreachableMin", \.membership.unreachableMin, .time(30...600_000), .live,
+            "membership.unreachableMin", \.membership.unreachableMin, .time(.milliseconds(30) ... .minutes(10)), .live,
             default: "10 × heartbeat", "Silence after which a node is unreachable if several others confirm it."),
         Setting(
-            "membership.unreachableMax", \.membership.unreachableMax, .time(30...600_000), .live,
+            "membership.unreachableMax", \.membership.unreachableMax, .time(.milliseconds(30) ... .minutes(10)), .live,
             default: "16 × heartbeat", "Silence after which a node is unreachable if no other confirms it."),
         Setting(
-            "membership.stallMax", \.membership.stallMax, .time(10...60_000), .live,
+            "membership.stallMax", \.membership.stallMax, .time(.milliseconds(10) ... .minutes(1)), .live,
             default: "2 × heartbeat", "A node whose own loop was blocked for longer does not accuse others."),
         Setting(
-            "membership.exchange", \.membership.exchangeInterval, .time(1_000...600_000), .live,
+            "membership.exchange", \.membership.exchangeInterval, .time(.seconds(1) ... .minutes(10)), .live,
             "How often nodes compare everything they know about members."),
         Setting(
             "membership.indirectProbes", \.membership.indirectProbes, .number(0...16), .live,

@@ -2,11 +2,9 @@ package import Reactor
 
 // Members that answers of several services have.
 extension JSONWriter {
-    /// `milliseconds`: since 1970.
-    package mutating func member(_ name: String, time milliseconds: UInt64) {
+    package mutating func member(_ name: String, time: WallTime) {
         key(name)
-        let range = Timestamp.range
-        let time = Timestamp(milliseconds: min(Int64(clamping: milliseconds), range.upperBound)).rfc3339
+        let time = Timestamp(time).rfc3339
         string(utf8: time.span)
     }
 
@@ -15,8 +13,8 @@ extension JSONWriter {
         raw(json.span)
     }
 
-    package mutating func member(_ name: String, duration milliseconds: UInt64) {
-        member(name, DurationText.render(.milliseconds(Int64(clamping: milliseconds))))
+    package mutating func member(_ name: String, duration: Interval) {
+        member(name, duration.text)
     }
 
     package mutating func member(_ name: String, number: UInt64) {

@@ -76,7 +76,7 @@ package struct QueryFields {
     }
 
     /// In milliseconds.
-    package mutating func duration(_ name: String, in range: ClosedRange<UInt64>) -> UInt64? {
+    package mutating func duration(_ name: String, in range: ClosedRange<Interval>) -> Interval? {
         guard let bytes = bytes(name) else { return nil }
         if let time = RequestTimes.duration(bytes.span), range.contains(time) { return time }
         fault(name, "Expected \(RequestTimes.phrase(range)).")
@@ -84,10 +84,12 @@ package struct QueryFields {
     }
 
     /// An RFC 3339 time, as milliseconds since 1970.
-    package mutating func time(_ name: String) -> UInt64? {
+    package mutating func time(_ name: String) -> WallTime? {
         guard let bytes = bytes(name) else { return nil }
         do throws(Timestamp.Fault) {
-            if let time = UInt64(exactly: try Timestamp(rfc3339: bytes.span).milliseconds) { return time }
+            if let time = UInt64(exactly: try Timestamp(rfc3339: bytes.span).milliseconds) {
+                return WallTime(milliseconds: time)
+            }
             fault(name, "Expected a time since 1970.")
         } catch {
             fault(name, "\(error.detail).")

@@ -1,10 +1,10 @@
 package import Reactor
 
-/// Parses the durations and times in requests, as milliseconds.
+/// Parses the durations and times in requests.
 enum RequestTimes {
     /// A duration with a unit (`30s`), or a bare number of seconds as in Redis.
-    static func duration(_ text: Span<UInt8>) -> UInt64? {
-        (try? DurationText.parse(text).milliseconds).map { UInt64($0) }
+    static func duration(_ text: Span<UInt8>) -> Interval? {
+        (try? DurationText.parse(text)).map { Interval($0) }
     }
 
     /// Plain decimal digits.
@@ -19,20 +19,20 @@ enum RequestTimes {
     }
 
     /// Converts seconds to milliseconds. Rounds up, but ignores floating-point noise: 0.045 is 45 ms.
-    static func seconds(_ count: Double) -> UInt64? {
+    static func seconds(_ count: Double) -> Interval? {
         guard count >= 0, count <= Double(DurationText.longest.milliseconds / 1_000) else { return nil }
-        return (UInt64((count * 1e6).rounded()) + 999) / 1_000
+        return .milliseconds((UInt64((count * 1e6).rounded()) + 999) / 1_000)
     }
 
-    static func phrase(_ range: ClosedRange<UInt64>) -> String {
-        let bounds = [range.lowerBound, range.upperBound].map { DurationText.render(.milliseconds(Int64($0))) }
+    static func phrase(_ range: ClosedRange<Interval>) -> String {
+        let bounds = [range.lowerBound, range.upperBound].map { $0.text }
         return "a duration such as \"30s\", from \(bounds[0]) to \(bounds[1])"
     }
 }
 
-extension JSONShape where Output == UInt64 {
-    /// A duration in milliseconds: text with a unit, or a number of seconds.
-    package static func duration(in range: ClosedRange<UInt64>) -> JSONShape {
+extension JSONShape where Output == Interval {
+    /// A duration: text with a unit, or a number of seconds.
+    package static func duration(in range: ClosedRange<Interval>) -> JSONShape {
         JSONShape { value, faults in
             guard value.kind == .string || value.kind == .number else {
                 faults.add(.wrongType, at: value, "expected \(RequestTimes.phrase(range)), got \(value.kind.phrase)")
@@ -47,11 +47,14 @@ extension JSONShape where Output == UInt64 {
             return time
         }
     }
+}
 
-    /// An RFC 3339 time, as milliseconds since 1970.
+extension JSONShape where Output == WallTime {
+    /// An RFC 3339 time.
     package static var time: JSONShape {
         .text("a time since 1970 with its zone, such as \"2031-02-28T23:59:59Z\"") { text in
-            (try? Timestamp(rfc3339: text.utf8.span)).flatMap { UInt64(exactly: $0.milliseconds) }
+            (try? Timestamp(rfc3339: text.utf8.span)).flatMap { UInt64(exactly: $0.milliseconds) }.map(
+                WallTime.init(milliseconds:))
         }
     }
 }

@@ -18,16 +18,16 @@ final class DemoCluster: @unchecked Sendable {
     private var waitsForAnswer: Set<Int> = []
     private var readyNodes: Set<Int> = []
     private var poll: LoopTimer?
-    private var startedAt: UInt64 = 0
+    private var startedAt = MonotonicTime.zero
 
     private enum State {
         case starting, serving, stopping
     }
 
     /// Milliseconds: between two looks at a node that starts, for one answer, and until it is given up.
-    private static let pollInterval: UInt64 = 25
+    private static let pollInterval = Interval.milliseconds(25)
     private static let answerTime = 1_000
-    private static let startTime: UInt64 = 30_000
+    private static let startTime = Interval.seconds(30)
 
     /// `program` is run with `arguments` for each node of the settings `file`.
     init(_ plan: DemoPlan, program: String, file: String, arguments: [String]) throws {
@@ -85,8 +85,8 @@ final class DemoCluster: @unchecked Sendable {
     /// Asks each node that is not known to be ready whether it is.
     private func look() {
         guard state == .starting else { return }
-        guard loop.monotonicNow - startedAt < Self.startTime else {
-            say("not all nodes were ready within \(Self.startTime / 1_000) s")
+        guard loop.monotonicNow.since(startedAt) < Self.startTime else {
+            say("not all nodes were ready within \(Self.startTime.wholeSeconds) s")
             return fail(code: 1)
         }
         for (index, node) in plan.nodes.enumerated() where !readyNodes.contains(index) {

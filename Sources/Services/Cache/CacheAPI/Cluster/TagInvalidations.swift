@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Invalidates tags on all nodes. Every loop must learn of an invalidation, which takes two rounds (Cache rule 24):
 ///
@@ -53,7 +54,7 @@ struct TagInvalidations {
     mutating func clocksRead(own: UInt64, members: [NodeID: UInt64?], now: UInt64) -> [Directive] {
         var highest = own
         for (id, time) in members {
-            if let time, time >> 16 <= now + HybridClock.aheadMax {
+            if let time, time >> 16 <= now + HybridClock.aheadMax.milliseconds {
                 highest = max(highest, time)
             } else {
                 silent.insert(id)

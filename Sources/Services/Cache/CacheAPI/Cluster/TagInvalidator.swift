@@ -9,7 +9,8 @@ import Replication
 final class TagInvalidator: @unchecked Sendable {
     // Used on the first loop only. Other threads hold a reference only to schedule calls on that loop.
 
-    typealias Asker = (_ id: NodeID, _ payload: [UInt8], _ time: UInt64, _ completion: @escaping ([UInt8]?) -> Void) ->
+    typealias Asker = (_ id: NodeID, _ payload: [UInt8], _ time: Interval, _ completion: @escaping ([UInt8]?) -> Void)
+        ->
         Void
 
     enum Outcome {
@@ -23,7 +24,7 @@ final class TagInvalidator: @unchecked Sendable {
 
     private struct Caller {
         /// In monotonic milliseconds.
-        let deadline: UInt64
+        let deadline: MonotonicTime
         let completion: @Sendable (Outcome) -> Void
     }
 
@@ -35,9 +36,9 @@ final class TagInvalidator: @unchecked Sendable {
     private var latest: UInt64 = 0
 
     /// How long to wait for a member's answer in each round, in milliseconds.
-    private static let answerTime: UInt64 = 1_000
+    private static let answerTime = Interval.seconds(1)
     /// How often a waiting round checks whether the node trusts its clock again, in milliseconds.
-    private static let trustInterval: UInt64 = 20
+    private static let trustInterval = Interval.milliseconds(20)
 
     private var loop: EventLoop { node.group.loops[0] }
 
@@ -52,7 +53,7 @@ final class TagInvalidator: @unchecked Sendable {
     /// already waiting.
     ///
     /// - Parameter time: how long to wait for the node to trust its clock, in milliseconds.
-    func invalidate(_ tag: UInt64, time: UInt64, completion: @escaping @Sendable (Outcome) -> Void) -> Bool {
+    func invalidate(_ tag: UInt64, time: Interval, completion: @escaping @Sendable (Outcome) -> Void) -> Bool {
         loop.assertInLoop()
         latest += 1
         guard let directives = core.begin(latest, tag: tag) else { return false }
@@ -88,18 +89,18 @@ final class TagInvalidator: @unchecked Sendable {
                     core = TagInvalidations()
                     return
                 }
-                await loop.sleep(milliseconds: Self.trustInterval)
+                await loop.sleep(for: Self.trustInterval)
             }
             await step()
         }
     }
 
     private func readClocks(voiding tags: [UInt64]) {
-        let question = TagQuestion(time: loop.now + Self.answerTime, tags: tags)
+        let question = TagQuestion(time: (loop.now + Self.answerTime).milliseconds, tags: tags)
         ask(others(), question.payload(as: .clock), read: ClockAnswer.decode) { [self] clocks in
             whenTrusted { [self] in
                 let own = await node.readClocks(voiding: tags, until: .max)
-                perform(core.clocksRead(own: own, members: clocks, now: loop.now))
+                perform(core.clocksRead(own: own, members: clocks, now: loop.now.milliseconds))
             }
         }
     }

@@ -154,13 +154,13 @@ extension BatchOperation {
         case .delete: action = .delete
         case .increment:
             let by = Int64(bitPattern: try reader.number())
-            action = .increment(by: by, ttl: try reader.optionalTime())
+            action = .increment(by: by, ttl: try reader.optionalLifetime())
         case .put:
             let value = try reader.bytes(max: APIRoute.batchBodyMax)
             let contentType = try reader.bytes(max: CacheMetadata.contentTypeMax)
             let contentEncoding = try reader.bytes(max: CacheMetadata.contentEncodingMax)
-            let ttl = try reader.optionalTime()
-            let stale = try reader.optionalTime()
+            let ttl = try reader.optionalLifetime()
+            let stale = try reader.optionalLifetime()
             var tags: [[UInt8]] = []
             for _ in 0..<(try reader.count(max: CacheMetadata.tagsMax)) {
                 tags.append(try reader.bytes(max: CacheQuery.tagLengthMax))
@@ -219,10 +219,10 @@ extension WireReader {
     }
 
     /// Reads an optional duration in milliseconds.
-    fileprivate mutating func optionalTime() throws(WireFault) -> UInt64? {
+    fileprivate mutating func optionalLifetime() throws(WireFault) -> UInt64? {
         guard try flag() else { return nil }
         let time = try number(UInt64.self)
-        guard time <= CacheQuery.ttlMax else { throw .invalid }
+        guard time <= CacheQuery.ttlMax.milliseconds else { throw .invalid }
         return time
     }
 }

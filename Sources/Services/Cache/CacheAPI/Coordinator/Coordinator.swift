@@ -71,7 +71,7 @@ package final class Coordinator: @unchecked Sendable {
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(
-        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: UInt64, _ work: any CoordinatedWork,
+        _ partition: PartitionID, isRead: Bool, usesLease: Bool = false, time: Interval, _ work: any CoordinatedWork,
         completion: @escaping @Sendable (Forwarder.Ending) -> Void
     ) {
         if usesLease, hasOthers, mayRead(partition) {

@@ -243,14 +243,14 @@ enum LongPoll {
     static let unsaid = UInt32.max
 
     static func left(of exchange: HTTPExchange) -> UInt32 {
-        let now = EventLoop.nanoseconds / 1_000_000
-        return exchange.waitsUntil == 0
-            ? unsaid : UInt32(clamping: exchange.waitsUntil - min(exchange.waitsUntil, now))
+        let now = MonotonicClock.now
+        return exchange.waitsUntil == .zero
+            ? unsaid : UInt32(clamping: exchange.waitsUntil.since(now).milliseconds)
     }
 
     static func setLeft(_ left: UInt32, of exchange: HTTPExchange) {
         guard left != unsaid else { return }
-        exchange.waitsUntil = EventLoop.nanoseconds / 1_000_000 + UInt64(min(left, UInt32(CacheQuery.waitMax)))
+        exchange.waitsUntil = MonotonicClock.now + min(.milliseconds(UInt64(left)), CacheQuery.waitMax)
     }
 }
 

@@ -1,15 +1,16 @@
 import Cluster
+import Reactor
 import Replication
 
 /// Queues answers to forwarded requests that did not fit in the link to their peer. They are retried a few at a time,
 /// until they are sent or time out. This type does no I/O: `ForwardPort` sends the answers.
 struct LateAnswers {
     /// Milliseconds between retries.
-    static let interval: UInt64 = 5
+    static let interval = Interval.milliseconds(5)
     /// The most bytes for one peer per retry, unless a single answer is longer. This is half of a link's capacity.
     static let bytesPerTry = OutboundQueue.bytesMax(.request) / 2
     /// An answer is dropped once its link has been full or down for this many milliseconds.
-    static let timeMax: UInt64 = 10_000
+    static let timeMax = Interval.seconds(10)
     /// The most bytes queued for all peers. Further answers are dropped, and their requests time out.
     static let bytesMax = 256 << 20
     /// While more than this many bytes are queued for a peer, this node holds back the reads that the peer forwards.
@@ -18,7 +19,7 @@ struct LateAnswers {
     private struct Item {
         let number: ForwardNumber
         let message: [UInt8]
-        let since: UInt64
+        let since: MonotonicTime
     }
 
     private struct Queue {
@@ -29,7 +30,7 @@ struct LateAnswers {
     private var queues: [NodeID: Queue] = [:]
     /// When each answer of the latest retry was first queued. An answer that fails again keeps this time, so that
     /// `timeMax` counts from its first failure.
-    private var tried: [NodeID: [ForwardNumber: UInt64]] = [:]
+    private var tried: [NodeID: [ForwardNumber: MonotonicTime]] = [:]
     var bytes: Int { queues.values.reduce(0) { $0 + $1.bytes } }
     /// The peers that have sent nothing since their link broke.
     private var gone: Set<NodeID> = []
@@ -38,7 +39,7 @@ struct LateAnswers {
     var crowded: Set<NodeID> { Set(queues.lazy.filter { $0.value.bytes > Self.crowdedMin }.map(\.key)) }
 
     /// Queues an answer, unless its peer is gone or a limit is reached. `now` is in monotonic milliseconds.
-    mutating func append(_ message: [UInt8], _ number: ForwardNumber, to peer: NodeID, now: UInt64) {
+    mutating func append(_ message: [UInt8], _ number: ForwardNumber, to peer: NodeID, now: MonotonicTime) {
         guard !gone.contains(peer) else { return }
         let since = tried[peer]?[number] ?? now
         guard now < since + Self.timeMax, bytes + message.count <= Self.bytesMax else { return }

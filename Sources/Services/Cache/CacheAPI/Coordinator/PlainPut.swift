@@ -47,7 +47,8 @@ struct PlainPut {
         self.stale = stale > 0 ? stale : nil
         contentType = try reader.placeOfData()
         value = try reader.placeOfData()
-        guard max(ttl, stale) <= CacheQuery.ttlMax, contentType.count <= CacheMetadata.contentTypeMax else {
+        guard max(ttl, stale) <= CacheQuery.ttlMax.milliseconds, contentType.count <= CacheMetadata.contentTypeMax
+        else {
             throw .invalid
         }
     }

@@ -21,7 +21,7 @@ final class DurableSwitchKeeper {
     private var saveFailure: String?
 
     /// Milliseconds between checks of whether the cluster can switch to durable databases.
-    private static let interval: UInt64 = 1_000
+    private static let interval = Interval.seconds(1)
 
     init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {
         self.cluster = cluster
@@ -39,7 +39,7 @@ final class DurableSwitchKeeper {
         review()
     }
 
-    private var now: UInt64 { cluster.loop.monotonicNow }
+    private var now: MonotonicTime { cluster.loop.monotonicNow }
 
     private var others: [NodeID] {
         let snapshot = cluster.view.snapshot

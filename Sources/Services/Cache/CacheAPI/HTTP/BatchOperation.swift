@@ -209,7 +209,7 @@ extension BatchOperation {
         } else {
             let left = deadlines.expiresAt > now ? deadlines.expiresAt - now : 0
             // The time left can exceed `ttlMax` if this loop's clock lags behind the one that set the deadline.
-            writer.member("ttl", DurationText.render(.milliseconds(Int64(min(left, CacheQuery.ttlMax)))))
+            writer.member("ttl", min(.milliseconds(left), CacheQuery.ttlMax).text)
         }
     }
 

@@ -78,7 +78,7 @@ extension CacheBatch {
 
     private static func submit(
         _ share: [Numbered], of partition: PartitionID, _ requestID: String, _ service: APIService,
-        _ allowance: BatchAllowance, time: UInt64, completion: @escaping @Sendable ([Rendered]) -> Void
+        _ allowance: BatchAllowance, time: Interval, completion: @escaping @Sendable ([Rendered]) -> Void
     ) {
         let node = service.node
         let home = service.loop

@@ -16,8 +16,8 @@ extension CacheHandlers {
         guard let lease = query.refresh else { return answerFresh(shard.keyspace, exchange, key) }
         guard BrowserRules.allowChange(exchange) else { return }
         let now = shard.loop.monotonicNow
-        if exchange.waitsUntil == 0 { exchange.waitsUntil = now + query.wait }
-        let wait = exchange.waitsUntil - min(exchange.waitsUntil, now)
+        if exchange.waitsUntil == .zero { exchange.waitsUntil = now + query.wait }
+        let wait = exchange.waitsUntil.since(now)
         CacheHandlers.refresh(shard, exchange, key, lease: lease, wait: wait)
     }
 

@@ -8,14 +8,14 @@ extension CacheHandlers {
     /// `GET /v1/cache/{key}?refresh=5s&wait=2s`: responds with the value if it is fresh. Otherwise one caller gets a
     /// lease to reload the value, while the other callers get the stale value, wait for the new one, or get a miss.
     static func refresh(
-        _ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>, lease: UInt64,
-        wait: UInt64
+        _ shard: isolated CacheShard, _ exchange: HTTPExchange, _ key: Span<UInt8>, lease: Interval,
+        wait: Interval
     ) {
         let now = shard.now
         var isFresh = false
         // Only this lookup counts toward the hit and miss statistics. A request that is going to wait for another
         // caller's load counts as neither.
-        _ = shard.withEntry(key, allowStale: true, isCounted: wait == 0 || !shard.isAwaited(key)) { entry in
+        _ = shard.withEntry(key, allowStale: true, isCounted: wait == .zero || !shard.isAwaited(key)) { entry in
             isFresh = !entry.isStale
             if isFresh { answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil) }
         }
@@ -58,7 +58,7 @@ extension CacheHandlers {
         guard let partition = exchange.withKey({ shard.partition(of: $0) }) else { return }
         let coordinator = LoopCache.of(shard.loop).coordinator
         let now = shard.loop.monotonicNow
-        let time = coordinator.node.live.requestTime + exchange.waitsUntil - min(exchange.waitsUntil, now)
+        let time = coordinator.node.live.requestTime + exchange.waitsUntil.since(now)
         PrimaryRequest(partition: partition, action: .get, isRead: false, time: time).ask(exchange, by: coordinator)
     }
 

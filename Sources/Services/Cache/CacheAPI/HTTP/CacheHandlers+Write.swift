@@ -267,7 +267,7 @@ extension JSONShape where Output == UInt64 {
             // A bare number means seconds.
             let text = value.kind == .number ? value.sourceText : value.string ?? ""
             let time = (try? DurationText.parse(text.utf8.span).milliseconds) ?? 0
-            if time > 0, UInt64(time) <= CacheQuery.ttlMax { return UInt64(time) }
+            if time > 0, UInt64(time) <= CacheQuery.ttlMax.milliseconds { return UInt64(time) }
             faults.add(
                 value.string == nil ? .wrongType : .invalidValue, at: value,
                 "expected a duration such as \"60s\", got \(value.excerpt)")

@@ -41,7 +41,7 @@ enum CacheListing {
     }
 
     private static func answer(_ exchange: HTTPExchange, _ items: [WalkRow], next: String?) {
-        let now = exchange.loop.now
+        let now = exchange.loop.now.milliseconds
         exchange.answer { writer in
             writer.array("items") { writer in
                 for item in items {
@@ -52,7 +52,7 @@ enum CacheListing {
                         writer.member("size", facts.size)
                         BatchOperation.writeTTL(facts.deadlines, now: now, to: &writer)
                         writer.member("etag", facts.version.entityTag.text)
-                        writer.member("writtenAt", time: facts.version.milliseconds)
+                        writer.member("writtenAt", time: WallTime(milliseconds: facts.version.milliseconds))
                     }
                 }
             }

@@ -11,8 +11,8 @@ struct CacheQuery {
     /// This and the next three durations are in milliseconds.
     private(set) var ttl: UInt64?
     private(set) var stale: UInt64?
-    private(set) var refresh: UInt64?
-    private(set) var wait: UInt64 = 0
+    private(set) var refresh: Interval?
+    private(set) var wait = Interval.zero
     private(set) var tags: [[UInt8]] = []
     private(set) var acks: Int?
     private(set) var prefix: [UInt8]?
@@ -26,8 +26,8 @@ struct CacheQuery {
 
     static let limitDefault = 100
     static let limitMax = 1_000
-    static let waitMax: UInt64 = 60_000
-    static let refreshMax: UInt64 = 600_000
+    static let waitMax = Interval.minutes(1)
+    static let refreshMax = Interval.minutes(10)
     static let tagLengthMax = 256
 
     /// Reads `query`, the raw text after the `?`. A parameter that is not in `allowed` is a fault. Otherwise a PUT with
@@ -69,15 +69,15 @@ struct CacheQuery {
         guard query.starts(with: name),
             let time = try? DurationText.parse(query.extracting(droppingFirst: name.utf8CodeUnitCount)).milliseconds
         else { return false }
-        return time >= 1 && time <= refreshMax
+        return time >= 1 && time <= refreshMax.milliseconds
     }
 
     private mutating func read(_ name: Name, _ value: [UInt8], raw: Span<UInt8>) {
         switch name {
-        case .ttl: ttl = duration(name, value, max: Self.ttlMax)
-        case .stale: stale = duration(name, value, max: Self.ttlMax)
+        case .ttl: ttl = duration(name, value, max: Self.ttlMax)?.milliseconds
+        case .stale: stale = duration(name, value, max: Self.ttlMax)?.milliseconds
         case .refresh: refresh = duration(name, value, max: Self.refreshMax)
-        case .wait: wait = duration(name, value, min: 0, max: Self.waitMax) ?? 0
+        case .wait: wait = duration(name, value, min: .zero, max: Self.waitMax) ?? .zero
         case .tags: readTags(raw)
         case .acks: acks = integer(name, value, in: 0...4)
         case .limit: limit = integer(name, value, in: 1...Self.limitMax) ?? Self.limitDefault
@@ -94,14 +94,16 @@ struct CacheQuery {
     }
 
     /// The longest ttl: a hundred years, in milliseconds. A ttl is a duration, not a date.
-    static let ttlMax: UInt64 = 36_500 * 86_400_000
+    static let ttlMax = Interval.days(36_500)
 
-    private mutating func duration(_ name: Name, _ value: [UInt8], min: UInt64 = 1, max: UInt64) -> UInt64? {
+    private mutating func duration(_ name: Name, _ value: [UInt8], min: Interval = .milliseconds(1), max: Interval)
+        -> Interval?
+    {
         do throws(DurationText.Fault) {
-            let time = UInt64(try DurationText.parse(value.span).milliseconds)
+            let time = Interval(try DurationText.parse(value.span))
             if time >= min, time <= max { return time }
-            let longest = DurationText.render(.milliseconds(Int64(max)))
-            fault(name, min == 0 ? "At most \(longest)." : "More than 0 and at most \(longest).")
+            let longest = max.text
+            fault(name, min == .zero ? "At most \(longest)." : "More than 0 and at most \(longest).")
         } catch {
             fault(name, error.detail)
         }

@@ -61,14 +61,14 @@ extension LoopCache {
         _ query: CacheQuery?
     ) {
         let head = exchange.head
-        let time = (api.requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? 0)
+        let time = (api.requestTime(of: head) ?? node.live.requestTime) + (query?.wait ?? .zero)
         let acks = action == .put ? acks(of: head) : nil
         let owner = node.group.loops[cache.loopIndex(of: partition)]
         let isPlainGet = action == .get && query == nil
         let request = PrimaryRequest(
             partition: partition, action: action, isRead: isRead, isLocal: query?.isLocal ?? false, acks: acks,
             isPlainGet: isPlainGet, isProbe: isPlainGet && !head.query.isEmpty, time: time)
-        if let wait = query?.wait, wait > 0 { exchange.waitsUntil = loop.monotonicNow + wait }
+        if let wait = query?.wait, wait > .zero { exchange.waitsUntil = loop.monotonicNow + wait }
         if owner === loop {
             if exchange.keepBody(body) { request.submit(exchange, to: coordinator) }
             return
@@ -101,7 +101,7 @@ struct PrimaryRequest: Sendable {
     /// If there is no fresh value, the full request goes to the primary, which alone grants leases and counts the miss.
     var isProbe = false
     /// The request's timeout in milliseconds.
-    let time: UInt64
+    let time: Interval
 
     /// The full `?refresh=` request, which goes to the primary if the plain read found no fresh value.
     var whole: PrimaryRequest { PrimaryRequest(partition: partition, action: action, isRead: false, time: time) }

@@ -1,3 +1,5 @@
+import Reactor
+
 /// Decides when the allocator must return freed memory to the kernel.
 ///
 /// The allocator keeps the memory of evicted values for others of a similar size, so a cache whose values change their
@@ -8,11 +10,11 @@ struct TrimRule {
     /// A trim is due once the excess is this many bytes above its lowest value since the last trim.
     static let growthMax = 32 << 20
     /// The interval between calls to `beginsTrim`.
-    static let interval: UInt64 = 100
+    static let interval = Interval.milliseconds(100)
     /// The interval between readings while the cache's use does not change.
-    private static let idleInterval: UInt64 = 1_000
+    private static let idleInterval = Interval.seconds(1)
     /// Buffers that are alive during a trim raise the lowest excess. So one more trim follows after this long without.
-    private static let quietTime: UInt64 = 10_000
+    private static let quietTime = Interval.seconds(10)
     /// A trim locks each loop's arena in turn, so the next one waits for this multiple of its duration.
     private static let restFactor: UInt64 = 10
 
@@ -22,16 +24,16 @@ struct TrimRule {
     var isWanted = false
     private var lowestExcess = Int.max
     private var lastUsed = 0
-    private var readAt: UInt64 = 0
+    private var readAt = MonotonicTime.zero
     /// When the running trim began. Nil if none is running.
-    private var begunAt: UInt64?
-    private var restsUntil: UInt64 = 0
-    private var quietTrimAt = UInt64.max
+    private var begunAt: MonotonicTime?
+    private var restsUntil = MonotonicTime.zero
+    private var quietTrimAt = MonotonicTime.never
 
     /// Returns true if a trim must begin now. Call `trimEnded` after it.
     ///
     /// - Parameter resident: reads the resident bytes, or returns zero if it cannot.
-    mutating func beginsTrim(used: Int, budget: Int, now: UInt64, resident: () -> Int) -> Bool {
+    mutating func beginsTrim(used: Int, budget: Int, now: MonotonicTime, resident: () -> Int) -> Bool {
         guard begunAt == nil, used != lastUsed || now >= readAt + Self.idleInterval else { return false }
         lastUsed = used
         readAt = now
@@ -41,13 +43,13 @@ struct TrimRule {
         let isOver = used + excess > budget + (idleBytes ?? 0)
         guard isWanted || (isOver && (hasGrown || now >= quietTrimAt)) else { return false }
         isWanted = false
-        quietTrimAt = hasGrown ? now + Self.quietTime : .max
+        quietTrimAt = hasGrown ? now + Self.quietTime : .never
         begunAt = now
         return true
     }
 
-    mutating func trimEnded(used: Int, now: UInt64, resident: Int) {
-        restsUntil = now + Self.restFactor * (now - (begunAt ?? now))
+    mutating func trimEnded(used: Int, now: MonotonicTime, resident: Int) {
+        restsUntil = now + Self.restFactor * now.since(begunAt ?? now)
         begunAt = nil
         lowestExcess = .max
         _ = note(resident: resident, used: used)

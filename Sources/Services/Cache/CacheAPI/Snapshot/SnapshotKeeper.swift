@@ -14,7 +14,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     private let node: NodeContext
     private let path: String
     private let logger: Logger
-    private var interval: UInt64?
+    private var interval: Interval?
     private var timer: LoopTimer?
     private var run: SnapshotRun?
     /// Called when the snapshot in progress has ended.
@@ -34,7 +34,7 @@ final class SnapshotKeeper: @unchecked Sendable {
     }
 
     /// Applies a new interval. Turning snapshots off sets the file aside, so that a later start cannot load old data.
-    func adopt(_ interval: UInt64?) {
+    func adopt(_ interval: Interval?) {
         loop.assertInLoop()
         guard interval != self.interval else { return }
         let isNew = self.interval == nil
@@ -79,7 +79,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         let timer = LoopTimer(loop: loop) { [unowned self] in
             if run == nil { write(isLast: false) {} }
         }
-        timer.start(after: isDue ? 0 : interval, every: interval)
+        timer.start(after: isDue ? .zero : interval, every: interval)
         self.timer = timer
     }
 
@@ -94,7 +94,7 @@ final class SnapshotKeeper: @unchecked Sendable {
         loop.assertInLoop()
         let began = EventLoop.nanoseconds
         let header = SnapshotHeader(
-            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now, isLast: isLast,
+            seed: node.settings.placementSeed, boot: node.identity.boot, time: loop.now.milliseconds, isLast: isLast,
             hasStructures: node.cache.account.hasHeldStructures)
         statistics.runningSince = header.time
         let group = node.group

@@ -78,7 +78,7 @@ package final class CacheRestore: RestoreSink {
 
     /// An entry that expires within this many milliseconds may do so on its way to the primary, so it does not count as
     /// lost.
-    private static let travelTime: UInt64 = 15_000
+    private static let travelTime = Interval.seconds(15)
 
     package init(_ node: NodeContext) { self.node = node }
 
@@ -100,7 +100,7 @@ package final class CacheRestore: RestoreSink {
         var later: Shares = [:]
         let shard = node.cache.shards[0]
         for entry in entries {
-            let place = shard.place(ofEntry: entry, at: shard.loop.now + Self.travelTime)
+            let place = shard.place(ofEntry: entry, at: (shard.loop.now + Self.travelTime).milliseconds)
             if place == nil || place?.key != lastKey {
                 lastKey = place?.key
                 seen += 1

@@ -30,7 +30,7 @@ extension NodeContext {
 
     /// Runs `work` directly on this loop's shard if that is allowed, and otherwise submits it to the coordinator.
     private static func submit(
-        _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: UInt64,
+        _ work: WalkWork, to coordinator: Coordinator, _ isReserved: Bool, time: Interval,
         completion: @escaping @Sendable (Result<WalkAnswer, WalkFault>) -> Void
     ) {
         let shard = coordinator.shard

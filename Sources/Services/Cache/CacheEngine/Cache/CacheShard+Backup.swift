@@ -10,11 +10,11 @@ struct BackupTrees {
     var outgoing: [UInt64: TreeEntry] = [:]
     var incoming: [PartitionID: TreeEntry] = [:]
     /// When a part was last transferred, in monotonic milliseconds.
-    var usedAt: UInt64 = 0
+    var usedAt = MonotonicTime.zero
 
     static let outgoingMax = 16
     /// Unfinished transfers are dropped once no part has been read or written for this many milliseconds.
-    static let idleMax: UInt64 = 60_000
+    static let idleMax = Interval.minutes(1)
 }
 
 /// Exports and loads the entries of a backup, in the encoding of `CacheEntry.encoded` and `TreeEntry.part`.

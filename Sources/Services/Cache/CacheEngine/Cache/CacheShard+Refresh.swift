@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// The answer to a request for a refresh lease, which gives one caller the right to load a missing or stale value.
 package enum RefreshOutcome: Sendable {
@@ -52,7 +52,7 @@ extension CacheShard {
     /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered exactly once, now or later. `lease` is
     /// how long the lease lasts and `wait` how long the caller may wait, both in milliseconds.
     package func requestLease(
-        _ key: Span<UInt8>, lease: UInt64, wait: UInt64, loadName: Span<UInt8> = Span(), waiter: any RefreshWaiter
+        _ key: Span<UInt8>, lease: Interval, wait: Interval, loadName: Span<UInt8> = Span(), waiter: any RefreshWaiter
     ) {
         var staleTags: [UInt64]?
         _ = withEntry(key, allowStale: true, isCounted: false) { entry in
@@ -60,7 +60,7 @@ extension CacheShard {
         }
         latestWaiter += 1
         var request = RefreshLeases.Request(
-            waiter: RefreshLeases.WaiterID(latestWaiter), lease: .milliseconds(Int64(lease)),
+            waiter: RefreshLeases.WaiterID(latestWaiter), lease: .milliseconds(Int64(lease.milliseconds)),
             waitUntil: loop.monotonicNow + wait, hasStale: staleTags != nil, tags: staleTags ?? [])
         if !loadName.isEmpty { request.loadName = leases.secret.hash(loadName) }
         let isNew = leases.flight(of: key) == nil
@@ -258,7 +258,7 @@ extension CacheShard {
         let timer = leaseTimer ?? LoopTimer(loop: loop) { [unowned self] in tickLeases() }
         leaseTimer = timer
         let now = loop.monotonicNow
-        timer.start(after: wakeAt > now ? wakeAt - now : 0)
+        timer.start(after: wakeAt.since(now))
     }
 
     private func tickLeases() {

@@ -40,8 +40,8 @@ package actor CacheShard: LoopActor {
 
     /// Milliseconds between bounded steps of upkeep (expiry, eviction and compaction). `upkeepSoonInterval` applies
     /// after a step that suggests more work is waiting.
-    private static let upkeepInterval: UInt64 = 100
-    private static let upkeepSoonInterval: UInt64 = 2
+    private static let upkeepInterval = Interval.milliseconds(100)
+    private static let upkeepSoonInterval = Interval.milliseconds(2)
     /// The number of entries that one step of upkeep checks for expiry. It checks as many again for invalidated tags.
     /// That takes well under a millisecond.
     private static let expiryVisits = 2_000
@@ -72,7 +72,7 @@ package actor CacheShard: LoopActor {
     package func allowStringEdits() { box.contents.table.editsStringsAbove = CacheTable.wholeStringMax }
 
     /// Milliseconds since 1970.
-    package var now: UInt64 { loop.now }
+    package var now: UInt64 { loop.now.milliseconds }
 
     package var statistics: CacheStatistics {
         var statistics = box.contents.table.statistics
@@ -95,7 +95,7 @@ extension CacheShard {
     package func withEntry(
         _ key: Span<UInt8>, allowStale: Bool = false, isCounted: Bool = true, _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: loop.now, body)
+        box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: now, body)
     }
 
     /// Passes entries to `show` in scan order, starting at `cursor`. See `CacheTable.scan`.
@@ -103,7 +103,7 @@ extension CacheShard {
         from cursor: ScanCursor, of database: DatabaseID = .zero, limits: ScanLimits,
         _ show: (borrowing CacheEntry) -> Void
     ) -> ScanCursor? {
-        box.contents.scan(from: cursor, of: database, limits: limits, now: loop.now, show)
+        box.contents.scan(from: cursor, of: database, limits: limits, now: now, show)
     }
 
     /// Picks a random key without counting an access; see `CacheTable.sample`. Returns nil if none was found, which can
@@ -112,7 +112,7 @@ extension CacheShard {
         -> [UInt8]?
     {
         var key: [UInt8]?
-        _ = box.contents.sample(in: database, now: loop.now, using: &generator) {
+        _ = box.contents.sample(in: database, now: now, using: &generator) {
             key = [UInt8](span: DatabaseID.name(of: $0.key))
         }
         return key
@@ -123,7 +123,7 @@ extension CacheShard {
     package func statistics(of database: DatabaseID) -> DatabaseStatistics {
         var generator = SystemRandomNumberGenerator()
         let state = box.contents.table.databases[database.index]
-        let timeLeft = box.contents.table.meanTimeLeft(of: database, now: loop.now, using: &generator)
+        let timeLeft = box.contents.table.meanTimeLeft(of: database, now: now, using: &generator)
         return DatabaseStatistics(entries: state.entries, expiring: state.expiring, meanTimeLeft: timeLeft)
     }
 
@@ -155,7 +155,7 @@ extension CacheShard {
     func store(
         _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata, condition: CacheCondition
     ) throws(CacheFault) -> ShardPutOutcome {
-        let outcome = try box.contents.put(key, value, metadata, condition: condition, now: loop.now)
+        let outcome = try box.contents.put(key, value, metadata, condition: condition, now: now)
         let version = box.contents.latestVersion
         switch outcome {
         case .created: return .stored(version, isNew: true)
@@ -168,26 +168,26 @@ extension CacheShard {
     /// call this right before the change, without suspending in between.
     package func check(_ condition: CacheCondition, _ key: Span<UInt8>) -> ConditionOutcome {
         if case .always = condition { return .holds }
-        let current = box.contents.facts(of: key, now: loop.now)?.version
+        let current = box.contents.facts(of: key, now: now)?.version
         return condition.holds(for: current) ? .holds : .fails(current: current)
     }
 
     package func touch(_ key: Span<UInt8>, _ deadlines: Deadlines) throws(CacheFault) -> Bool {
-        guard (box.contents.facts(of: key, now: loop.now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
-        return try box.contents.touch(key, deadlines, now: loop.now)
+        guard (box.contents.facts(of: key, now: now)?.kind ?? .bytes) == .bytes else { throw .wrongKind }
+        return try box.contents.touch(key, deadlines, now: now)
     }
 
     package func increment(
         _ key: Span<UInt8>, by amount: Int64, deadlines: Deadlines
     ) throws(CacheFault) -> Int64 {
-        let value = try box.contents.increment(key, by: amount, deadlines: deadlines, now: loop.now)
+        let value = try box.contents.increment(key, by: amount, deadlines: deadlines, now: now)
         endRefreshLease(of: key)
         return value
     }
 
     /// Removes an entry, and voids any refresh lease on the key.
     package func remove(_ key: Span<UInt8>, condition: CacheCondition = .always) -> RemoveOutcome {
-        let outcome = box.contents.remove(key, condition: condition, now: loop.now)
+        let outcome = box.contents.remove(key, condition: condition, now: now)
         switch outcome {
         case .removed, .absent: voidLease(of: key)
         case .failed: break
@@ -237,9 +237,9 @@ extension CacheShard {
     }
 
     private func keepUp() {
-        let expired = box.contents.table.expireSome(now: loop.now, visits: Self.expiryVisits)
+        let expired = box.contents.table.expireSome(now: now, visits: Self.expiryVisits)
         let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
-        let isUnfinished = box.contents.table.maintain(now: loop.now)
+        let isUnfinished = box.contents.table.maintain(now: now)
         settleUpkeep()
         newestTime.store(max(box.contents.clock.latest, box.newestApplied) >> 16, ordering: .relaxed)
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }

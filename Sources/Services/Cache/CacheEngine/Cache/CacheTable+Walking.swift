@@ -51,7 +51,8 @@ extension CacheShard {
         _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false,
         _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
-        box.contents.walk(partition, from: hash, limits: limits, allowStale: allowStale, now: loop.now, show)
+        box.contents.walk(
+            partition, from: hash, limits: limits, allowStale: allowStale, now: loop.now.milliseconds, show)
     }
 
     package func entries(in partition: PartitionID) -> Int { box.contents.table.entries(in: partition) }
@@ -65,7 +66,7 @@ extension CacheShard {
         of partition: PartitionID, in database: DatabaseID = .zero, using generator: inout some RandomNumberGenerator
     ) -> [UInt8]? {
         var key: [UInt8]?
-        _ = box.contents.sample(of: partition, in: database, now: loop.now, using: &generator) {
+        _ = box.contents.sample(of: partition, in: database, now: loop.now.milliseconds, using: &generator) {
             key = [UInt8](span: DatabaseID.name(of: $0.key))
         }
         return key

@@ -132,5 +132,5 @@ extension HotKeys.Item {
 }
 
 extension CacheShard {
-    package var hotKeys: [HotKeys.Item] { box.contents.table.hotKeys.items(now: loop.now) }
+    package var hotKeys: [HotKeys.Item] { box.contents.table.hotKeys.items(now: loop.now.milliseconds) }
 }

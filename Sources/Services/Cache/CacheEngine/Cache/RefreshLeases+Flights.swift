@@ -12,7 +12,7 @@ extension RefreshLeases {
         let tags: [UInt64]
         var token: LeaseToken
         var grantedAt: Version
-        var expiresAt: UInt64
+        var expiresAt: MonotonicTime
         var loadName: UInt64?
         /// The ends of the waiter list, which is in arrival order.
         var firstWaiter: Int?
@@ -78,7 +78,7 @@ extension RefreshLeases {
 
     /// The index of the flight whose lease has this `token`. Throws if there is none or the lease has expired, even if
     /// `tick` has not noticed that yet.
-    func flight(_ token: LeaseToken, _ key: Span<UInt8>, _ now: UInt64) throws(StaleLease) -> Int {
+    func flight(_ token: LeaseToken, _ key: Span<UInt8>, _ now: MonotonicTime) throws(StaleLease) -> Int {
         guard let flight = flight(of: key), flights[flight].token == token, flights[flight].expiresAt > now else {
             throw StaleLease()
         }
@@ -116,9 +116,9 @@ extension RefreshLeases {
         return token
     }
 
-    private static func expiry(of lease: Duration, _ moment: Moment) -> UInt64 {
+    private static func expiry(of lease: Duration, _ moment: Moment) -> MonotonicTime {
         precondition(lease > .zero && lease <= DurationText.longest, "a lease of \(lease)")
-        return moment.now + UInt64(lease.milliseconds)
+        return moment.now + Interval(lease)
     }
 
     /// Passes a lease that ended without storing a value to the first waiter. If nobody is waiting, ends the flight.

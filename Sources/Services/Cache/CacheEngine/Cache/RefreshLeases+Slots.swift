@@ -1,3 +1,5 @@
+import Reactor
+
 /// A list whose elements have stable indices. The indices of removed elements are reused.
 struct SlotList<Element: Sendable>: Sendable {
     private var slots: [Element?] = []
@@ -43,7 +45,7 @@ struct SlotList<Element: Sendable>: Sendable {
 struct DeadlineHeap: Sendable {
     struct Entry: Sendable {
         /// In milliseconds of the loop's clock.
-        let deadline: UInt64
+        let deadline: MonotonicTime
         let item: Int
         fileprivate let sequence: UInt64
 
@@ -63,7 +65,7 @@ struct DeadlineHeap: Sendable {
         heap.capacity * MemoryLayout<Entry>.stride + places.capacity * MemoryLayout<Int>.stride
     }
 
-    mutating func schedule(_ item: Int, at deadline: UInt64) {
+    mutating func schedule(_ item: Int, at deadline: MonotonicTime) {
         while places.count <= item { places.append(-1) }
         precondition(places[item] == -1, "item \(item) has a deadline already")
         heap.append(Entry(deadline: deadline, item: item, sequence: sequence))

@@ -48,7 +48,7 @@ package struct RefreshLeases: Sendable {
         package let lease: Duration
         /// When to stop waiting, in milliseconds of the loop's clock. If that is not in the future, the caller does not
         /// wait.
-        package let waitUntil: UInt64
+        package let waitUntil: MonotonicTime
         /// Whether the table has a stale value for the key.
         package let hasStale: Bool
         /// The stale value's tags. Invalidating any of them invalidates the key.
@@ -56,7 +56,7 @@ package struct RefreshLeases: Sendable {
         /// The hash of the name that the caller gave this load, by which a repeated request is recognised.
         package var loadName: UInt64?
 
-        package init(waiter: WaiterID, lease: Duration, waitUntil: UInt64, hasStale: Bool, tags: [UInt64] = []) {
+        package init(waiter: WaiterID, lease: Duration, waitUntil: MonotonicTime, hasStale: Bool, tags: [UInt64] = []) {
             self.waiter = waiter
             self.lease = lease
             self.waitUntil = waitUntil
@@ -68,12 +68,12 @@ package struct RefreshLeases: Sendable {
     /// The time at which a request or event is handled, on both of the shard's clocks.
     package struct Moment: Sendable {
         /// In milliseconds of the loop's clock, which never goes back.
-        package let now: UInt64
+        package let now: MonotonicTime
         /// A new version from the shard's hybrid clock. A lease granted now keeps it, so that invalidations after the
         /// grant can be detected.
         package let stamp: Version
 
-        package init(now: UInt64, stamp: Version) {
+        package init(now: MonotonicTime, stamp: Version) {
             self.now = now
             self.stamp = stamp
         }
@@ -124,7 +124,7 @@ package struct RefreshLeases: Sendable {
     package var waiterCount: Int { waiters.count }
 
     /// When the next `tick` is due, or nil if nothing is scheduled.
-    package var wakeAt: UInt64? {
+    package var wakeAt: MonotonicTime? {
         guard let expiry = expiries.first?.deadline else { return deadlines.first?.deadline }
         return min(expiry, deadlines.first?.deadline ?? expiry)
     }
@@ -170,7 +170,7 @@ extension RefreshLeases {
     /// 3. Store the value.
     /// 4. Call `stored`.
     package func grant(
-        _ token: LeaseToken, on key: Span<UInt8>, now: UInt64
+        _ token: LeaseToken, on key: Span<UInt8>, now: MonotonicTime
     ) throws(StaleLease) -> (stamp: Version, tags: [UInt64]) {
         let flight = flights[try flight(token, key, now)]
         return (flight.grantedAt, flight.tags)
@@ -261,7 +261,7 @@ extension RefreshLeases {
         for _ in 0..<limits.dueMax {
             let expiry = expiries.first
             let deadline = deadlines.first
-            if let expiry, expiry.deadline <= min(moment.now, deadline?.deadline ?? .max) {
+            if let expiry, expiry.deadline <= min(moment.now, deadline?.deadline ?? .never) {
                 passOn(expiry.item, at: moment, using: &generator, &directives)
             } else if let deadline, deadline.deadline <= moment.now {
                 directives.append(.answerMiss(dequeue(deadline.item).id))

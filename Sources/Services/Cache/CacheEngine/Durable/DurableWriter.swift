@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Replication
 
 /// Splits the records of one primary's epoch into appends to the log, and compacts the log at the same time. The log
@@ -20,7 +21,7 @@ struct DurableWriter {
         let tailAtStart: Int
         /// The earliest time at which the new base may replace the old log. Until then, a retried request must be able
         /// to find its outcome in the old records.
-        let sealAt: UInt64
+        let sealAt: MonotonicTime
         /// The new base may include changes up to this offset in `tail`, so it must not take effect before the log has
         /// stored those changes.
         var tailShown = 0
@@ -37,11 +38,13 @@ struct DurableWriter {
     /// Replaces the log with a copy of the keys of `source`, which takes effect as soon as it is written. Never call
     /// this while the database is being served.
     mutating func startOver(from source: DatabaseID, after state: DurableLogState) {
-        compaction = Compaction(base: DurableCompaction(of: source), start: state.last + 1, tailAtStart: 0, sealAt: 0)
+        compaction = Compaction(
+            base: DurableCompaction(of: source), start: state.last + 1, tailAtStart: 0, sealAt: .zero)
     }
 
     /// Builds the next write to the log. Returns nil if there is nothing to store and no compaction work to do.
-    mutating func nextAppend(after state: DurableLogState, _ table: borrowing CacheTable, now: UInt64) -> DurableAppend?
+    mutating func nextAppend(after state: DurableLogState, _ table: borrowing CacheTable, now: MonotonicTime)
+        -> DurableAppend?
     {
         var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
         append.size = table.size(of: database)
@@ -82,22 +85,22 @@ package struct DurableLimits {
     /// With this many bytes of unsent records and held replies, further requests wait.
     package var backlogBytesMax = 16 << 20
     /// How long a write's outcome is remembered. It exceeds the retry period, with a margin for clock differences.
-    var outcomeTime = ForwardDeadline.changeTimeMax + 2_000
+    var outcomeTime = ForwardDeadline.changeTimeMax + .seconds(2)
     /// The backoff after a failed call.
-    var restTime: UInt64 = 100
+    var restTime = Interval.milliseconds(100)
     /// If there may be another primary, a node claims the log only after the log has been reachable for this long.
     var rivalTime = ReplicationSettings().informTime
     /// A node reports trouble once it has been unable to claim the log of a needed database for this long.
-    var troubleTime: UInt64 = 3_000
+    var troubleTime = Interval.seconds(3)
     /// A node whose calls to the log have all failed for this long seeks another primary, and takes no offers.
-    var loglessTime: UInt64 = 5_000
+    var loglessTime = Interval.seconds(5)
     /// The polling interval for a log while no requests arrive. `idleLookInterval` applies instead if the node knows of
     /// no never-evicted entries, durable or not.
-    var lookInterval: UInt64 = 1_000
-    var idleLookInterval: UInt64 = 10_000
+    var lookInterval = Interval.seconds(1)
+    var idleLookInterval = Interval.seconds(10)
     /// The longest that a node declines to become the primary while its standby copy is still loading. It does not wait
     /// for a database smaller than `coldBytesMin`.
-    var coldTimeMax: UInt64 = 60_000
+    var coldTimeMax = Interval.minutes(1)
     var coldBytesMin = 4 << 20
     /// The most keys that are dropped in one turn of the loop when the database is unloaded.
     package var dropKeysMax = 16_384

@@ -1,5 +1,6 @@
 package import Cluster
 import DequeModule
+package import Reactor
 package import Replication
 
 /// Limits how many of a loop's partitions are compared with each peer at once, and queues the rest (Cache rule 21: four
@@ -12,14 +13,14 @@ package struct ComparisonQueue: Sendable {
     /// The pause in milliseconds between finding that a node lacks data and starting the next comparison with it. It
     /// applies while all copies exist and another node is only being added. No data is at risk then, so clients come
     /// first. Without the pause, clients of four nodes on two cores wait 40 ms while the fourth node is filled.
-    package static let rest: UInt64 = 80
+    package static let rest = Interval.milliseconds(80)
     /// The pause for a partition that is short of copies. At this rate, 1,024 small partitions are filled in 20 s.
-    package static let restWhileShort: UInt64 = 20
+    package static let restWhileShort = Interval.milliseconds(20)
     /// The pause while a node is leaving. Its supervisor may wait only about 30 s for it to stop.
-    package static let restWhileLeaving: UInt64 = 5
+    package static let restWhileLeaving = Interval.milliseconds(5)
 
     private var counts: [NodeID: Int] = [:]
-    private var restsUntil: [NodeID: UInt64] = [:]
+    private var restsUntil: [NodeID: MonotonicTime] = [:]
     private var waiting: [NodeID: Deque<Int>] = [:]
     private var isWaiting: Set<Waiting> = []
 
@@ -36,10 +37,10 @@ package struct ComparisonQueue: Sendable {
     package private(set) var busy: Set<NodeID> = []
 
     /// When the next `wake` is due, in monotonic milliseconds.
-    package var nextDeadline: UInt64 { restsUntil.isEmpty ? .max : restsUntil.values.min()! }
+    package var nextDeadline: MonotonicTime { restsUntil.isEmpty ? .never : restsUntil.values.min()! }
 
     /// Ends the pauses that are over. Call it before the other methods.
-    package mutating func wake(now: UInt64) {
+    package mutating func wake(now: MonotonicTime) {
         guard now >= nextDeadline else { return }
         for (peer, end) in restsUntil where end <= now {
             restsUntil[peer] = nil
@@ -51,13 +52,13 @@ package struct ComparisonQueue: Sendable {
     /// `postponed`. `isShort` means that its partition has too few complete copies.
     package mutating func changed(
         _ place: Int, from before: PartitionReplica.Compared, to after: PartitionReplica.Compared,
-        isShort: Bool, postponed: Set<NodeID>, now: UInt64
+        isShort: Bool, postponed: Set<NodeID>, now: MonotonicTime
     ) {
         if before != after {
             for peer in before.all where !after.all.contains(peer) { count(peer, -1) }
             for peer in after.all where !before.all.contains(peer) { count(peer, 1) }
             for peer in after.filled where !before.filled.contains(peer) {
-                restsUntil[peer] = max(restsUntil[peer] ?? 0, now) + rest(isShort: isShort)
+                restsUntil[peer] = max(restsUntil[peer] ?? .zero, now) + rest(isShort: isShort)
                 review(peer)
             }
         }
@@ -66,7 +67,7 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    private func rest(isShort: Bool) -> UInt64 {
+    private func rest(isShort: Bool) -> Interval {
         if isNodeLeaving { return Self.restWhileLeaving }
         return isShort ? Self.restWhileShort : Self.rest
     }

@@ -1,4 +1,5 @@
 import HeapModule
+package import Reactor
 
 /// A queue with at most one deadline per *place*, which is the index of a replica on its loop. A pure core.
 ///
@@ -6,7 +7,7 @@ import HeapModule
 /// is queued at once, and the old heap entry is skipped.
 package struct DeadlineQueue: Sendable {
     private struct Entry: Comparable, Sendable {
-        let time: UInt64
+        let time: MonotonicTime
         let place: Int
 
         static func < (left: Entry, right: Entry) -> Bool { (left.time, left.place) < (right.time, right.place) }
@@ -14,16 +15,16 @@ package struct DeadlineQueue: Sendable {
 
     private var heap: Heap<Entry> = []
     /// Each place's deadline, or `max` for none.
-    private var times: [UInt64]
+    private var times: [MonotonicTime]
     /// The time of each place's valid heap entry, or `max` for none.
-    private var queued: [UInt64]
+    private var queued: [MonotonicTime]
 
     package init(count: Int) {
-        times = Array(repeating: .max, count: count)
+        times = Array(repeating: .never, count: count)
         queued = times
     }
 
-    package mutating func set(_ place: Int, at time: UInt64) {
+    package mutating func set(_ place: Int, at time: MonotonicTime) {
         times[place] = time
         guard time < queued[place] else { return }
         queued[place] = time
@@ -31,17 +32,17 @@ package struct DeadlineQueue: Sendable {
     }
 
     /// A lower bound on the next deadline.
-    package var next: UInt64 { heap.min?.time ?? .max }
+    package var next: MonotonicTime { heap.min?.time ?? .never }
 
     /// Returns the next place that is due and clears its deadline. Nil if none is due.
-    package mutating func popDue(now: UInt64) -> Int? {
+    package mutating func popDue(now: MonotonicTime) -> Int? {
         while let entry = heap.min, entry.time <= now {
             heap.removeMin()
             guard queued[entry.place] == entry.time else { continue }
-            queued[entry.place] = .max
+            queued[entry.place] = .never
             let time = times[entry.place]
             guard time > now else {
-                times[entry.place] = .max
+                times[entry.place] = .never
                 return entry.place
             }
             set(entry.place, at: time)

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Decides when one loop evicts for followers that are over their budgets (Cache rule 22: only primaries evict).
 ///
@@ -7,7 +8,7 @@ import Cluster
 /// within its budget.
 struct FollowerRelief {
     /// Milliseconds between two rounds for one follower.
-    static let interval: UInt64 = 10
+    static let interval = Interval.milliseconds(10)
     /// The most entries that one round visits. A turn of the loop has at most one round.
     static let visitsMax = 4_096
 
@@ -15,7 +16,7 @@ struct FollowerRelief {
         let node: NodeID
         var isDue = false
         /// The earliest time of the next round of evictions for this follower, in monotonic milliseconds.
-        var nextAt: UInt64 = 0
+        var nextAt = MonotonicTime.zero
     }
 
     /// For each follower, the records that it must acknowledge before the next round of evictions. Until then its
@@ -23,10 +24,10 @@ struct FollowerRelief {
     var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
     /// The earliest time of the next round for any follower, in monotonic milliseconds.
-    private var nextAt: UInt64 = 0
+    private var nextAt = MonotonicTime.zero
 
     /// When `takeRound` next has work, in monotonic milliseconds.
-    var nextDeadline: UInt64 { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .max) }
+    var nextDeadline: MonotonicTime { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .never) }
 
     /// Records the memory use that a follower has reported, and returns whether it calls for a round of evictions.
     mutating func note(_ pressure: UInt8, of node: NodeID) -> Bool {
@@ -40,9 +41,9 @@ struct FollowerRelief {
     }
 
     /// Returns the follower to evict for. `now` is the loop's time, in monotonic milliseconds.
-    mutating func takeRound(now: UInt64) -> NodeID? {
+    mutating func takeRound(now: MonotonicTime) -> NodeID? {
         guard now >= nextDeadline, let index = firstDue else { return nil }
-        nextAt = now + 1
+        nextAt = now + .milliseconds(1)
         followers[index].nextAt = now + Self.interval
         followers[index].isDue = false
         return followers[index].node

@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Reactor
 package import Replication
 
 /// A view of one partition of a shard, for its replica. Copies of this value share the same data. Use it only on the
@@ -32,7 +32,7 @@ package struct PartitionStore: ReplicaStore {
     }
 
     package func apply(_ entry: ReplicaEntry) -> Bool {
-        guard box.contents.table.apply(entry, at: place, now: shard.loop.now) else { return false }
+        guard box.contents.table.apply(entry, at: place, now: shard.loop.now.milliseconds) else { return false }
         noteApplied(entry)
         if box.hasLeases { endRefreshLease(entry) }
         return true
@@ -46,7 +46,7 @@ package struct PartitionStore: ReplicaStore {
 
     package func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool {
         guard let tree = tree as? TreeEntry, tree.isWhole,
-            box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now)
+            box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now.milliseconds)
         else { return false }
         noteApplied(entry)
         return true
@@ -65,8 +65,8 @@ package struct PartitionStore: ReplicaStore {
         shard.assumeIsolated { $0.endRefreshLease(of: key.span, answersLater: true) }
     }
 
-    package func expire(through wall: UInt64, leavesTombstones: Bool) -> Int {
-        box.contents.table.expire(through: wall, leavesTombstones: leavesTombstones, at: place)
+    package func expire(through wall: WallTime, leavesTombstones: Bool) -> Int {
+        box.contents.table.expire(through: wall.milliseconds, leavesTombstones: leavesTombstones, at: place)
     }
 
     package func forgetTombstones(through time: UInt64) {

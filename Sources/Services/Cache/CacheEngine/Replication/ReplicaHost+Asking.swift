@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Reactor
 package import Replication
 
 /// Queries about the replicas.
@@ -28,13 +28,13 @@ extension ReplicaHost {
     /// Looks up the outcome of a request that may have run before.
     ///
     /// - Parameter issuedAt: when the request first reached a node, in milliseconds since 1970 on that node's clock.
-    package func answer(to id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> RecentWrites.Answer {
+    package func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         guard !partition.isDurable else { return group(partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }
         return ask(place(of: partition)) { $0.answer(to: id, issuedAt: issuedAt) }
     }
 
-    package func isUnknown(_ id: WriteID, issuedAt: UInt64, _ partition: PartitionID) -> Bool {
+    package func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
         guard !partition.isDurable else { return group(partition).isUnknown(id, issuedAt: issuedAt) }
         return replicas.isEmpty || ask(place(of: partition)) { $0.isUnknown(id, issuedAt: issuedAt) }
     }

@@ -6,7 +6,7 @@ import Replication
 /// own budget gives up copies (Cache rule 22).
 extension ReplicaHost {
     /// Milliseconds between checks for too many tombstones or copies.
-    private static let excessInterval: UInt64 = 1_000
+    private static let excessInterval = Interval.seconds(1)
     /// The number of partitions whose primaries one check tells that this node is over its budget.
     private static let reportsMax = 32
 

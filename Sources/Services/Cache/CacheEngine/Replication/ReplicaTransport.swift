@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 package import Replication
 import Synchronization
 
@@ -33,12 +34,12 @@ package enum ReplicaInput: Sendable {
 package final class LoopPulse: Sendable {
     private let last: Atomic<UInt64>
 
-    package init(now: UInt64) {
-        last = Atomic(now)
+    package init(now: MonotonicTime) {
+        last = Atomic(now.milliseconds)
     }
 
     /// Monotonic milliseconds.
-    package var time: UInt64 { last.load(ordering: .relaxed) }
+    package var time: MonotonicTime { MonotonicTime(milliseconds: last.load(ordering: .relaxed)) }
 
-    package func beat(now: UInt64) { last.store(now, ordering: .relaxed) }
+    package func beat(now: MonotonicTime) { last.store(now.milliseconds, ordering: .relaxed) }
 }

@@ -169,7 +169,7 @@ extension ReplicationHub {
 
 extension ReplicationHub {
     private static func moment(on loop: EventLoop) -> Moment {
-        Moment(monotonic: EventLoop.nanoseconds / 1_000_000, wall: loop.now)
+        Moment(monotonic: MonotonicClock.now, wall: loop.now)
     }
 
     /// Records that this loop is running, and checks for a stall. Call before handling any input.

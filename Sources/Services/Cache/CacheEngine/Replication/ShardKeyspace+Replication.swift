@@ -75,7 +75,7 @@ extension ShardKeyspace: ReplicaShard {
 
     package func evictShare(of partitions: [PartitionID]) -> Int? {
         loop.assertInLoop()
-        return box.contents.table.evictShare(of: partitions, now: loop.now)
+        return box.contents.table.evictShare(of: partitions, now: loop.now.milliseconds)
     }
 
     /// Takes the partitions that had no memory at all for a replicated entry. This node's copies of them are incomplete

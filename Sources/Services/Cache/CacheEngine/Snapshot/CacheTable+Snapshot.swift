@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 import Structures
 
 /// Writes a table's contents to a snapshot.
@@ -82,7 +83,7 @@ extension CacheTable {
     mutating func restore(
         _ entry: Span<UInt8>, elements: Elements? = nil, _ version: Version, at place: Int, now: UInt64
     ) -> Restored {
-        guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
+        guard version.milliseconds <= now + HybridClock.aheadMax.milliseconds else { return .ahead }
         guard let parts = try? EntryCodec.Parts(entry) else { return .foreign }
         let key = key(parts.key)
         guard key.partition == partitions.id(at: place) else { return .foreign }
@@ -117,7 +118,7 @@ extension CacheTable {
     }
 
     mutating func restore(tombstone keyHash: UInt64, _ version: Version, at place: Int, now: UInt64) -> Restored {
-        guard version.milliseconds <= now + HybridClock.aheadMax else { return .ahead }
+        guard version.milliseconds <= now + HybridClock.aheadMax.milliseconds else { return .ahead }
         let isNew =
             keyHash == Self.clearedHash
             ? clear(through: version, at: place) : leaveTombstone(keyHash, version, at: place)

@@ -66,7 +66,7 @@ final class SnapshotIntake: @unchecked Sendable {
     /// Loads a block of tag invalidations. Ignores those dated in the future, which would invalidate new writes.
     private func takeTags(_ block: SnapshotBlock) {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
-        let latest = shard.loop.now + HybridClock.aheadMax
+        let latest = (shard.loop.now + HybridClock.aheadMax).milliseconds
         shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
     }
 
@@ -74,9 +74,9 @@ final class SnapshotIntake: @unchecked Sendable {
     /// every new entry look like one whose tombstone was forgotten.
     private func takeSavedState(_ block: SnapshotBlock) {
         guard let saved = try? SavedReplicaState(block, isOvertaken: isOvertaken) else { return }
-        let latest = (shard.loop.now + HybridClock.aheadMax) << 16
+        let latest = (shard.loop.now + HybridClock.aheadMax).hybrid
         savedStates[block.partition] = SavedReplicaState(
-            confirmedAt: saved.confirmedAt > latest ? shard.loop.now << 16 : saved.confirmedAt,
+            confirmedAt: saved.confirmedAt > latest ? shard.loop.now.hybrid : saved.confirmedAt,
             floor: saved.floor > latest ? 0 : saved.floor, isOvertaken: saved.isOvertaken)
     }
 
@@ -105,7 +105,7 @@ final class SnapshotIntake: @unchecked Sendable {
         _ reader: inout WireReader, _ block: SnapshotBlock
     ) throws(WireFault) -> (Version, Restored) {
         let place = keyspace.box.contents.table.partitions.place(of: block.partition)
-        let now = shard.loop.now
+        let now = shard.loop.now.milliseconds
         guard block.kind == .entries else {
             let keyHash = try reader.number(UInt64.self)
             let version = Version(time: try reader.number(), node: try reader.number())
@@ -142,6 +142,6 @@ extension ShardKeyspace {
     package func advance(
         _ walk: inout SnapshotWalk, savedState: (PartitionID) -> SavedReplicaState?
     ) {
-        walk.step(&box.contents, now: loop.now, savedState: savedState)
+        walk.step(&box.contents, now: loop.now.milliseconds, savedState: savedState)
     }
 }

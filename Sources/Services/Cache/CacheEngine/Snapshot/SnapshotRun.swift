@@ -140,7 +140,7 @@ private final class SnapshotPart: @unchecked Sendable {
     private var pause: LoopTimer?
 
     /// Milliseconds between steps. A step takes a fraction of a millisecond.
-    private static let pauseTime: UInt64 = 1
+    private static let pauseTime = Interval.milliseconds(1)
 
     init(_ shard: CacheShard, _ savedState: @escaping SnapshotRun.SavedStateLookup, _ run: SnapshotRun, isHurried: Bool)
     {

@@ -53,15 +53,15 @@ struct WaitTable {
     private var changed = OrderedTable<UInt64, Void>()
     /// The deadlines in arrival order, which is also time order because all waits last equally long. The deadline of a
     /// wait that has already ended is skipped.
-    private var deadlines: Deque<(time: UInt64, ticket: Ticket)> = []
-    private var followUps: Deque<(time: UInt64, hash: UInt64)> = []
+    private var deadlines: Deque<(time: MonotonicTime, ticket: Ticket)> = []
+    private var followUps: Deque<(time: MonotonicTime, hash: UInt64)> = []
     private var latestArrival: UInt64 = 0
     private var byteCount = 0
 
     /// A wait expires after this time, and the client then renews it. That catches events that wake no waiter, such as
     /// a takeover, SWAPDB or a client that has left.
-    static let waitTime: UInt64 = 1_000
-    static let followUpTime: UInt64 = 20
+    static let waitTime = Interval.seconds(1)
+    static let followUpTime = Interval.milliseconds(20)
     /// The limits on the number and memory of waits. A client that does not fit has to poll instead.
     static let countMax = 16_384
     static let bytesMax = 32 << 20
@@ -71,13 +71,13 @@ struct WaitTable {
     var isEmpty: Bool { waits.isEmpty }
 
     /// When `tick` is due next.
-    var wakeAt: UInt64? {
+    var wakeAt: MonotonicTime? {
         guard let deadline = deadlines.first?.time else { return nil }
-        return min(deadline, followUps.first?.time ?? .max)
+        return min(deadline, followUps.first?.time ?? .never)
     }
 
     /// Adds a wait. Returns false if the table is full.
-    mutating func insert(_ id: ID, _ targets: [WaitTarget], since: UInt64, now: UInt64) -> Bool {
+    mutating func insert(_ id: ID, _ targets: [WaitTarget], since: UInt64, now: MonotonicTime) -> Bool {
         precondition(waits[id] == nil, "wait \(id) is in the table already")
         let cost = Self.cost(of: targets)
         guard waits.count < Self.countMax, byteCount + cost <= Self.bytesMax else { return false }
@@ -118,7 +118,7 @@ struct WaitTable {
     }
 
     /// Ends waits for keys that have changed. `supply` says how many clients a target could serve.
-    mutating func wake(now: UInt64, supply: (WaitTarget) -> Int) -> [Wake] {
+    mutating func wake(now: MonotonicTime, supply: (WaitTarget) -> Int) -> [Wake] {
         var wakes: [Wake] = []
         let hashes = changed.keys
         changed = OrderedTable()
@@ -138,7 +138,7 @@ struct WaitTable {
     }
 
     /// Ends the waits that have expired, and rechecks the keys for which clients were recently woken.
-    mutating func tick(now: UInt64, supply: (WaitTarget) -> Int) -> [Wake] {
+    mutating func tick(now: MonotonicTime, supply: (WaitTarget) -> Int) -> [Wake] {
         while let followUp = followUps.first, followUp.time <= now {
             followUps.removeFirst()
             _ = changed.insert(followUp.hash)

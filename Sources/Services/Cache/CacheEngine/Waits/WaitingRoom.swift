@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// The shell around a shard's `WaitTable`. It runs the timer, and answers blocked clients when their waits end. Used on
 /// the shard's loop.
@@ -94,7 +94,7 @@ package final class WaitingRoom {
         }
         let now = keyspace.loop.monotonicNow
         timer = timer ?? LoopTimer(loop: keyspace.loop) { [self] in tick() }
-        timer?.start(after: wakeAt - min(wakeAt, now))
+        timer?.start(after: wakeAt.since(now))
     }
 
     private func tick() { perform(table.tick(now: keyspace.loop.monotonicNow, supply: supply)) }

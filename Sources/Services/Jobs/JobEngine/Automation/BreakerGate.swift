@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Keeps the jobs of a queue back while its breaker is open (Job rule 52). It stands outside the log, because a breaker
 /// that flaps would otherwise rewrite every job. A pure core; times are monotonic milliseconds.
 package struct BreakerGate: Sendable {
@@ -17,13 +19,13 @@ package struct BreakerGate: Sendable {
     }
 
     /// When each half-open queue may hand out its next job.
-    private var nextAt: [String: UInt64] = [:]
+    private var nextAt: [String: MonotonicTime] = [:]
     private var barred: [String: Line] = [:]
     /// By queue: the waiters that have had a turn since the last job of their types became ready, with those types.
     /// Another turn would find nothing, and workers of several queues would keep each other looking for ever.
     private var served: [String: [UInt64: [String]]] = [:]
 
-    private static let trickleInterval: UInt64 = 1_000
+    private static let trickleInterval = Interval.seconds(1)
 
     package init() {}
 
@@ -34,7 +36,7 @@ package struct BreakerGate: Sendable {
     ///
     /// - Parameter waiter: nil if the worker does not wait for jobs.
     package mutating func admit(
-        _ request: LeaseRequest, of waiter: UInt64?, at now: UInt64, _ passage: (String) -> Passage
+        _ request: LeaseRequest, of waiter: UInt64?, at now: MonotonicTime, _ passage: (String) -> Passage
     ) -> (request: LeaseRequest, turns: [String]) {
         var admitted = request
         var turns = [String]()
@@ -42,7 +44,7 @@ package struct BreakerGate: Sendable {
             switch passage(queue) {
             case .all: return true
             case _ where waiter.flatMap { served[queue]?[$0] } != nil: return false
-            case .trickle where (nextAt[queue] ?? 0) <= now:
+            case .trickle where (nextAt[queue] ?? .zero) <= now:
                 nextAt[queue] = now + Self.trickleInterval
                 turns.append(queue)
                 guard let waiter else { return true }
@@ -92,7 +94,7 @@ package struct BreakerGate: Sendable {
     }
 
     /// The barred queues whose workers should all look again.
-    package mutating func reopened(at now: UInt64, _ passage: (String) -> Passage) -> [String] {
+    package mutating func reopened(at now: MonotonicTime, _ passage: (String) -> Passage) -> [String] {
         nextAt = nextAt.filter { $0.value > now }
         let open = barred.keys.filter { passage($0) == .all || (passage($0) == .trickle && nextAt[$0] == nil) }
         for queue in open { barred[queue] = nil }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// Rarely used options of a job. They are kept in a row of their own, so plain jobs don't pay for them.
 package struct JobPlan: Hashable, Sendable {
     package var limit: KeyLimit?
@@ -23,9 +25,9 @@ package struct JobLimit: Hashable, Sendable {
 /// At most `count` leases begin within any `per` milliseconds.
 package struct JobRate: Hashable, Sendable {
     package var count: Int
-    package var per: UInt64
+    package var per: Interval
 
-    package init(count: Int, per: UInt64) {
+    package init(count: Int, per: Interval) {
         self.count = count
         self.per = per
     }
@@ -132,9 +134,9 @@ package struct PushOrder: Hashable, Sendable {
 
     package var destination: Destination
     /// Milliseconds that the job waits if this attempt fails.
-    package var backoff: UInt64
+    package var backoff: Interval
     /// Whether a follow-up receives the result.
     package var passesResultOn: Bool
     /// Milliseconds.
-    package var timeout: UInt64
+    package var timeout: Interval
 }

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// The settings of a queue that decide when its jobs are handed out, and to whom.
 package struct QueueRules: Hashable, Sendable {
     package var limit = JobLimit()
@@ -55,8 +57,8 @@ package struct RulesChange: Hashable, Sendable {
 /// A queue's rules with their times, in milliseconds since 1970.
 package struct QueueSetup: Hashable, Sendable {
     package var rules: QueueRules
-    package var createdAt: UInt64
-    package var updatedAt: UInt64
+    package var createdAt: WallTime
+    package var updatedAt: WallTime
 }
 
 /// The part of a partition's state that its leader acts on.

@@ -1,11 +1,12 @@
 import Cluster
+import Reactor
 
 /// The leases that count against a rate: a sliding window, because a fixed one lets twice the rate through around its
 /// edge. Rates above 32 round their leases up to a grid, which bounds the list and costs at most 3 % of the rate.
 struct RateWindow: Hashable, Sendable {
     private struct Grant: Hashable, Sendable {
         /// When these leases stop counting against the rate.
-        let end: UInt64
+        let end: WallTime
         var count: Int
     }
 
@@ -14,18 +15,18 @@ struct RateWindow: Hashable, Sendable {
 
     private static let steps = 32
 
-    var firstEnd: UInt64? { grants.first?.end }
-    var lastEnd: UInt64? { grants.last?.end }
+    var firstEnd: WallTime? { grants.first?.end }
+    var lastEnd: WallTime? { grants.last?.end }
 
-    func used(at time: UInt64) -> Int { grants.reduce(0) { $0 + ($1.end > time ? $1.count : 0) } }
+    func used(at time: WallTime) -> Int { grants.reduce(0) { $0 + ($1.end > time ? $1.count : 0) } }
 
-    mutating func prune(at time: UInt64) { grants.removeAll { $0.end <= time } }
+    mutating func prune(at time: WallTime) { grants.removeAll { $0.end <= time } }
 
-    mutating func add(_ count: Int, of rate: JobRate, at time: UInt64) {
+    mutating func add(_ count: Int, of rate: JobRate, at time: WallTime) {
         prune(at: time)
-        let step = rate.count > Self.steps ? rate.per / UInt64(Self.steps) + 1 : 1
+        let step = rate.count > Self.steps ? rate.per / UInt64(Self.steps) + .milliseconds(1) : .milliseconds(1)
         // Always rounded up, because `time` is cut to the millisecond.
-        let end = ((time + rate.per) / step + 1) * step
+        let end = (time + rate.per).next(onGrid: step)
         if let last = grants.last, last.end >= end {
             grants[grants.count - 1].count += count
         } else {
@@ -49,7 +50,7 @@ struct RateWindow: Hashable, Sendable {
         while let end = try? reader.number(UInt64.self), let count = try? reader.number(UInt32.self) {
             // A damaged grant is forgotten.
             if end < StoredNumber.times.upperBound, count <= JobLimits.rateMax {
-                grants.append(Grant(end: end, count: Int(count)))
+                grants.append(Grant(end: WallTime(milliseconds: end), count: Int(count)))
             }
         }
     }
@@ -57,7 +58,7 @@ struct RateWindow: Hashable, Sendable {
 
 extension JobLimit {
     /// How many more leases may begin now.
-    func room(running: Int, _ window: RateWindow, at time: UInt64) -> Int {
+    func room(running: Int, _ window: RateWindow, at time: WallTime) -> Int {
         max(0, min(concurrency.map { $0 - running } ?? .max, rate.map { $0.count - window.used(at: time) } ?? .max))
     }
 }

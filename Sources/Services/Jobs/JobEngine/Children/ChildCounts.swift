@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// The children of one job by their outcomes. A finished child still counts after it is removed.
 package struct ChildCounts: Hashable, Sendable {
@@ -37,7 +38,7 @@ package struct ChildCounts: Hashable, Sendable {
 
 extension JobStep {
     /// Ends a join. All copies must write the same bytes, so the result's layout never changes.
-    mutating func end(with counts: ChildCounts, at time: UInt64) {
+    mutating func end(with counts: ChildCounts, at time: WallTime) {
         state = .notified
         at = time
         result = Array(

@@ -33,7 +33,7 @@ extension FamilyTable {
             try set(counts, of: id)
             // No child is left to wake the parent, so it becomes due and looks for itself.
             guard counts.unfinished == 0, var job = try tables.job(id), job.isParked else { continue }
-            job.rank = job.startedAt
+            job.rank = job.startedAt.milliseconds
             try tables.update(job)
         }
         return !corrections.isEmpty

@@ -43,7 +43,7 @@ extension JobMachine {
             guard counts.unfinished == 0 else { continue }
             for row in try soundWaits(of: id) ?? [] where row.step.state == .waiting && row.step.isJoin {
                 var join = row.step
-                if (join.until ?? .max) <= time {
+                if (join.until ?? .never) <= time {
                     join.end(by: nil, at: time)
                 } else {
                     join.end(with: counts, at: time)

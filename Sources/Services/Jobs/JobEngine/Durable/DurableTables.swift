@@ -75,13 +75,13 @@ final class DurableTables {
     }
 
     /// Returns nil if the call is refused.
-    func perform(_ call: DurableLogCall, at time: UInt64) throws(DatabaseFault) -> DurableLogAnswer? {
+    func perform(_ call: DurableLogCall, at time: WallTime) throws(DatabaseFault) -> DurableLogAnswer? {
         var row = try row(of: call.group) ?? Row()
         guard row.isPossible else { throw Self.damaged(call.group) }
         switch call.request {
         case .claim:
             // Epochs follow the clock, so that a restored log never reuses one.
-            row.state.epoch = max(row.state.epoch + 1, time)
+            row.state.epoch = max(row.state.epoch + 1, time.milliseconds)
             try save(row, of: call.group)
         case .append(let append):
             guard append.epoch == row.state.epoch, (append.seals ?? 0) <= append.number else { return nil }
@@ -214,7 +214,7 @@ final class DurableTables {
 extension DurableTables {
     /// Fences off the primaries from before the restore. Returns the number of keys, or nil if no durable database was
     /// ever claimed.
-    func restore(at time: UInt64) throws(DatabaseFault) -> Int? {
+    func restore(at time: WallTime) throws(DatabaseFault) -> Int? {
         try database.prepare("UPDATE groups SET epoch = max(epoch + 1, ?)").bind(time).run()
         rows = [:]
         return try database.prepare("SELECT sum(keys) FROM groups").first { $0.isNull(0) ? nil : $0.int(0) } ?? nil

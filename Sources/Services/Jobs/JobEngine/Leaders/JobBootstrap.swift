@@ -1,5 +1,6 @@
 package import Cluster
 package import Raft
+package import Reactor
 
 // How a cluster agrees on where the logs of its job partitions begin (Job rule 3).
 //
@@ -68,7 +69,7 @@ package struct JobBootstrap: Sendable {
     /// The manifests in force at linked nodes.
     private var manifests: [NodeID: JobManifest] = [:]
     /// Since when this node's manifest has been outranked and without jobs, in monotonic milliseconds.
-    private var worthlessSince: UInt64?
+    private var worthlessSince: MonotonicTime?
     /// The nodes with a manifest that outranks this node's. While there are any, this node must refuse jobs.
     package private(set) var outrankedBy: [NodeID] = []
 
@@ -80,7 +81,7 @@ package struct JobBootstrap: Sendable {
     private var isRenamed: Bool
 
     /// Milliseconds to wait before yielding, so that requests accepted before the two manifests met can take effect.
-    private static let yieldTime: UInt64 = 2_000
+    private static let yieldTime = Interval.seconds(2)
 
     package init(
         own: PeerIdentity, partitions: Int, seed: PlacementSeed, roster: Roster, record: Record = Record(),
@@ -290,7 +291,7 @@ extension JobBootstrap {
     /// - Parameters:
     ///   - use: the use that each node reports, including this one.
     ///   - holders: the nodes that have copies under this node's manifest.
-    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: UInt64)
+    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: MonotonicTime)
         -> [JobBootstrapDirective]
     {
         let rivals = rivals

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 // Tracks this node's job requests on their way to the partitions' leaders.
 //
@@ -28,7 +29,7 @@ package struct JobRequestTable: Sendable {
     private struct Request: Sendable {
         let partition: JobPartitionID
         let bytes: Int
-        let deadline: UInt64
+        let deadline: MonotonicTime
         let isPatient: Bool
         /// Nil while the request waits to be sent.
         var sentTo: NodeID?
@@ -42,13 +43,13 @@ package struct JobRequestTable: Sendable {
     private var bytes = 0
     private var outbox: [JobRequestDirective] = []
     /// When to retry the unsent requests.
-    private var retryAt: UInt64?
+    private var retryAt: MonotonicTime?
 
     /// The limit on the total size of unanswered requests.
     package static let bytesMax = 64 << 20
     package static let countMax = 100_000
     /// Milliseconds before an unsent request is retried.
-    package static let retryTime: UInt64 = 20
+    package static let retryTime = Interval.milliseconds(20)
 
     package init() {}
 
@@ -66,8 +67,8 @@ extension JobRequestTable {
     ///   - number: chosen by the caller, and higher than all earlier ones.
     ///   - isPatient: whether the request waits through an outage, until its deadline.
     package mutating func begin(
-        _ number: UInt64, _ partition: JobPartitionID, bytes: Int, deadline: UInt64, isPatient: Bool = false,
-        at now: UInt64
+        _ number: UInt64, _ partition: JobPartitionID, bytes: Int, deadline: MonotonicTime, isPatient: Bool = false,
+        at now: MonotonicTime
     ) -> [JobRequestDirective] {
         guard requests.count < Self.countMax, self.bytes + bytes <= Self.bytesMax || requests.isEmpty else {
             return [.end(number, .full)]
@@ -85,7 +86,7 @@ extension JobRequestTable {
     }
 
     /// The node doesn't lead, or has stopped leading with the request in its log.
-    package mutating func turnedDown(_ number: UInt64, by node: NodeID, at now: UInt64) {
+    package mutating func turnedDown(_ number: UInt64, by node: NodeID, at now: MonotonicTime) {
         guard requests[number]?.sentTo == node else { return }
         takeBack(number)
         retryAt = retryAt ?? now + Self.retryTime
@@ -97,7 +98,7 @@ extension JobRequestTable {
     }
 
     /// Schedules a retry for a request that could not be sent.
-    package mutating func unsent(_ number: UInt64, at now: UInt64) {
+    package mutating func unsent(_ number: UInt64, at now: MonotonicTime) {
         guard requests[number] != nil else { return }
         requests[number]?.sentTo = nil
         retryAt = retryAt ?? now + Self.retryTime
@@ -151,7 +152,7 @@ extension JobRequestTable {
     }
 
     /// A link to that node has broken: answers may have been lost with it.
-    package mutating func lost(_ node: NodeID, at now: UInt64) {
+    package mutating func lost(_ node: NodeID, at now: MonotonicTime) {
         for (number, request) in requests where request.sentTo == node { takeBack(number) }
         retryAt = retryAt ?? now + Self.retryTime
     }
@@ -162,7 +163,7 @@ extension JobRequestTable {
     }
 
     /// Ends overdue requests. To be called every few milliseconds while there are requests.
-    package mutating func tick(at now: UInt64) -> [JobRequestDirective] {
+    package mutating func tick(at now: MonotonicTime) -> [JobRequestDirective] {
         for number in requests.filter({ $0.value.deadline <= now }).keys.sorted() {
             guard let request = requests[number] else { continue }
             if let node = request.sentTo { outbox.append(.recall(number, from: node)) }

@@ -32,7 +32,7 @@ final class AutomationTables {
     }
 
     /// When a rate lets the next job through.
-    var nextWake: UInt64? {
+    var nextWake: WallTime? {
         get throws(DatabaseFault) { [rules.throttled.values.min(), try keys.nextWake].compactMap(\.self).min() }
     }
 
@@ -92,7 +92,7 @@ final class RuleTable {
     private(set) var rows: [QueueID: Row] = [:]
     private(set) var byName: [String: QueueRules] = [:]
     /// Queues that have used up their rate, each with the time at which it has room again.
-    private(set) var throttled: [QueueID: UInt64] = [:]
+    private(set) var throttled: [QueueID: WallTime] = [:]
     /// Queues that may have gained room since their workers were last woken.
     var freed: Set<QueueID> = []
 
@@ -130,7 +130,7 @@ final class RuleTable {
 
     subscript(queue: QueueID) -> QueueRules? { rows.isEmpty ? nil : rows[queue]?.setup.rules }
 
-    func set(_ rules: QueueRules, of queue: QueueRow, at time: UInt64) throws(DatabaseFault) {
+    func set(_ rules: QueueRules, of queue: QueueRow, at time: WallTime) throws(DatabaseFault) {
         guard rules != QueueRules() else {
             rows[queue.id] = nil
             byName[queue.name] = nil
@@ -150,7 +150,7 @@ final class RuleTable {
         remember(row, queue.id)
     }
 
-    func noteLeases(_ count: Int, in queue: QueueID, at time: UInt64) throws(DatabaseFault) {
+    func noteLeases(_ count: Int, in queue: QueueID, at time: WallTime) throws(DatabaseFault) {
         guard count > 0, let rate = self[queue]?.limit.rate else { return }
         try changeWindow(of: queue) { $0.add(count, of: rate, at: time) }
     }
@@ -164,7 +164,7 @@ final class RuleTable {
 
     private func remember(_ row: Row, _ queue: QueueID) {
         rows[queue] = row
-        let isFull = row.setup.rules.limit.rate.map { row.window.used(at: 0) >= $0.count } ?? false
+        let isFull = row.setup.rules.limit.rate.map { row.window.used(at: .zero) >= $0.count } ?? false
         throttled[queue] = isFull ? row.window.firstEnd : nil
         freed.insert(queue)
     }

@@ -7,7 +7,7 @@ extension JobMachine {
     ///
     /// - Parameter leasesMayEnd: false in a leader's first seconds, or all running jobs would go to a second worker
     ///   after an outage (Job rule 22).
-    func advance(to time: UInt64, leasesMayEnd: Bool) throws(DatabaseFault) -> Bool {
+    func advance(to time: WallTime, leasesMayEnd: Bool) throws(DatabaseFault) -> Bool {
         enter(time)
         var left = JobLimits.jobsPerEntryMax
         for state in [JobState.retrying, .scheduled, .leased] where state != .leased || leasesMayEnd {
@@ -19,7 +19,7 @@ extension JobMachine {
                 if state == .leased {
                     try lose(&job)
                 } else {
-                    try makeReady(&job, at: job.rank)
+                    try makeReady(&job, at: WallTime(milliseconds: job.rank))
                 }
                 try tables.update(job)
             }
@@ -56,7 +56,7 @@ extension JobMachine {
 
     /// Returns the index of a queue that has jobs to drop. Looks at a bounded number of queues and moves `cursor` past
     /// them.
-    func findOld(from cursor: inout Int, at time: UInt64) throws(DatabaseFault) -> Int? {
+    func findOld(from cursor: inout Int, at time: WallTime) throws(DatabaseFault) -> Int? {
         for _ in 0..<min(queues.rows.count, Self.queuesPerStep) {
             cursor = (cursor + 1) % queues.rows.count
             if try nextToDrop(cursor, at: time) != nil { return cursor }
@@ -65,7 +65,7 @@ extension JobMachine {
     }
 
     /// Deletes a bounded number of jobs that are over their queue's limits, beginning with the queue at `start`.
-    func dropOld(from start: Int = 0, at time: UInt64) throws(DatabaseFault) {
+    func dropOld(from start: Int = 0, at time: WallTime) throws(DatabaseFault) {
         enter(time)
         var left = Self.dropsPerStep
         for step in 0..<min(queues.rows.count, Self.queuesPerStep) {
@@ -82,14 +82,14 @@ extension JobMachine {
         try requests.forget(Self.dropsPerStep, at: time)
     }
 
-    private func nextToDrop(_ place: Int, at time: UInt64) throws(DatabaseFault) -> JobID? {
+    private func nextToDrop(_ place: Int, at time: WallTime) throws(DatabaseFault) -> JobID? {
         let row = queues.rows[place]
         let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
-        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank < time - min(time, age) {
+        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank < (time - age).milliseconds {
             return oldest.id
         }
         guard row[.dead] > 0, let oldest = try tables.first(1, .dead, in: row.id).first else { return nil }
-        return oldest.rank < time - min(time, JobLimits.deadKeptFor) ? oldest.id : nil
+        return oldest.rank < (time - JobLimits.deadKeptFor).milliseconds ? oldest.id : nil
     }
 
     /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.

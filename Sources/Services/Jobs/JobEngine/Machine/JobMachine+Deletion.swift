@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// The things that keep a queue from being deleted.
 package struct QueueLeftovers: Hashable, Sendable {
@@ -7,7 +7,7 @@ package struct QueueLeftovers: Hashable, Sendable {
     package var jobs = [Int](repeating: 0, count: JobState.allCases.count)
     package var schedules = 0
     /// When its last idempotency key or unique window ends, in milliseconds since 1970. Nil if all have ended.
-    package var keysUntil: UInt64?
+    package var keysUntil: WallTime?
 
     package var isEmpty: Bool { self == QueueLeftovers() }
 }
@@ -21,7 +21,7 @@ extension QueueLeftovers {
     init(reading reader: inout WireReader) throws(WireFault) {
         for state in jobs.indices { jobs[state] = try reader.count() }
         schedules = try reader.count()
-        keysUntil = try reader.optionalNumber()
+        keysUntil = try reader.optionalTime()
     }
 }
 
@@ -54,7 +54,7 @@ extension JobMachine {
         // A queue that is in use may have millions of keys, so they are read only if nothing else is left.
         guard leftovers.isEmpty else { return leftovers }
         let keys = try database.prepare("SELECT max(until) FROM keys WHERE queue = ?").bind(queue.id.rawValue)
-        if let end = try keys.first({ $0.uint(0) }), end > time { leftovers.keysUntil = end }
+        if let end = try keys.first({ $0.time(0) }), end > time { leftovers.keysUntil = end }
         return leftovers
     }
 }

@@ -43,7 +43,7 @@ extension JobMachine {
             let failed = try sampleFailedJobs(in: queue.id)
             guard !failed.isEmpty else { continue }
             let completedAt = try latestCompletions(in: queue.id)
-            for (job, since, error) in failed where since > completedAt[job.type, default: 0] {
+            for (job, since, error) in failed where since > completedAt[job.type, default: .zero] {
                 let kind = try kind(of: job)
                 if progress.contains(where: { $0.queue == queue.id && $0.kind == kind && $0.at >= since }) { continue }
                 let suffices = Self.suffices(job, failedAttempts: job.attempt - (job.state == .leased ? 1 : 0))
@@ -55,8 +55,8 @@ extension JobMachine {
     /// Returns unfinished jobs whose last attempt failed, the latest last. `since` is the end of the first attempt.
     private func sampleFailedJobs(
         in queue: QueueID
-    ) throws(DatabaseFault) -> [(job: JobRow, since: UInt64, error: JobError)] {
-        var failed: [(job: JobRow, since: UInt64, error: JobError)] = []
+    ) throws(DatabaseFault) -> [(job: JobRow, since: WallTime, error: JobError)] {
+        var failed: [(job: JobRow, since: WallTime, error: JobError)] = []
         for state in [JobState.retrying, .ready, .held, .leased] {
             for position in try tables.first(Self.sampledJobsMax, state, in: queue) {
                 guard let job = try? findJob(position.id), job.attempt > (state == .leased ? 1 : 0) else { continue }
@@ -71,14 +71,14 @@ extension JobMachine {
     }
 
     /// Returns the time of the latest sampled completion of each job type.
-    private func latestCompletions(in queue: QueueID) throws(DatabaseFault) -> [String: UInt64] {
+    private func latestCompletions(in queue: QueueID) throws(DatabaseFault) -> [String: WallTime] {
         let select = try database.prepare(
             """
             SELECT type, rank FROM jobs INDEXED BY jobs_by_state
             WHERE queue = ? AND state = ? ORDER BY rank DESC LIMIT ?
             """)
         select.bind(queue.rawValue).bind(Int(JobState.completed.rawValue)).bind(Self.sampledCompletionsMax)
-        return Dictionary(try select.all { ($0.text(0), $0.uint(1)) }, uniquingKeysWith: max)
+        return Dictionary(try select.all { ($0.text(0), $0.time(1)) }, uniquingKeysWith: max)
     }
 
     private func kind(of job: JobRow) throws(DatabaseFault) -> QueueFailures.Kind {

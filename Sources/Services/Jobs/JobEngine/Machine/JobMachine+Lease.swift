@@ -83,7 +83,7 @@ extension JobMachine {
         guard let payload = try tables.payload(of: id) else { return try buryDamaged(&job, part: "The payload") }
         if job.extras.contains(.steps), try hasDamagedSteps(id) { return try buryDamaged(&job, part: "A step") }
         guard try takeSlot(for: job) else {
-            try move(&job, to: .held, rank: job.stateAt)
+            try move(&job, to: .held, at: job.stateAt)
             return try tables.update(job)
         }
 
@@ -94,7 +94,7 @@ extension JobMachine {
         job.startedAt = time
         job.worker = grant.request.worker
         if job.extras.contains(.key), job.head.unique?.endsAtStart == true { try releaseKey(of: &job) }
-        try move(&job, to: .leased, rank: time + job.leaseTime)
+        try move(&job, to: .leased, at: time + job.leaseTime)
         try tables.update(job)
         grant.append(try leased(job, payload))
     }
@@ -102,7 +102,8 @@ extension JobMachine {
     func leased(_ job: JobRow, _ payload: [UInt8]) throws(DatabaseFault) -> LeasedJob {
         var leased = LeasedJob(
             id: job.id, queue: queues.name(of: job.queue), type: job.type, payload: payload, attempt: job.attempt,
-            attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: job.rank, enqueuedAt: job.enqueuedAt,
+            attemptsMax: job.head.attemptsMax, token: job.token, expiresAt: WallTime(milliseconds: job.rank),
+            enqueuedAt: job.enqueuedAt,
             priority: job.head.priority, tags: job.head.tags)
         guard let rules = automation?.rules[job.queue], rules.isPushed else { return leased }
         let plan = try automation?.plan(of: job)
@@ -129,7 +130,7 @@ extension JobMachine {
     /// Makes a job dead that has used up its attempts or was given up. The caller writes the row.
     func bury(_ job: inout JobRow, _ error: JobError) throws(DatabaseFault) {
         try releaseKey(of: &job)
-        try move(&job, to: .dead, rank: time)
+        try move(&job, to: .dead, at: time)
         try followUp(job, error: error)
     }
 }

@@ -49,7 +49,7 @@ extension JobMachine {
         guard job.extras.contains(.limit), let keys = automation?.keys else { return true }
         let key = try keys.key(of: job)
         guard var slots = try keys.row(of: key)?.limit.concurrency else { return true }
-        if job.rank != JobRank.front {
+        if job.rank != JobRank.front.milliseconds {
             // Version 7 takes all ready jobs of the key for jobs at the front, even the late one itself.
             let ready =
                 hasStrictOrder
@@ -114,7 +114,7 @@ extension JobMachine {
         let admitted = held.prefix(min(wanted, budget))
         for id in admitted {
             var job = try namedJob(id)
-            try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: job.rank))
+            try move(&job, to: .ready, rank: JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank)))
             try self.tables.update(job)
         }
         budget -= admitted.count

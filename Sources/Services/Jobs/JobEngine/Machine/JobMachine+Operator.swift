@@ -14,7 +14,7 @@ extension JobMachine {
 
         beginChange()
         try releaseKey(of: &job)
-        try move(&job, to: .cancelled, rank: time)
+        try move(&job, to: .cancelled, at: time)
         try tables.update(job)
         let answer = try details(of: id)
         try makeRoom(queues.place(of: job.queue))

@@ -35,7 +35,7 @@ extension JobMachine {
         if row[.ready] > 0 { figures.oldestReadyAt = try tables.oldestReady(in: row.id) }
         if row[.dead] > 0 {
             figures.deadRecently = try tables.count(
-                .dead, in: row.id, since: time - min(time, JobLimits.recentTime), max: JobLimits.rowsPerPageMax)
+                .dead, in: row.id, since: time - JobLimits.recentTime, max: JobLimits.rowsPerPageMax)
         }
         figures.enqueued = UInt64(row.enqueued)
         figures.completed = UInt64(row.completed)
@@ -67,7 +67,7 @@ extension JobMachine {
         case .running, .completed, .cancelled:
             return JobAttempt(
                 number: job.attempt, worker: job.worker, startedAt: job.startedAt,
-                endedAt: job.ending == .running ? nil : job.rank, ending: job.ending)
+                endedAt: job.ending == .running ? nil : WallTime(milliseconds: job.rank), ending: job.ending)
         }
     }
 }
@@ -100,7 +100,7 @@ extension JobMachine {
             return try notes.tagged(tag, before: before, max: max).map { JobPosition(rank: 0, id: $0) }
         }
         guard let state = filter.state else {
-            let lowest = filter.from.map { $0 > 0 ? JobID(firstAfter: $0 - 1) : .lowest } ?? .lowest
+            let lowest = filter.from.map { $0 > .zero ? JobID(firstAfter: $0 - .milliseconds(1)) : .lowest } ?? .lowest
             return try lists.latest(max, before: before, from: lowest)
         }
         if let queue = filter.queue {

@@ -30,7 +30,7 @@ extension JobMachine {
     /// Applications repeat their PUT at every cold start, which must not lose a tick. So `last` stays, unless the
     /// ticks themselves change or the schedule was paused.
     private func replace(
-        _ row: ScheduleTable.Row?, with details: ScheduleDetails, at now: UInt64, _ table: ScheduleTable
+        _ row: ScheduleTable.Row?, with details: ScheduleDetails, at now: WallTime, _ table: ScheduleTable
     ) throws(DatabaseFault) -> JobAnswer {
         guard details != row?.details else { return .schedules([details]) }
         let revision = beginChange()
@@ -59,12 +59,12 @@ extension JobMachine {
     }
 
     /// Tags the job with its schedule and tick. Those tags serve as the schedule's history.
-    private func enqueueJob(of details: ScheduleDetails, tick: UInt64?) throws(DatabaseFault) -> Enqueued? {
+    private func enqueueJob(of details: ScheduleDetails, tick: WallTime?) throws(DatabaseFault) -> Enqueued? {
         guard let place = try findOrAddQueue(details.name.queue) else { return nil }
         var job = details.schedule.job
         job.tags.append("schedule:\(details.name.id)")
         if let tick {
-            let text = Timestamp(milliseconds: min(Int64(clamping: tick), Timestamp.range.upperBound)).rfc3339
+            let text = Timestamp(tick).rfc3339
             job.tags.append("tick:" + String(decoding: Array(span: text.span), as: UTF8.self))
         }
         return try enqueue(job, place, queues.rows[place].id)

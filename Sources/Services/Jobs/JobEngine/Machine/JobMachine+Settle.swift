@@ -88,7 +88,7 @@ extension JobMachine {
         }
         try releaseKey(of: &job)
         job.ending = .completed
-        try move(&job, to: .completed, rank: time)
+        try move(&job, to: .completed, at: time)
         try tables.update(job)
 
         let place = queues.place(of: job.queue)
@@ -100,7 +100,7 @@ extension JobMachine {
     }
 
     private func fail(
-        _ job: inout JobRow, _ error: JobError, _ retryIn: UInt64?, _ isFinal: Bool
+        _ job: inout JobRow, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool
     ) throws(DatabaseFault) -> Settled {
         try endAttempt(&job, .failed, error)
         job.lostCount = 0
@@ -111,29 +111,30 @@ extension JobMachine {
             try bury(&job, error)
         } else {
             let wait = min(retryIn ?? job.head.wait(after: job.attempt, of: job.id), JobLimits.waitMax)
-            try move(&job, to: .retrying, rank: time + wait)
+            try move(&job, to: .retrying, at: time + wait)
             try followUp(job, error: error)
         }
         try tables.update(job)
         return .done(job.state, expiresAt: nil)
     }
 
-    private func extend(_ job: inout JobRow, _ lease: UInt64?, _ progress: [UInt8]?) throws(DatabaseFault) -> Settled {
+    private func extend(_ job: inout JobRow, _ lease: Interval?, _ progress: [UInt8]?) throws(DatabaseFault) -> Settled
+    {
         if let progress {
             try notes.set(progress: progress, of: job.id)
             job.extras.insert(.notes)
         }
-        try move(&job, to: .leased, rank: time + min(lease ?? job.leaseTime, JobLimits.waitMax))
+        try move(&job, to: .leased, at: time + min(lease ?? job.leaseTime, JobLimits.waitMax))
         try tables.update(job)
-        return .done(.leased, expiresAt: job.rank)
+        return .done(.leased, expiresAt: WallTime(milliseconds: job.rank))
     }
 
-    private func release(_ job: inout JobRow, _ delay: UInt64?) throws(DatabaseFault) -> Settled {
+    private func release(_ job: inout JobRow, _ delay: Interval?) throws(DatabaseFault) -> Settled {
         try endAttempt(&job, .released, nil)
         job.attempt -= 1
         job.lostCount = 0
-        if let delay, delay > 0 {
-            try move(&job, to: turns(of: job.queue).parkedState, rank: time + min(delay, JobLimits.waitMax))
+        if let delay, delay > .zero {
+            try move(&job, to: turns(of: job.queue).parkedState, at: time + min(delay, JobLimits.waitMax))
         } else {
             try makeReady(&job, at: try keepsPlace(job) ? JobRank.front : time)
         }

@@ -104,8 +104,8 @@ extension JobNotes {
 
     private static func attempt(_ row: borrowing DatabaseRow) -> JobAttempt {
         JobAttempt(
-            number: UInt32(truncatingIfNeeded: row.int(0)), worker: row.text(1), startedAt: row.uint(2),
-            endedAt: row.uint(3), ending: JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(4))) ?? .lost,
+            number: UInt32(truncatingIfNeeded: row.int(0)), worker: row.text(1), startedAt: row.time(2),
+            endedAt: row.time(3), ending: JobAttempt.Ending(rawValue: UInt8(truncatingIfNeeded: row.int(4))) ?? .lost,
             error: row.isNull(5) ? nil : error(row.blob(5)))
     }
 

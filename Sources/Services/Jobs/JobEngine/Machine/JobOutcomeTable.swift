@@ -29,10 +29,10 @@ final class JobOutcomeTable {
     private static let sendersMax = 1 << 10
     /// Milliseconds that do not count towards the age of outcomes. A new leader's clock may be hours ahead, and a
     /// change of leader is exactly when requests are resent.
-    var skipped: UInt64 = 0
+    var skipped = Interval.zero
 
     /// The most that outcomes age from one entry to the next.
-    static let stepMax: UInt64 = 10_000
+    static let stepMax = Interval.seconds(10)
 
     init(_ database: Database) throws(DatabaseFault) {
         select = try database.prepare("SELECT time, answer FROM requests WHERE high = ? AND low = ?")
@@ -43,17 +43,17 @@ final class JobOutcomeTable {
         delete = try database.prepare("DELETE FROM requests WHERE high = ? AND low <= ?")
     }
 
-    func outcome(of id: WriteID, at time: UInt64) throws(DatabaseFault) -> Outcome? {
+    func outcome(of id: WriteID, at time: WallTime) throws(DatabaseFault) -> Outcome? {
         guard Int(truncatingIfNeeded: id.low) <= (try highest(of: id.high)) else { return nil }
-        let found = try select.bind(id.high).bind(id.low).first { ($0.uint(0), $0.blob(1)) }
-        guard let (noted, bytes) = found, noted &+ JobLimits.requestMemory > ownTime(time) else { return nil }
+        let found = try select.bind(id.high).bind(id.low).first { ($0.time(0), $0.blob(1)) }
+        guard let (noted, bytes) = found, noted + JobLimits.requestMemory > ownTime(time) else { return nil }
         guard let outcome = try? Self.read(bytes.span) else {
             throw DatabaseFault(.corrupt, "the outcome of a request can't be read")
         }
         return outcome
     }
 
-    func note(_ id: WriteID, _ outcome: Outcome, at time: UInt64) throws(DatabaseFault) {
+    func note(_ id: WriteID, _ outcome: Outcome, at time: WallTime) throws(DatabaseFault) {
         noted += 1
         highest[id.high] = max(try highest(of: id.high), Int(truncatingIfNeeded: id.low))
         try insert.bind(id.high).bind(id.low).bind(ownTime(time)).run(blob: Self.bytes(of: outcome))
@@ -61,13 +61,13 @@ final class JobOutcomeTable {
 
     /// Deletes the expired outcomes of one sender, taking senders in turn. The limit is `max` or twice the number added
     /// since the last call, whichever is more, so that the table does not grow for ever.
-    func forget(_ max: Int = 0, at time: UInt64) throws(DatabaseFault) {
+    func forget(_ max: Int = 0, at time: WallTime) throws(DatabaseFault) {
         let max = Swift.max(max, 2 * noted)
         noted = 0
         guard max > 0, let next = try nextSender() else { return }
         sender = next
         let old = try selectOldest.bind(next).bind(max).prefix { row in
-            row.uint(0) &+ JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
+            row.time(0) + JobLimits.requestMemory <= ownTime(time) ? row.uint(1) : nil
         }
         if let last = old.last { try delete.bind(next).bind(last).run() }
     }
@@ -80,7 +80,7 @@ final class JobOutcomeTable {
         return found
     }
 
-    private func ownTime(_ time: UInt64) -> UInt64 { time - min(time, skipped) }
+    private func ownTime(_ time: WallTime) -> WallTime { time - skipped }
 
     /// Wraps around at the end. SQLite treats numbers from 2^63 up as negative, so 2^63 is the lowest.
     private func nextSender() throws(DatabaseFault) -> UInt64? {

@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// A job as its table holds it: all but the payload.
 struct JobRow: Sendable {
@@ -19,8 +19,8 @@ struct JobRow: Sendable {
     /// How the last lease ended. With a token of 0 it means nothing.
     var ending = JobAttempt.Ending.running
     /// The original length of the lease.
-    var leaseTime: UInt64 = 0
-    var startedAt: UInt64 = 0
+    var leaseTime = Interval.zero
+    var startedAt = WallTime.zero
     var worker = ""
     /// Bytes of payload, result and steps.
     var size: Int
@@ -45,10 +45,10 @@ struct JobRow: Sendable {
         static let parent = Extras(rawValue: 128)
     }
 
-    var enqueuedAt: UInt64 { id.milliseconds }
+    var enqueuedAt: WallTime { WallTime(milliseconds: id.milliseconds) }
 
     /// When it is due, loses its lease, became ready or ended.
-    var stateAt: UInt64 { state == .ready ? JobRank.time(of: rank) : rank }
+    var stateAt: WallTime { state == .ready ? JobRank.time(of: rank) : WallTime(milliseconds: rank) }
 
     func summary(queue name: String) -> JobSummary {
         JobSummary(
@@ -61,14 +61,14 @@ struct JobRow: Sendable {
 package enum JobRank {
     private static let timeBits: UInt64 = 48
     /// The time and the rank of a job that keeps its place between two runs, ahead of all priorities (Job rule 64).
-    static let front: UInt64 = 0
+    static let front = WallTime.zero
 
-    package static func ready(_ priority: UInt8, at time: UInt64) -> UInt64 {
-        guard time != front else { return front }
-        return UInt64(JobLimits.priorityMax - min(priority, JobLimits.priorityMax)) << timeBits | time
+    package static func ready(_ priority: UInt8, at time: WallTime) -> UInt64 {
+        guard time != front else { return front.milliseconds }
+        return UInt64(JobLimits.priorityMax - min(priority, JobLimits.priorityMax)) << timeBits | time.milliseconds
     }
 
-    static func time(of rank: UInt64) -> UInt64 { rank & (1 << timeBits - 1) }
+    static func time(of rank: UInt64) -> WallTime { WallTime(milliseconds: rank & (1 << timeBits - 1)) }
 
     /// The first rank of the next lower priority.
     static func next(after rank: UInt64) -> UInt64 { (rank >> timeBits + 1) << timeBits }
@@ -78,7 +78,7 @@ package enum JobRank {
 struct JobHead: Sendable {
     let priority: UInt8
     let attemptsMax: UInt32
-    let timeout: UInt64
+    let timeout: Interval
     let backoff: Backoff
     let unique: UniqueKey?
     let tags: [String]
@@ -107,7 +107,7 @@ struct JobHead: Sendable {
         var reader = WireReader(bytes)
         priority = try reader.number()
         attemptsMax = try reader.number()
-        timeout = try reader.number()
+        timeout = try reader.interval()
         backoff = try Backoff(reading: &reader)
         unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
         tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
@@ -116,12 +116,12 @@ struct JobHead: Sendable {
 
     /// The wait before the next attempt, after `attempt` have failed. The jitter is a hash, so that all copies compute
     /// the same wait (Job rule 18).
-    func wait(after attempt: UInt32, of id: JobID) -> UInt64 {
+    func wait(after attempt: UInt32, of id: JobID) -> Interval {
         let wait =
             switch backoff.kind {
             case .fixed: backoff.base
-            case .linear: backoff.base.multipliedClamping(by: UInt64(attempt))
-            case .exponential: backoff.base.multipliedClamping(by: 1 << UInt64(min(max(attempt, 1) - 1, 62)))
+            case .linear: backoff.base * UInt64(attempt)
+            case .exponential: backoff.base * (1 << UInt64(min(max(attempt, 1) - 1, 62)))
             }
         let limited = min(wait, backoff.max, JobLimits.waitMax)
         var seed = WireWriter(capacity: 12)
@@ -129,13 +129,6 @@ struct JobHead: Sendable {
         seed.append(attempt)
         let hash = XXH3.hash(seed.bytes.span, seed: 0)
         let spread = limited * UInt64(backoff.jitter) / 1_000
-        return limited - spread + (spread == 0 ? 0 : hash % (2 * spread + 1))
-    }
-}
-
-extension UInt64 {
-    fileprivate func multipliedClamping(by factor: UInt64) -> UInt64 {
-        let (product, overflows) = multipliedReportingOverflow(by: factor)
-        return overflows ? .max : product
+        return limited - spread + .milliseconds(hash % (2 * spread.milliseconds + 1))
     }
 }

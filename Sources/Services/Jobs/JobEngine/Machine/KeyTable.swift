@@ -18,13 +18,13 @@ final class KeyTable {
         var limit: JobLimit
         var window = RateWindow()
         /// When to check the key again, even if none of its jobs changes.
-        var wake: UInt64?
+        var wake: WallTime?
     }
 
     /// Keys whose jobs have changed in this entry, in that order.
     private var touched: [Key] = []
     private var isTouched: Set<Key> = []
-    private var knownWake: UInt64??
+    private var knownWake: WallTime??
 
     private let selectRow: Statement
     private let insertRow: Statement
@@ -83,7 +83,7 @@ final class KeyTable {
 
 extension KeyTable {
     func row(of key: Key) throws(DatabaseFault) -> Row? {
-        let found = try selectRow.bind(key).first { ($0.blob(0), $0.blob(1), $0.isNull(2) ? nil : $0.uint(2)) }
+        let found = try selectRow.bind(key).first { ($0.blob(0), $0.blob(1), $0.isNull(2) ? nil : $0.time(2)) }
         guard let (bounds, recent, wake) = found else { return nil }
         var reader = WireReader(bounds.span)
         guard let limit = try? JobLimit(reading: &reader) else {
@@ -100,14 +100,15 @@ extension KeyTable {
         try insertRow.bind(key).bind(writer.bytes).bind(row.window.bytes).bind(row.wake).run()
     }
 
-    func due(_ max: Int, at time: UInt64) throws(DatabaseFault) -> [Key] {
+    func due(_ max: Int, at time: WallTime) throws(DatabaseFault) -> [Key] {
         try selectDue.bind(time).bind(max).all { Key(queue: QueueID(rawValue: $0.int(0)), name: $0.text(1)) }
     }
 
-    var nextWake: UInt64? {
+    var nextWake: WallTime? {
         get throws(DatabaseFault) {
             if let knownWake { return knownWake }
-            let wake = try StoredNumber.checked(rank: try selectWake.first { $0.uint(0) })
+            let wake = try StoredNumber.checked(rank: try selectWake.first { $0.uint(0) }).map(
+                WallTime.init(milliseconds:))
             knownWake = .some(wake)
             return wake
         }
@@ -164,7 +165,7 @@ extension KeyTable {
     }
 
     private func bindState(of job: JobRow, to statement: Statement) -> Statement {
-        let rank = job.state == .held ? JobRank.ready(job.head.priority, at: job.rank) : 0
+        let rank = job.state == .held ? JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank)) : 0
         return statement.bind(Int(job.state.rawValue)).bind(rank).bind(job.id.rawValue)
     }
 
@@ -197,7 +198,7 @@ extension KeyTable {
     }
 
     /// How many more leases the key may have now.
-    func room(of key: Key, _ row: Row, at time: UInt64) throws(DatabaseFault) -> Int {
+    func room(of key: Key, _ row: Row, at time: WallTime) throws(DatabaseFault) -> Int {
         let running = row.limit.concurrency == nil ? 0 : try count(.leased, of: key)
         return row.limit.room(running: running, row.window, at: time)
     }

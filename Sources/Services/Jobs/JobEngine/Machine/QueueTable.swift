@@ -141,7 +141,7 @@ extension QueueRow {
         id = QueueID(rawValue: row.int(0))
         name = row.text(1)
         isPaused = row.int(2) != 0
-        if !row.isNull(3) { retention = JobRetention(count: row.int(3), age: row.uint(4), bytes: row.int(5)) }
+        if !row.isNull(3) { retention = JobRetention(count: row.int(3), age: row.interval(4), bytes: row.int(5)) }
         for state in JobState.allCases { self[state] = row.int(6 + Int32(state.rawValue)) }
         settledBytes = row.int(14)
         enqueued = row.int(15)

@@ -67,7 +67,7 @@ final class ScheduleTable {
         try Self.whole(try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) })
     }
 
-    func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: UInt64) throws(DatabaseFault) {
+    func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: WallTime) throws(DatabaseFault) {
         self.revision = revision
         let schedule = details.schedule
         var writer = WireWriter(capacity: 256)
@@ -100,7 +100,7 @@ final class ScheduleTable {
         schedule.skipsMissed = timing.skipsMissed
         let details = ScheduleDetails(
             name: ScheduleName(queue: row.text(9), id: row.text(8)), schedule: schedule, isPaused: timing.isPaused,
-            createdAt: row.uint(10), lastTick: row.isNull(11) ? nil : row.uint(11))
+            createdAt: row.time(10), lastTick: row.isNull(11) ? nil : row.time(11))
         return Row(timing: timing, details: details)
     }
 
@@ -114,7 +114,7 @@ extension ScheduleTiming {
     fileprivate init?(_ row: borrowing DatabaseRow) {
         guard row.hasCount(1), row.hasTime(2) else { return nil }
         self.init(
-            number: row.uint(0), revision: row.uint(1), last: row.uint(2), cron: row.text(3), zone: row.text(4),
+            number: row.uint(0), revision: row.uint(1), last: row.time(2), cron: row.text(3), zone: row.text(4),
             skipsMissed: row.int(5) != 0, isPaused: row.int(6) != 0, size: row.int(7))
     }
 }

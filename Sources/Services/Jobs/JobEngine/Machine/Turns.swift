@@ -1,3 +1,5 @@
+import Reactor
+
 /// Decides who runs next in one queue (Job rules 20, 47, 48 and 68 to 70). A pure value, made for one moment.
 ///
 /// A job has *started* once it has had a lease. In an ordered queue it then keeps its slot until it ends: it waits as
@@ -19,7 +21,7 @@ struct Turns {
         rateRoom = .max
     }
 
-    init(_ rules: QueueRules, _ window: RateWindow, counts: QueueRow, isStrict: Bool, at time: UInt64) {
+    init(_ rules: QueueRules, _ window: RateWindow, counts: QueueRow, isStrict: Bool, at time: WallTime) {
         self.isStrict = isStrict
         isOrdered = rules.isOrdered
         let limit = rules.effectiveLimit
@@ -43,13 +45,15 @@ struct Turns {
     var room: Int { max(0, min(slots, rateRoom)) }
 
     /// Whether the concurrency lets a job of this rank run, whatever the rate.
-    func hasSlot(rank: UInt64, frontCount: Int) -> Bool { slots > (rank == JobRank.front ? 0 : frontCount) }
+    func hasSlot(rank: UInt64, frontCount: Int) -> Bool {
+        slots > (rank == JobRank.front.milliseconds ? 0 : frontCount)
+    }
 
     /// Whether other jobs may be waiting for this one to leave its state.
     func mayHoldUpOthers(_ job: JobRow) -> Bool {
         guard freeSlots != nil else { return false }
         return job.state == .leased || job.state == .retrying || (isOrdered && job.state == .ready)
-            || (reservesSlots && job.rank == JobRank.front)
+            || (reservesSlots && job.rank == JobRank.front.milliseconds)
     }
 
     // MARK: The line of ready jobs
@@ -66,7 +70,8 @@ struct Turns {
         func eligible(_ ready: [JobPosition]) -> [JobPosition] {
             switch self {
             case .open: ready
-            case .reserved(let spare): Array(ready.prefix(ready.count { $0.rank == JobRank.front } + spare))
+            case .reserved(let spare):
+                Array(ready.prefix(ready.count { $0.rank == JobRank.front.milliseconds } + spare))
             case .through(nil): []
             case .through(let last?): Array(ready.prefix { ($0.rank, $0.id) <= (last.rank, last.id) })
             }
@@ -88,13 +93,14 @@ struct Turns {
     var parkedState: JobState { isOrdered ? .retrying : .scheduled }
 
     /// The state and rank of a job that may run from `time` on. A job with a key is held until that has room.
-    func place(for job: JobRow, at time: UInt64) -> (state: JobState, rank: UInt64) {
+    func place(for job: JobRow, at time: WallTime) -> (state: JobState, rank: UInt64) {
         var time = time
         if isOrdered, job.token.rawValue != 0 {
             // A settled job is being restarted, and has given up its slot.
             time = isStrict && !job.state.isSettled ? JobRank.front : min(time, job.enqueuedAt)
         }
-        return job.extras.contains(.limit) ? (.held, time) : (.ready, JobRank.ready(job.head.priority, at: time))
+        return job.extras.contains(.limit)
+            ? (.held, time.milliseconds) : (.ready, JobRank.ready(job.head.priority, at: time))
     }
 
     // MARK: Keys and workers

@@ -160,7 +160,7 @@ extension JobDatabase {
         let wake = try machine.automation?.nextWake
         return JobDatabaseStatus(
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
-            nextReady: due.ready.map { min($0, wake ?? .max) } ?? wake, nextLeaseEnd: due.leaseEnd,
+            nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.durableTables?.rows ?? [:],
             hasSteps: machine.steps != nil, hasStepChecksums: machine.steps?.hasChecksums == true,
@@ -179,7 +179,7 @@ extension JobDatabase {
         if !isKept { try log.clear() }
     }
 
-    private func tidy(at time: UInt64?, _ results: inout JobResults) throws(DatabaseFault) {
+    private func tidy(at time: WallTime?, _ results: inout JobResults) throws(DatabaseFault) {
         results.needsCommit = true
         try machine.forgetExpired()
         if let time { results.oldPlace = try machine.findOld(from: &oldPlace, at: time) }
@@ -270,7 +270,7 @@ extension JobDatabase {
             return .changed(count: 0, hasMore: hasMore)
         }
         if bytes[1] == JobRewind.kind, let rewind = try? JobRewind(reading: bytes.span) {
-            log.state.skippedTime -= min(log.state.skippedTime, machine.time - min(machine.time, rewind.time))
+            log.state.skippedTime -= machine.time.since(rewind.time)
             adoptState()
             try machine.rewind(rewind)
             return .changed(count: 0, hasMore: false)
@@ -293,9 +293,9 @@ extension JobDatabase {
     }
 
     /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
-    private func step(to time: UInt64) -> UInt64 {
+    private func step(to time: WallTime) -> WallTime {
         if time > machine.time + JobOutcomeTable.stepMax {
-            log.state.skippedTime += time - machine.time - JobOutcomeTable.stepMax
+            log.state.skippedTime += time.since(machine.time) - JobOutcomeTable.stepMax
             adoptState()
         }
         return max(time, machine.time)

@@ -15,7 +15,7 @@ struct JobLogState: Hashable, Sendable {
     /// As the last `JobTick` set it.
     var retention = JobRetention()
     /// See `JobOutcomeTable.skipped`.
-    var skippedTime: UInt64 = 0
+    var skippedTime = Interval.zero
 
     var bytes: [UInt8] {
         var writer = WireWriter(capacity: 200)
@@ -52,7 +52,7 @@ extension JobLogState {
         applied = try reader.logPosition()
         members = RaftMembersRecord(try reader.raftMembers(), since: try reader.logIndex())
         retention = try JobRetention(reading: &reader)
-        skippedTime = try reader.number()
+        skippedTime = try reader.interval()
         try reader.finish()
     }
 }

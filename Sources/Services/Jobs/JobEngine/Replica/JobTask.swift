@@ -1,5 +1,6 @@
 package import Cluster
 package import Raft
+package import Reactor
 
 /// Work that a `JobReplica` gives its `JobDatabase`. Tasks run in order.
 package enum JobTask: Sendable {
@@ -13,7 +14,7 @@ package enum JobTask: Sendable {
     /// Runs when the probe's entry is applied. It is skipped if the copy is already past that entry.
     case checksum(StateProbe)
     /// Once a second. A leader gives its time, to learn whether there are jobs to drop.
-    case tidy(time: UInt64?)
+    case tidy(time: WallTime?)
 }
 
 package enum JobRead: Sendable {
@@ -52,10 +53,10 @@ package struct JobDatabaseStatus: Sendable {
     /// Entries up to this one are deleted.
     package var base = LogIndex.zero
     /// The time of the last entry.
-    package var time: UInt64 = 0
+    package var time = WallTime.zero
     /// When the next waiting job becomes ready.
-    package var nextReady: UInt64?
-    package var nextLeaseEnd: UInt64?
+    package var nextReady: WallTime?
+    package var nextLeaseEnd: WallTime?
     /// The partition has, or once had, a job or a queue.
     package var isUsed = false
     package var automation = AutomationStatus()

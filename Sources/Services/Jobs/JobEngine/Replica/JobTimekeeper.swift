@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import Reactor
 
 /// A leader's clock for one term, and when it has to put a `JobTick` or a `JobRewind` into the log. An idle partition
 /// writes nothing.
@@ -23,22 +24,22 @@ struct JobTimekeeper: Sendable {
     private struct Gap {
         let isAhead: Bool
         /// When the gap was noticed, in monotonic milliseconds.
-        let since: UInt64
+        let since: MonotonicTime
         /// The partition's time then.
-        let time: UInt64
+        let time: WallTime
 
         /// A rewind moves the steps' waits from this millisecond on, and the jobs after it. So it must hold no entry:
         /// it is later than all those before the gap, and `time(at:)` skips it.
-        var boundary: UInt64 { time + 1 }
+        var boundary: WallTime { time + .milliseconds(1) }
     }
 
     let term: Term
     /// When the next entry is due, in monotonic milliseconds.
-    private(set) var deadline = UInt64.max
+    private(set) var deadline = MonotonicTime.never
     /// A rewind is in the log and not applied. A later entry would bring the wrong time back.
     private(set) var isRewinding = false
     /// Milliseconds by which the partition's time is ahead of the cluster's. Nil if small or unknown.
-    private(set) var lead: UInt64?
+    private(set) var lead: Interval?
 
     private var clock: JobClock
     /// The clock goes on from the last entry, because no other node has confirmed this one's.
@@ -46,45 +47,46 @@ struct JobTimekeeper: Sendable {
     private var gap: Gap?
     private var hasRewound = false
     /// No lease ends before this monotonic time (Job rule 22).
-    private var leasesFrom: UInt64
+    private var leasesFrom: MonotonicTime
     /// The retention that this leader last put into the log.
     private var retention: JobRetention?
     private var oldPlace: Int?
     /// The entry that is not applied yet. There is one at a time.
     private var pending: LogIndex?
-    private var pauseUntil: UInt64 = 0
+    private var pauseUntil = MonotonicTime.zero
 
     /// Milliseconds before retrying an entry that the log or the disk had no room for.
-    private static let retryTime: UInt64 = 250
+    private static let retryTime = Interval.milliseconds(250)
     /// Milliseconds: the least gap that counts, and how long it has to last.
-    private static let gapMin: UInt64 = 5_000
-    private static let gapTime: UInt64 = 10_000
+    private static let gapMin = Interval.seconds(5)
+    private static let gapTime = Interval.seconds(10)
 
     init(
         _ term: Term, _ status: JobDatabaseStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock,
         at moment: Moment
     ) {
         self.term = term
-        isUnchecked = cluster.trust == .unchecked && status.time > 0
+        isUnchecked = cluster.trust == .unchecked && status.time > .zero
         clock = JobClock(
-            wall: isUnchecked ? 0 : cluster.wall(at: moment), monotonic: moment.monotonic, last: status.time)
+            wall: isUnchecked ? .zero : cluster.wall(at: moment), monotonic: moment.monotonic, last: status.time)
         leasesFrom = moment.monotonic + settings.leaseGrace
     }
 
     /// Milliseconds since 1970.
-    mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> UInt64 {
+    mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> WallTime {
         let wall = isUnchecked ? nil : cluster.wall(at: moment)
         let time = clock.now(wall: wall, monotonic: moment.monotonic)
         // The last leader's entries may be applied only after this term began.
-        let earliest = if let gap, gap.isAhead { max(status.time, gap.boundary + 1) } else { status.time }
+        let earliest =
+            if let gap, gap.isAhead { max(status.time, gap.boundary + .milliseconds(1)) } else { status.time }
         guard time < earliest else { return time }
-        clock = JobClock(wall: 0, monotonic: moment.monotonic, last: earliest)
+        clock = JobClock(wall: .zero, monotonic: moment.monotonic, last: earliest)
         return earliest
     }
 
     /// Rewrites when new jobs start and waits end, so that none is early once the partition's time is set. Schedules
     /// get the wall clock.
-    func translate(_ command: JobCommand, time: UInt64, wall: UInt64) -> JobCommand {
+    func translate(_ command: JobCommand, time: WallTime, wall: WallTime) -> JobCommand {
         if case .schedule(var request) = command {
             request.now = wall
             return .schedule(request)
@@ -103,23 +105,23 @@ struct JobTimekeeper: Sendable {
         return .enqueue(translate(request, time: time, wall: wall))
     }
 
-    private func translate(_ request: EnqueueRequest, time: UInt64, wall: UInt64) -> EnqueueRequest {
+    private func translate(_ request: EnqueueRequest, time: WallTime, wall: WallTime) -> EnqueueRequest {
         var request = request
         request.jobs = translate(request.jobs, time: time, wall: wall)
         return request
     }
 
-    private func translate(_ jobs: [NewJob], time: UInt64, wall: UInt64) -> [NewJob] {
+    private func translate(_ jobs: [NewJob], time: WallTime, wall: WallTime) -> [NewJob] {
         var jobs = jobs
         for place in jobs.indices { jobs[place].start = translate(jobs[place].start, time: time, wall: wall) }
         return jobs
     }
 
-    private func translate(_ start: NewJob.Start, time: UInt64, wall: UInt64) -> NewJob.Start {
+    private func translate(_ start: NewJob.Start, time: WallTime, wall: WallTime) -> NewJob.Start {
         let isAhead = gap?.isAhead == true
         return switch start {
-        case .at(let date) where isAhead: .after(date - min(date, wall))
-        case .after(let delay) where !isAhead && delay > 0: .at(max(time, wall) + min(delay, JobLimits.waitMax))
+        case .at(let date) where isAhead: .after(date.since(wall))
+        case .after(let delay) where !isAhead && delay > .zero: .at(max(time, wall) + min(delay, JobLimits.waitMax))
         case .now, .at, .after: start
         }
     }
@@ -131,7 +133,7 @@ extension JobTimekeeper {
     mutating func dueEntry(
         at moment: Moment, _ status: JobDatabaseStatus, _ settings: JobStoreSettings, _ cluster: ClusterClock
     ) -> Entry? {
-        deadline = .max
+        deadline = .never
         guard !isRewinding else { return nil }
         compare(with: cluster, at: moment, status, settings)
         guard pending == nil else { return nil }
@@ -139,13 +141,13 @@ extension JobTimekeeper {
         let time = time(at: moment, status, cluster)
         if let gap, gap.isAhead {
             // A tick would start jobs early.
-            deadline = max(gap.since + (cluster.isCertain ? 0 : Self.gapTime), pauseUntil)
+            deadline = max(gap.since + (cluster.isCertain ? .zero : Self.gapTime), pauseUntil)
             guard deadline <= now else { return nil }
             return .rewind(JobRewind(time: cluster.wall(at: moment), relativeSince: gap.boundary))
         }
 
-        if let ready = status.nextReady { deadline = now + (max(ready, time) - time) }
-        if let end = status.nextLeaseEnd { deadline = min(deadline, max(now + (max(end, time) - time), leasesFrom)) }
+        if let ready = status.nextReady { deadline = now + ready.since(time) }
+        if let end = status.nextLeaseEnd { deadline = min(deadline, max(now + end.since(time), leasesFrom)) }
         if oldPlace != nil || retention != settings.retention { deadline = now }
         deadline = max(deadline, pauseUntil)
         guard deadline <= now else { return nil }
@@ -162,7 +164,7 @@ extension JobTimekeeper {
         let wall = cluster.wall(at: moment)
         let isAhead = time > wall + Self.gapMin && (cluster.trust == .agreed || cluster.trust == .sole)
         let isBehind = time + Self.gapMin < wall && (cluster.trust == .agreed || hasRewound)
-        lead = isAhead ? time - wall : nil
+        lead = isAhead ? time.since(wall) : nil
         if !isAhead, !isBehind {
             gap = nil
         } else if gap?.isAhead != isAhead {
@@ -180,7 +182,7 @@ extension JobTimekeeper {
     mutating func proposed(_ entry: Entry, _ proposal: RaftProposal, at moment: Moment) {
         guard case .accepted(let position) = proposal else { return pause(at: moment) }
         pending = position.index
-        deadline = .max
+        deadline = .never
         switch entry {
         case .tick(let tick):
             retention = tick.retention

@@ -1,4 +1,5 @@
 package import Raft
+import Reactor
 
 /// Asks a copy for a checksum of its tables at the moment when it has applied exactly this entry.
 package struct StateProbe: Hashable, Sendable {
@@ -32,13 +33,13 @@ struct StateComparison: Sendable {
 
     private var probe: StateProbe?
     private var values: [RaftMember: UInt64] = [:]
-    private var dueAt: UInt64 = 0
+    private var dueAt = MonotonicTime.zero
 
     /// Milliseconds.
-    private static let interval: UInt64 = 10_000
+    private static let interval = Interval.seconds(10)
 
     /// Begins a round if one is due. `now`: monotonic milliseconds.
-    mutating func begin(_ raft: RaftCore, at now: UInt64) -> StateProbe? {
+    mutating func begin(_ raft: RaftCore, at now: MonotonicTime) -> StateProbe? {
         guard dueAt <= now else { return nil }
         if values.count > 1 { isDisputed = Set(values.values).count > 1 && majority(of: raft.members) == nil }
         probe = StateProbe(position: raft.log.last, first: nextJob)

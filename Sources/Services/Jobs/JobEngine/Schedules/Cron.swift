@@ -1,4 +1,4 @@
-import Reactor
+package import Reactor
 
 /// A cron expression: five fields, a name like `@daily`, or `@every 90s` (docs/schedules.md).
 package struct Cron: Hashable, Sendable {
@@ -12,7 +12,7 @@ package struct Cron: Hashable, Sendable {
 
     private enum Form: Hashable, Sendable {
         /// Milliseconds, counted from 1970.
-        case interval(UInt64)
+        case interval(Interval)
         case calendar(CronFields)
     }
 
@@ -39,7 +39,7 @@ package struct Cron: Hashable, Sendable {
             guard let interval = try? DurationText.parse(duration.utf8.span).milliseconds, interval >= 1_000 else {
                 throw (words.dropFirst().first ?? first).fault("expected a duration of at least 1s, as in @every 90s")
             }
-            form = .interval(UInt64(interval))
+            form = .interval(.milliseconds(UInt64(interval)))
             return
         }
 
@@ -51,17 +51,19 @@ package struct Cron: Hashable, Sendable {
     }
 
     /// The first tick after `time`, in milliseconds since 1970.
-    package func next(after time: UInt64, in zone: ZoneRules) -> UInt64? {
-        guard time < UInt64(Timestamp.range.upperBound) else { return nil }
+    package func next(after time: WallTime, in zone: ZoneRules) -> WallTime? {
+        guard time.milliseconds < UInt64(Timestamp.range.upperBound) else { return nil }
         switch form {
-        case .interval(let interval): return (time / interval + 1) * interval
+        case .interval(let interval): return time.next(onGrid: interval)
         case .calendar(let fields):
-            return Self.next(of: fields, after: Int(time / 1_000), in: zone).map { UInt64($0) * 1_000 }
+            return Self.next(of: fields, after: Int(time.wholeSeconds), in: zone).map {
+                WallTime(milliseconds: UInt64($0) * 1_000)
+            }
         }
     }
 
     /// The first `count` ticks after `time`.
-    package func ticks(_ count: Int, after time: UInt64, in zone: ZoneRules) -> [UInt64] {
+    package func ticks(_ count: Int, after time: WallTime, in zone: ZoneRules) -> [WallTime] {
         Array(sequence(first: time) { next(after: $0, in: zone) }.dropFirst().prefix(count))
     }
 

@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A job that is enqueued at each tick of a cron expression.
 package struct Schedule: Hashable, Sendable {
     package var cron: String
@@ -43,7 +45,7 @@ package struct ScheduleRequest: Hashable, Sendable {
     package var name: ScheduleName
     package var change: Change
     /// By the wall clock, which the leader fills in. The partition's own time may be ahead.
-    package var now: UInt64 = 0
+    package var now = WallTime.zero
 
     package init(_ name: ScheduleName, _ change: Change) {
         self.name = name
@@ -56,9 +58,9 @@ package struct ScheduleDetails: Hashable, Sendable {
     package var name: ScheduleName
     package var schedule: Schedule
     package var isPaused: Bool
-    package var createdAt: UInt64
+    package var createdAt: WallTime
     /// The last tick that got a job.
-    package var lastTick: UInt64?
+    package var lastTick: WallTime?
 }
 
 /// Selects schedules, in the order of their names.
@@ -81,7 +83,7 @@ package struct ScheduleTiming: Hashable, Sendable {
     /// The entry that last changed it, other than by firing.
     package var revision: UInt64
     /// The schedule has fired up to this time.
-    package var last: UInt64
+    package var last: WallTime
     package var cron: String
     package var zone: String
     package var skipsMissed: Bool
@@ -95,8 +97,8 @@ package struct ScheduleTiming: Hashable, Sendable {
 package struct Firing: Hashable, Sendable {
     package var number: UInt64
     package var revision: UInt64
-    package var last: UInt64
-    package var through: UInt64
+    package var last: WallTime
+    package var through: WallTime
     /// If nil, no job is enqueued.
-    package var tick: UInt64?
+    package var tick: WallTime?
 }

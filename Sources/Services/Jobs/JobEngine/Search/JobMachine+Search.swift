@@ -59,10 +59,10 @@ extension JobMachine {
         guard let place = queues.place(of: queue) else { return .refused(.notFound) }
         let latest = try lists.next(
             JobLimits.rowsPerPageMax, .completed, in: queues.rows[place].id, type: nil, after: nil)
-        var times: [String: [UInt64]] = [:]
+        var times: [String: [Interval]] = [:]
         for position in latest {
             let job = try namedJob(position.id)
-            times[job.type, default: []].append(job.stateAt - min(job.startedAt, job.stateAt))
+            times[job.type, default: []].append(job.stateAt.since(job.startedAt))
         }
         return .runTimes(times.map(RunTimes.init).sorted { $0.type < $1.type })
     }

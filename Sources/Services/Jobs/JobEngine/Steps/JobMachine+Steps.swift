@@ -57,7 +57,7 @@ extension JobMachine {
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 
-    private func wait(_ request: StepRequest, until: UInt64, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
+    private func wait(_ request: StepRequest, until: WallTime, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
         let id = request.id
         guard request.events.isEmpty || steps?.hasChecksums == true else { return .refused(.upgradePending) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
@@ -92,7 +92,7 @@ extension JobMachine {
         let answer = try store(step, over: known, in: job, isProgress: known == nil)
         guard case .steps = answer else { return answer }
         if step.state == .waiting {
-            _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline - time)))
+            _ = try settle(Settlement(id: id, token: token, outcome: .release(after: deadline.since(time))))
             waitCounts[queues.name(of: job.queue), default: 0] += 1
         }
         return .steps([step.withResultOfEvent(among: waits)])
@@ -109,7 +109,7 @@ extension JobMachine {
         let known = rows.first { $0.step.isNamed(name) }
         if let known, !known.step.events.isEmpty { return .refused(.nameOfWait) }
         if let known, known.step.state != .waiting { return .steps([known.step]) }
-        let isLate = (known?.step.until ?? .max) <= time
+        let isLate = (known?.step.until ?? .never) <= time
         // The size of such a job is part of its queue's `settledBytes`, and must not change.
         guard isLate || (job.state != .completed && job.state != .cancelled) else { return .refused(.conflict) }
 
@@ -120,7 +120,7 @@ extension JobMachine {
         guard case .steps = answer else { return answer }
         for row in rows where row.step.state == .waiting && row.step.isEnded(by: step) {
             var wait = row.step
-            wait.end(by: (wait.until ?? .max) <= time ? nil : name, at: time)
+            wait.end(by: (wait.until ?? .never) <= time ? nil : name, at: time)
             _ = try store(wait, over: row, in: try namedJob(id))
         }
         return answer

@@ -69,8 +69,8 @@ extension JobStep {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         self.init(
-            name: try reader.text(), state: try reader.word(), at: try reader.number(),
-            until: try reader.optionalNumber(), result: try reader.optionalData())
+            name: try reader.text(), state: try reader.word(), at: try reader.time(),
+            until: try reader.optionalTime(), result: try reader.optionalData())
     }
 
     func writeEvents(to writer: inout WireWriter) {

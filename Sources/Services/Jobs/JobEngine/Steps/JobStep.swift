@@ -1,3 +1,5 @@
+package import Reactor
+
 /// A saved result or a wait of a job (Job rule 54). Results and waits have separate namespaces.
 package struct JobStep: Hashable, Sendable {
     /// Only `waiting` ever changes.
@@ -11,9 +13,9 @@ package struct JobStep: Hashable, Sendable {
     package let name: String
     package var state: State
     /// When it entered its state, in milliseconds since 1970.
-    package var at: UInt64
+    package var at: WallTime
     /// The deadline of a wait. Nil if the notification came first.
-    package var until: UInt64?
+    package var until: WallTime?
     /// JSON. In answers, a wait that an event has ended shows the result of that event's row.
     package var result: [UInt8]?
     /// The notifications that end this wait. If empty, only a notification with the wait's own name does.
@@ -22,7 +24,7 @@ package struct JobStep: Hashable, Sendable {
     package var event: String?
 
     package init(
-        name: String, state: State, at: UInt64, until: UInt64? = nil, result: [UInt8]? = nil, events: [String] = [],
+        name: String, state: State, at: WallTime, until: WallTime? = nil, result: [UInt8]? = nil, events: [String] = [],
         event: String? = nil
     ) {
         self.name = name
@@ -54,7 +56,7 @@ package struct JobStep: Hashable, Sendable {
     }
 
     /// Ends a wait with one of its events. If `event` is nil, the wait has elapsed.
-    mutating func end(by event: String?, at time: UInt64) {
+    mutating func end(by event: String?, at time: WallTime) {
         state = event == nil ? .elapsed : .notified
         at = time
         self.event = event

@@ -32,7 +32,7 @@ extension StepRow {
         job = JobID(rawValue: row.uint(0))
         number = row.uint(3)
         step = JobStep(
-            name: row.text(2), state: state ?? .elapsed, at: row.uint(5), until: row.isNull(6) ? nil : row.uint(6),
+            name: row.text(2), state: state ?? .elapsed, at: row.time(5), until: row.isNull(6) ? nil : row.time(6),
             result: row.isNull(7) ? nil : row.blob(7))
         isSound = state != nil
         guard hasChecksums else { return }

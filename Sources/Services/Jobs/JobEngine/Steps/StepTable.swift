@@ -71,7 +71,7 @@ final class StepTable {
     }
 
     /// Returns the work that ended with each result and open wait among the latest `max` rows.
-    func latestProgress(max: Int) throws(DatabaseFault) -> [(queue: QueueID, kind: QueueFailures.Kind, at: UInt64)] {
+    func latestProgress(max: Int) throws(DatabaseFault) -> [(queue: QueueID, kind: QueueFailures.Kind, at: WallTime)] {
         let select = try database.prepare(
             """
             SELECT queue, type, latest.at,
@@ -81,7 +81,7 @@ final class StepTable {
             CROSS JOIN jobs ON id = latest.job WHERE counts
             """)
         return try select.bind(max).all {
-            (QueueID(rawValue: $0.int(0)), QueueFailures.Kind(type: $0.text(1), finishedSteps: $0.int(3)), $0.uint(2))
+            (QueueID(rawValue: $0.int(0)), QueueFailures.Kind(type: $0.text(1), finishedSteps: $0.int(3)), $0.time(2))
         }
     }
 
@@ -101,7 +101,7 @@ final class StepTable {
         try upsert.run()
     }
 
-    func elapseWaits(of id: JobID, at time: UInt64) throws(DatabaseFault) {
+    func elapseWaits(of id: JobID, at time: WallTime) throws(DatabaseFault) {
         for var row in try waits(of: id) where row.step.state == .waiting {
             row.step.end(by: nil, at: time)
             try save(row)
@@ -112,7 +112,7 @@ final class StepTable {
 
     /// Moves back the open waits that began while the clock was wrong. Returns the jobs that are parked on them, with
     /// their new deadlines, so call it before those jobs' ranks change.
-    func rewind(_ rewind: JobRewind, by lead: UInt64) throws(DatabaseFault) -> [JobPosition] {
+    func rewind(_ rewind: JobRewind, by lead: Interval) throws(DatabaseFault) -> [JobPosition] {
         let deadline = "max(until - ?1, ?2)"
         let isMoved = "\(Self.isWaiting) AND at >= ?3"
         let select = try database.prepare(

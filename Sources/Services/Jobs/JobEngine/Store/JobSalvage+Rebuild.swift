@@ -162,7 +162,7 @@ extension JobSalvage {
             job.extras.subtract([.plan, .limit])
             if job.state == .held {
                 job.state = .ready
-                job.rank = JobRank.ready(job.head.priority, at: job.rank)
+                job.rank = JobRank.ready(job.head.priority, at: WallTime(milliseconds: job.rank))
             }
             try tables.update(job)
         }

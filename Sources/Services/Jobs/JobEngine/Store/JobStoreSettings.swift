@@ -1,3 +1,5 @@
+package import Reactor
+
 package struct JobStoreSettings: Hashable, Sendable {
     /// The default for queues that have no retention of their own (`jobs.retention`).
     package var retention = JobRetention()
@@ -10,7 +12,7 @@ package struct JobStoreSettings: Hashable, Sendable {
     /// The maximum size of an in-memory store, unless `bytesMax` is set.
     package static let bytesInMemoryMax = 64 << 20
     /// Milliseconds after an election in which no lease ends (Job rule 22).
-    package var leaseGrace: UInt64 = 10_000
+    package var leaseGrace = Interval.seconds(10)
     /// `jobs.payloadMax`.
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.

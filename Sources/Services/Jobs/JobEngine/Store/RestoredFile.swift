@@ -1,6 +1,6 @@
 package import Cluster
 package import Raft
-import Reactor
+package import Reactor
 
 /// Receives a partition's file from a backup. The file is not used until the manifest names its log (see `JobOpening`),
 /// so an interrupted restore changes nothing. All methods block.
@@ -42,14 +42,14 @@ package final class RestoredFile: @unchecked Sendable {
     ///
     /// - Parameter now: milliseconds since 1970. Lease tokens continue from this time in microseconds, which is higher
     ///   than any token that the old cluster issued, even after the backup.
-    package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: UInt64) throws(JobStoreFault) {
+    package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: WallTime) throws(JobStoreFault) {
         try JobStoreFault.catching {
             try draft?.commit()
             try findLosses()
 
             let database = try Database(file.path)
             try database.execute("BEGIN IMMEDIATE; DELETE FROM entries; DELETE FROM vote; DELETE FROM requests;")
-            try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now * 1_000).run()
+            try database.prepare("UPDATE meta SET entry = max(entry, ?)").bind(now.milliseconds * 1_000).run()
             try losses.remove(from: database)
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()

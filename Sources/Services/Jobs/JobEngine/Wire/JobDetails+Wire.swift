@@ -25,8 +25,8 @@ extension LeasedJob {
         attempt = try reader.number()
         attemptsMax = try reader.number()
         token = JobToken(rawValue: try reader.number())
-        expiresAt = try reader.number()
-        enqueuedAt = try reader.number()
+        expiresAt = try reader.time()
+        enqueuedAt = try reader.time()
         priority = try reader.number()
         tags = try reader.tags()
     }
@@ -49,7 +49,7 @@ extension Settled {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         switch try reader.word(Word.self) {
-        case .done: self = .done(try reader.state(), expiresAt: try reader.optionalNumber())
+        case .done: self = .done(try reader.state(), expiresAt: try reader.optionalTime())
         case .leaseLost: self = .leaseLost
         case .cancelled: self = .cancelled
         case .notFound: self = .notFound
@@ -79,8 +79,8 @@ extension JobSummary {
         priority = try reader.number()
         attempt = try reader.number()
         attemptsMax = try reader.number()
-        enqueuedAt = try reader.number()
-        stateAt = try reader.number()
+        enqueuedAt = try reader.time()
+        stateAt = try reader.time()
         tags = try reader.tags()
     }
 }
@@ -118,8 +118,8 @@ extension JobAttempt {
     init(reading reader: inout WireReader) throws(WireFault) {
         number = try reader.number()
         worker = try reader.text()
-        startedAt = try reader.number()
-        endedAt = try reader.optionalNumber()
+        startedAt = try reader.time()
+        endedAt = try reader.optionalTime()
         ending = try reader.word()
         error = try reader.optional { reader throws(WireFault) in try JobError(reading: &reader) }
     }
@@ -142,7 +142,7 @@ extension QueueFigures {
         retention = try JobRetention(reading: &reader)
         counts = try reader.list(max: JobState.allCases.count) { reader throws(WireFault) in try reader.count() }
         guard counts.count == JobState.allCases.count else { throw .invalid }
-        oldestReadyAt = try reader.optionalNumber()
+        oldestReadyAt = try reader.optionalTime()
         deadRecently = try reader.count()
         enqueued = try reader.number()
         completed = try reader.number()

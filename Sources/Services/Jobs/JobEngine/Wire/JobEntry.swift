@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// A change of a partition's jobs as it is sent to its leader, and later kept in its log (Job rule 12):
 ///
@@ -8,7 +9,7 @@ package import Cluster
 /// must read.
 package struct JobEntry: Hashable, Sendable {
     /// Milliseconds since 1970 by the leader's clock (Job rule 19); 0 until it has arrived there.
-    package var time: UInt64
+    package var time: WallTime
     /// Nil if the request is safe to repeat.
     package var id: WriteID?
     package var command: JobCommand
@@ -58,7 +59,7 @@ package struct JobEntry: Hashable, Sendable {
         case deleteQueue = 30
     }
 
-    package init(_ command: JobCommand, id: WriteID? = nil, time: UInt64 = 0) {
+    package init(_ command: JobCommand, id: WriteID? = nil, time: WallTime = .zero) {
         precondition(id != Self.noID, "an id of zeros stands for none")
         self.command = command
         self.id = id
@@ -86,7 +87,7 @@ package struct JobEntry: Hashable, Sendable {
         var reader = WireReader(bytes)
         guard try reader.number(UInt8.self) == Self.format else { throw .invalid }
         let kind = try reader.word(Kind.self)
-        time = try reader.number()
+        time = try reader.time()
         let id = WriteID(high: try reader.number(), low: try reader.number())
         self.id = id == Self.noID ? nil : id
         let length = Int(try reader.number(UInt32.self))
@@ -175,7 +176,7 @@ extension JobCommand {
         case .retryIf:
             let id = try reader.jobID()
             let state = try reader.state()
-            let at = try reader.optional { reader throws(WireFault) in try reader.number(UInt64.self) }
+            let at = try reader.optional { reader throws(WireFault) in try reader.time() }
             self = .retry(id, if: SeenState(state, at: at))
         case .configure:
             let queue = try reader.text()

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 // The fields of plans and rules, in entries, answers and tables alike.
 
@@ -59,10 +60,10 @@ extension JobLimit {
     init(reading reader: inout WireReader) throws(WireFault) {
         concurrency = try reader.optional { reader throws(WireFault) in try reader.count() }
         rate = try reader.optional { reader throws(WireFault) in
-            JobRate(count: try reader.count(), per: try reader.number())
+            JobRate(count: try reader.count(), per: try reader.interval())
         }
         guard 1...JobLimits.concurrencyMax ~= concurrency ?? 1, 1...JobLimits.rateMax ~= rate?.count ?? 1,
-            1...JobLimits.waitMax ~= rate?.per ?? 1
+            .milliseconds(1)...JobLimits.waitMax ~= rate?.per ?? .milliseconds(1)
         else { throw .invalid }
     }
 }
@@ -129,8 +130,8 @@ extension QueueSetup {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         rules = try QueueRules(reading: &reader)
-        createdAt = try reader.number()
-        updatedAt = try reader.number()
+        createdAt = try reader.time()
+        updatedAt = try reader.time()
     }
 }
 

@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// A question to a partition as it goes from node to node:
 ///
@@ -103,8 +104,8 @@ extension JobFilter {
         type = try reader.optionalText()
         tag = try reader.optionalText()
         state = try reader.optional { reader throws(WireFault) in try reader.state() }
-        from = try reader.optionalNumber()
-        to = try reader.optionalNumber()
+        from = try reader.optionalTime()
+        to = try reader.optionalTime()
     }
 }
 

@@ -16,7 +16,7 @@ extension EnqueueRequest {
     init(reading reader: inout WireReader) throws(WireFault) {
         queue = try reader.text()
         idempotency = try reader.optional { reader throws(WireFault) in
-            IdempotencyKey(key: try reader.text(), body: try reader.number(), keptFor: try reader.number())
+            IdempotencyKey(key: try reader.text(), body: try reader.number(), keptFor: try reader.interval())
         }
         jobs = try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in
             try NewJob(reading: &reader)
@@ -44,7 +44,7 @@ extension NewJob {
         priority = try reader.number()
         attemptsMax = try reader.number()
         backoff = try Backoff(reading: &reader)
-        timeout = try reader.number()
+        timeout = try reader.interval()
         unique = try reader.optional { reader throws(WireFault) in try UniqueKey(reading: &reader) }
         tags = try reader.list(max: JobLimits.tagsMax) { reader throws(WireFault) in try reader.text() }
         guard priority <= JobLimits.priorityMax, attemptsMax > 0 else { throw .invalid }
@@ -69,8 +69,8 @@ extension NewJob.Start {
     init(reading reader: inout WireReader) throws(WireFault) {
         switch try reader.word(Word.self) {
         case .now: self = .now
-        case .after: self = .after(try reader.number())
-        case .at: self = .at(try reader.number())
+        case .after: self = .after(try reader.interval())
+        case .at: self = .at(try reader.time())
         }
     }
 }
@@ -88,8 +88,8 @@ extension Backoff {
     init(reading reader: inout WireReader) throws(WireFault) {
         self.init()
         kind = try reader.word()
-        base = try reader.number()
-        max = try reader.number()
+        base = try reader.interval()
+        max = try reader.interval()
         jitter = try reader.number()
         guard jitter <= 1_000 else { throw .invalid }
     }
@@ -117,8 +117,8 @@ extension UniqueKey {
         switch try reader.word(Word.self) {
         case .started: until = .started
         case .finished: until = .finished
-        case .window: until = .window(try reader.number())
-        case .debounced: until = .debounced(max: try reader.number())
+        case .window: until = .window(try reader.interval())
+        case .debounced: until = .debounced(max: try reader.interval())
         }
     }
 }
@@ -136,7 +136,7 @@ extension LeaseRequest {
         queues = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
         types = try reader.list(max: JobLimits.typesPerLeaseMax) { reader throws(WireFault) in try reader.text() }
         max = try reader.count()
-        time = try reader.optionalNumber()
+        time = try reader.optionalInterval()
         worker = try reader.text()
     }
 }
@@ -150,7 +150,7 @@ extension JobRetention {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         count = try reader.count()
-        age = try reader.number()
+        age = try reader.interval()
         bytes = try reader.count()
     }
 }
@@ -187,10 +187,10 @@ extension Settlement {
         case .complete: outcome = .complete(result: try reader.optionalData())
         case .fail:
             let error = try JobError(reading: &reader)
-            let retryIn = try reader.optionalNumber()
+            let retryIn = try reader.optionalInterval()
             outcome = .fail(error, retryIn: retryIn, isFinal: try reader.flag())
-        case .extend: outcome = .extend(lease: try reader.optionalNumber(), progress: try reader.optionalData())
-        case .release: outcome = .release(after: try reader.optionalNumber())
+        case .extend: outcome = .extend(lease: try reader.optionalInterval(), progress: try reader.optionalData())
+        case .release: outcome = .release(after: try reader.optionalInterval())
         }
     }
 }

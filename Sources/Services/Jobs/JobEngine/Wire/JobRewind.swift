@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 
 /// The entry that sets back the time of a partition, which a wrong clock has moved ahead (Job rule 19). Only nodes that
 /// speak version 4 of the peer protocol know it.
@@ -6,9 +7,9 @@ package import Cluster
 ///     rewind  format 1 | kind 1 | time 8 | relative since 8
 package struct JobRewind: Hashable, Sendable {
     /// Milliseconds since 1970.
-    var time: UInt64
+    var time: WallTime
     /// Jobs that were enqueued after this time of the partition wait for a duration, not for a date.
-    var relativeSince: UInt64
+    var relativeSince: WallTime
 
     /// The next kind after `JobTick.kind`.
     static let kind: UInt8 = 10
@@ -27,8 +28,8 @@ extension JobRewind {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
-        time = try reader.number()
-        relativeSince = try reader.number()
+        time = try reader.time()
+        relativeSince = try reader.time()
         try reader.finish()
     }
 }

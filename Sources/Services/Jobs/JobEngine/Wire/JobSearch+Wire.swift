@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 // The fields of searches and run times.
 
@@ -41,8 +42,8 @@ extension RunTimes {
     init(reading reader: inout WireReader) throws(WireFault) {
         type = try reader.text()
         count = try reader.count()
-        median = try reader.number()
-        p95 = try reader.number()
-        longest = try reader.number()
+        median = try reader.interval()
+        p95 = try reader.interval()
+        longest = try reader.interval()
     }
 }

@@ -1,4 +1,5 @@
 package import Cluster
+package import Reactor
 
 /// The entry with which a leader advances time: due jobs become ready, leases expire, and old jobs are dropped. It
 /// carries every input from the leader's clock and settings, so that all copies do the same (Job rule 18).
@@ -6,7 +7,7 @@ package import Cluster
 ///     tick  format 1 | kind 1 | time 8 | leases may end 1 | retention | first queue to clear
 package struct JobTick: Hashable, Sendable {
     /// Milliseconds since 1970.
-    package var time: UInt64
+    package var time: WallTime
     package var leasesMayEnd: Bool
     /// The default for queues that have no retention of their own, from this entry on.
     package var retention: JobRetention
@@ -32,7 +33,7 @@ extension JobTick {
     package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
         guard try reader.raw(2) == [JobEntry.format, Self.kind] else { throw .invalid }
-        time = try reader.number()
+        time = try reader.time()
         leasesMayEnd = try reader.flag()
         retention = try JobRetention(reading: &reader)
         oldPlace = try reader.flag() ? Int(try reader.number(UInt32.self)) : nil

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 // The fields of the entries, questions and answers about schedules.
 
@@ -53,7 +54,7 @@ extension ScheduleRequest {
 
     init(reading reader: inout WireReader) throws(WireFault) {
         name = try ScheduleName(reading: &reader)
-        now = try reader.number()
+        now = try reader.time()
         switch try reader.word(Word.self) {
         case .put:
             let schedule = try Schedule(reading: &reader)
@@ -68,16 +69,16 @@ extension ScheduleRequest {
 
 extension Firing {
     func write(to writer: inout WireWriter) {
-        for value in [number, revision, last, through] { writer.append(value) }
+        for value in [number, revision, last.milliseconds, through.milliseconds] { writer.append(value) }
         writer.append(optional: tick) { $0.append($1) }
     }
 
     init(reading reader: inout WireReader) throws(WireFault) {
         number = try reader.number()
         revision = try reader.number()
-        last = try reader.number()
-        through = try reader.number()
-        tick = try reader.optionalNumber()
+        last = try reader.time()
+        through = try reader.time()
+        tick = try reader.optionalTime()
     }
 }
 
@@ -109,14 +110,14 @@ extension ScheduleDetails {
         name = try ScheduleName(reading: &reader)
         schedule = try Schedule(reading: &reader)
         isPaused = try reader.flag()
-        createdAt = try reader.number()
-        lastTick = try reader.optionalNumber()
+        createdAt = try reader.time()
+        lastTick = try reader.optionalTime()
     }
 }
 
 extension ScheduleTiming {
     func write(to writer: inout WireWriter) {
-        for value in [number, revision, last] { writer.append(value) }
+        for value in [number, revision, last.milliseconds] { writer.append(value) }
         for text in [cron, zone] { writer.append(text: text) }
         for flag in [skipsMissed, isPaused] { writer.append(flag) }
         writer.append(count: size)
@@ -125,7 +126,7 @@ extension ScheduleTiming {
     init(reading reader: inout WireReader) throws(WireFault) {
         number = try reader.number()
         revision = try reader.number()
-        last = try reader.number()
+        last = try reader.time()
         cron = try reader.text()
         zone = try reader.text()
         skipsMissed = try reader.flag()

@@ -13,12 +13,12 @@ package final class JobBackup: BackupSource {
     private var transfer: UInt64 = 0
     private var offset: UInt64 = 0
     /// When the current partition first failed, in monotonic milliseconds.
-    private var troubleSince: UInt64?
+    private var troubleSince: MonotonicTime?
 
     /// In milliseconds: the timeout for one piece, the pause between attempts, and how long to retry a partition.
-    private static let pieceTime: UInt64 = 15_000
-    private static let pause: UInt64 = 250
-    private static let patience: UInt64 = 60_000
+    private static let pieceTime = Interval.seconds(15)
+    private static let pause = Interval.milliseconds(250)
+    private static let patience = Interval.minutes(1)
 
     package init(_ node: NodeContext) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()

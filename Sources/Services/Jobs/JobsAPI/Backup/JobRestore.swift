@@ -21,7 +21,7 @@ package final class JobRestore: RestoreSink {
     private var isStaging = false
 
     /// Milliseconds for the other nodes to answer.
-    private static let answerTime: UInt64 = 15_000
+    private static let answerTime = Interval.seconds(15)
 
     package init(_ node: NodeContext, pausesQueues: Bool) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()

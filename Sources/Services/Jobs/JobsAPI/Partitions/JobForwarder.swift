@@ -15,7 +15,7 @@ final class JobForwarder {
     private struct Call {
         let partition: JobPartitionID
         let work: Work
-        let began: UInt64
+        let began: MonotonicTime
         /// Receives nil if a lease request has to be split; see `lease`.
         let completion: (JobReply?) -> Void
         /// The number of times that it was sent to another node.
@@ -27,10 +27,10 @@ final class JobForwarder {
         var bundle = JobBundle()
         /// The first command's request id, which identifies the whole bundle.
         let id: WriteID?
-        let time: UInt64
+        let time: Interval
         var completions: [(JobReply) -> Void] = []
 
-        mutating func add(_ command: JobCommand, time: UInt64, _ completion: @escaping (JobReply) -> Void) -> Bool {
+        mutating func add(_ command: JobCommand, time: Interval, _ completion: @escaping (JobReply) -> Void) -> Bool {
             guard time == self.time, bundle.add(command) else { return false }
             completions.append(completion)
             return true
@@ -64,7 +64,7 @@ final class JobForwarder {
     /// If a recalled request is forgotten, its jobs become available again when their leases expire.
     private static let recalledMax = 100_000
     /// Milliseconds between deadline checks.
-    private static let tickTime: UInt64 = 25
+    private static let tickTime = Interval.milliseconds(25)
     /// Longer messages use the bulk link, where they cannot delay heartbeats.
     private static let controlMax = 32 << 10
 
@@ -77,7 +77,7 @@ final class JobForwarder {
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
-        firstNumber = loop.now << 20
+        firstNumber = loop.now.milliseconds << 20
         latestNumber = firstNumber
         timer = LoopTimer(loop: loop) { [unowned self] in tick() }
     }
@@ -99,7 +99,7 @@ final class JobForwarder {
 
 extension JobForwarder {
     /// `completion` is called on this loop within `time` milliseconds.
-    func begin(_ work: Work, in partition: JobPartitionID, time: UInt64, completion: @escaping (JobReply) -> Void) {
+    func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
         let place = Int(partition.rawValue)
         if case .command(let command, let id) = work, place < gathered.count {
             if gathered[place]?.add(command, time: time, completion) == true { return }
@@ -126,7 +126,7 @@ extension JobForwarder {
 
     /// Returns the call's number. The reply is nil if the call's partitions no longer share a leader, in which case the
     /// caller must split it.
-    func lease(_ call: LeaseCall, time: UInt64, completion: @escaping (JobReply?) -> Void) -> UInt64 {
+    func lease(_ call: LeaseCall, time: Interval, completion: @escaping (JobReply?) -> Void) -> UInt64 {
         // Send pending commands first: a worker often settles a job and asks for the next at once, and the settlement
         // may free a slot in the queue.
         for part in call.parts { sendGathered(to: part.partition) }
@@ -134,7 +134,7 @@ extension JobForwarder {
     }
 
     private func begin(
-        _ work: Work, _ partition: JobPartitionID, _ time: UInt64, isPatient: Bool,
+        _ work: Work, _ partition: JobPartitionID, _ time: Interval, isPatient: Bool,
         _ completion: @escaping (JobReply?) -> Void
     ) -> UInt64 {
         latestNumber += 1
@@ -216,7 +216,7 @@ extension JobForwarder {
         case .query(let query):
             bytes = JobMessage(.query, number: number, call.partition).bytes { $0.append(raw: query.bytes) }
         case .lease(var lease):
-            lease.waited = UInt32(clamping: loop.monotonicNow - call.began)
+            lease.waited = UInt32(clamping: loop.monotonicNow.since(call.began).milliseconds)
             bytes = JobMessage(.lease, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
         }
 
@@ -260,7 +260,7 @@ extension JobForwarder {
     /// Releases jobs whose worker has gone, so that other workers can lease them at once (Job rule 31).
     func giveBack(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
-        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: 10_000) { _ in }
+        begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: .seconds(10)) { _ in }
     }
 
     /// Called when a request could not be sent.

@@ -24,14 +24,14 @@ final class JobManifestKeeper {
     private let onChange: () -> Void
 
     /// Milliseconds between two attempts to begin, or to learn that jobs have begun.
-    private static let retryTime: UInt64 = 1_000
+    private static let retryTime = Interval.seconds(1)
     /// Ticks before warning about missing nodes. Nodes that were started together are all up by then.
     private static let ticksUntilMissed = 10
 
     /// An operator's change that has not taken effect yet.
     private struct Change {
         let before: UInt32
-        let end: UInt64
+        let end: MonotonicTime
         let completion: (Bool) -> Void
     }
 
@@ -106,7 +106,7 @@ final class JobManifestKeeper {
     /// in force and all nodes have been told, or with false if none is in force after `time` milliseconds. Only one
     /// such change can run at a time.
     func giveUp(
-        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: UInt64,
+        _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: Interval,
         completion: @escaping (Bool) -> Void
     ) {
         guard change == nil else { return completion(false) }

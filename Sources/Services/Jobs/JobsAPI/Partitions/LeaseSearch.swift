@@ -8,8 +8,8 @@ import Reactor
 final class LeaseSearch {
     private let calls: JobForwarder
     /// When to stop waiting for jobs, or 0 if the search does not wait.
-    private let deadline: UInt64
-    private let time: UInt64
+    private let deadline: MonotonicTime
+    private let time: Interval
     private let loop: EventLoop
     /// The queues in their given order. Consecutive queues of the same partition share a part.
     private var parts: [LeaseCall.Part] = []
@@ -25,14 +25,14 @@ final class LeaseSearch {
 
     /// `wait` is how long to wait for jobs, and `time` is the timeout for a node's answer. Both are in milliseconds.
     init(
-        _ request: LeaseRequest, wait: UInt64, time: UInt64, _ calls: JobForwarder, loop: EventLoop,
+        _ request: LeaseRequest, wait: Interval, time: Interval, _ calls: JobForwarder, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void
     ) {
         self.calls = calls
         self.time = time
         self.loop = loop
         self.completion = completion
-        deadline = wait > 0 ? loop.monotonicNow + wait : 0
+        deadline = wait > .zero ? loop.monotonicNow + wait : .zero
 
         var empty = request
         empty.queues = []
@@ -43,7 +43,7 @@ final class LeaseSearch {
     }
 
     func start() {
-        if deadline > 0, byLeader(parts).count == 1 { waitForWork(parts) } else { ask(parts[...]) }
+        if deadline > .zero, byLeader(parts).count == 1 { waitForWork(parts) } else { ask(parts[...]) }
     }
 
     func withdraw() {
@@ -53,7 +53,7 @@ final class LeaseSearch {
     }
 
     /// Ends a waiting search with no jobs, because the node is about to stop.
-    func endWaiting() { if deadline > 0 { end(.answer(.leased([]))) } }
+    func endWaiting() { if deadline > .zero { end(.answer(.leased([]))) } }
 
     private func end(_ reply: JobReply) {
         guard let completion else { return }
@@ -87,7 +87,7 @@ final class LeaseSearch {
         for (place, share) in shares.enumerated() where completion != nil {
             let call = LeaseCall(
                 id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), place: UInt16(place), parts: share)
-            let number = calls.lease(call, time: deadline - min(deadline, loop.monotonicNow)) { [self] reply in
+            let number = calls.lease(call, time: deadline.since(loop.monotonicNow)) { [self] reply in
                 waiting -= 1
                 guard let reply else { return waitForWork(share) }
                 if case .late = reply { isAnswered = true } else { note(reply) }

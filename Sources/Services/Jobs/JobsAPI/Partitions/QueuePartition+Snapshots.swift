@@ -13,11 +13,11 @@ extension QueuePartition {
         let snapshot: IncomingSnapshot
         var offset: UInt64 = 0
         /// The deadline for the next part. Nil while a disk operation is running.
-        var deadline: UInt64?
+        var deadline: MonotonicTime?
     }
 
     /// The timeout for each part, in milliseconds.
-    private static let partTime: UInt64 = 60_000
+    private static let partTime = Interval.minutes(1)
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
         if case .part(let part) = message { return take(part, from: member) }

@@ -26,7 +26,7 @@ extension QueuePartition {
         let hasCaughtUp: Bool
         let isDiskHung: Bool
         let isDisputed: Bool
-        let timeAhead: UInt64?
+        let timeAhead: Interval?
         let ringTrouble: String?
         let isUsed: Bool
     }

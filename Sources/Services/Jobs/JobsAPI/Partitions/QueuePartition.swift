@@ -15,7 +15,7 @@ import Synchronization
 actor QueuePartition: LoopActor {
     enum State {
         /// To be opened at this monotonic time.
-        case closed(until: UInt64)
+        case closed(until: MonotonicTime)
         /// There is no file yet: a node that runs alone creates it for the first job.
         case unused
         /// There is no file. A leader may send one.
@@ -31,7 +31,7 @@ actor QueuePartition: LoopActor {
     private let boundHost: LoopBound<HeldPartitions>
     /// Nil if jobs are kept in memory.
     let file: JobFile?
-    var state = State.closed(until: 0) { didSet { host.reviewSoon() } }
+    var state = State.closed(until: .zero) { didSet { host.reviewSoon() } }
     /// The origin of the log that `state` refers to. Nil until jobs have begun.
     private(set) var origin: JobManifest.Partition?
     var download: Download?
@@ -52,15 +52,15 @@ actor QueuePartition: LoopActor {
     private var hindrance: (reason: String, remedy: String)?
     /// The number of failures since the file last worked.
     private var failures: UInt64 = 0
-    private var openedAt: UInt64 = 0
+    private var openedAt = MonotonicTime.zero
     private(set) var openingCount: UInt64 = 0
     private var whenStopped: (() -> Void)?
 
     /// The delay before reopening a file grows by this many milliseconds with each consecutive failure.
-    private static let retryTime: UInt64 = 1_000
-    private static let retryTimeMax: UInt64 = 5_000
+    private static let retryTime = Interval.seconds(1)
+    private static let retryTimeMax = Interval.seconds(5)
     /// A file that failed counts as healthy again after a successful write, or after staying open this long.
-    private static let probation: UInt64 = 5_000
+    private static let probation = Interval.seconds(5)
     private static let rejection = "another node found this copy damaged"
 
     init(_ id: JobPartitionID, _ host: LoopBound<HeldPartitions>) {
@@ -222,12 +222,12 @@ extension QueuePartition {
         switch state {
         case .busy, .closing: break
         case .open(let store):
-            if wanted != origin { return close { [self] in state = .closed(until: 0) } }
+            if wanted != origin { return close { [self] in state = .closed(until: .zero) } }
             noteHealth(of: store)
         case .closed, .unused, .absent:
             if wanted != origin {
                 origin = wanted
-                state = .closed(until: 0)
+                state = .closed(until: .zero)
                 trouble = nil
                 failures = 0
             }
@@ -317,7 +317,7 @@ extension QueuePartition {
                 log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
             case .vanished(let path):
                 log(.warning, "a job file was deleted while it was in use", ["file": "\(path)"])
-                close { [self] in state = .closed(until: 0) }
+                close { [self] in state = .closed(until: .zero) }
             case .ended(let fault):
                 guard case .closing(let next) = state else { return fail(fault ?? .missing) }
                 if let fault { log(.warning, "a job file was not closed cleanly", ["reason": "\(fault)"]) }

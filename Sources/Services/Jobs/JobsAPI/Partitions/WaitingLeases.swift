@@ -41,7 +41,7 @@ final class WaitingLeases {
     private var isWatchingGate = false
 
     /// Milliseconds between checks of the breakers that keep workers waiting.
-    private static let gateTime: UInt64 = 100
+    private static let gateTime = Interval.milliseconds(100)
 
     init(_ partitions: any LeasePartitions, breakers: (any BreakerStates)?) {
         self.partitions = partitions
@@ -95,7 +95,7 @@ extension WaitingLeases {
             let requests = call.parts.map(\.request)
             let waiter = LeaseWaiters.Waiter(
                 queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
-                since: loop.monotonicNow - min(loop.monotonicNow, UInt64(call.waited)), nodes: Int(call.nodes),
+                since: loop.monotonicNow - .milliseconds(UInt64(call.waited)), nodes: Int(call.nodes),
                 place: Int(call.place))
             waiters.enter(id, waiter)
         }

@@ -65,7 +65,7 @@ private final class LoopJobs: LoopPart {
         parts.api.prefixedFronts.append(QStashFront(parts.api))
     }
 
-    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+    func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) {
         guard loop === jobs.loop else { return completion(0) }
         let completion = LoopBound(completion, on: loop)
         jobs.assumeIsolated { jobs in

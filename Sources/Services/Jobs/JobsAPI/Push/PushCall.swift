@@ -10,12 +10,12 @@ struct PushCall: Sendable {
     var parent: JobDetails?
 
     /// The longest delay before the next attempt that a response can ask for, in milliseconds.
-    static let delayMax: UInt64 = 86_400_000
+    static let delayMax = Interval.days(1)
     /// An error quotes at most this many bytes of the response.
     private static let excerptMax = 2 << 10
 
     /// Returns nil if the job has no destination. `now` is in milliseconds since 1970.
-    func request(_ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request? {
+    func request(_ keys: PushKeys, at now: WallTime) -> HTTPTransfer.Request? {
         var request: HTTPTransfer.Request
         let target: PushTarget
         switch order.destination {
@@ -29,7 +29,7 @@ struct PushCall: Sendable {
             request = HTTPTransfer.Request("POST", queue.calledURL)
             target = queue
             request.body = json.bytes
-            request.headers = keys.webhookHeaders(id: job.id.description, time: now / 1_000, body: json.bytes)
+            request.headers = keys.webhookHeaders(id: job.id.description, time: now.wholeSeconds, body: json.bytes)
             request.headers.append(("Content-Type", "application/json"))
         }
 
@@ -37,14 +37,14 @@ struct PushCall: Sendable {
         request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
-        request.timeout = Int(min(order.timeout, JobRanges.lease.upperBound))
+        request.timeout = Int(min(order.timeout, JobRanges.lease.upperBound).milliseconds)
         request.bodyMax = isAnswerReported ? Self.reportedBytesMax : JobLimits.resultBytesMax
         // Truncate a long response: treating it as an error would repeat a call that succeeded.
         request.cutsLongBody = true
         return request
     }
 
-    func outcome(of result: HTTPClient.Outcome, at now: UInt64) -> Settlement.Outcome {
+    func outcome(of result: HTTPClient.Outcome, at now: WallTime) -> Settlement.Outcome {
         if case .message(let message) = order.destination { return outcome(of: message, result, at: now) }
         switch result {
         case .failure(let fault): return .fail(JobError(fault), retryIn: nil, isFinal: false)
@@ -79,25 +79,25 @@ extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
 
     /// The `Retry-After` delay in milliseconds.
-    func retryAfter(at now: UInt64) -> UInt64? { header("Retry-After").flatMap { PushCall.delay(of: $0, at: now) } }
+    func retryAfter(at now: WallTime) -> Interval? { header("Retry-After").flatMap { PushCall.delay(of: $0, at: now) } }
 }
 
 extension PushCall {
     /// Reads a response header that says when to come back: seconds, a Unix time, a duration such as `6m5s`, or a date.
     /// Returns the delay in milliseconds, up to `delayMax`.
-    static func delay(of text: String, at now: UInt64) -> UInt64? {
+    static func delay(of text: String, at now: WallTime) -> Interval? {
         var delay: Double?
         if text.allSatisfy("0123456789.".contains), let number = Double(text) {
             let milliseconds = number > 1e12 ? number : number * 1_000
-            delay = number > 1e9 ? milliseconds - Double(now) : milliseconds
+            delay = number > 1e9 ? milliseconds - Double(now.milliseconds) : milliseconds
         } else if let duration = DurationText.milliseconds(ofSum: text) {
             delay = Double(duration)
         } else if let time = try? Timestamp(rfc3339: text.utf8.span) {
-            delay = Double(time.milliseconds) - Double(now)
+            delay = Double(time.milliseconds) - Double(now.milliseconds)
         } else if let time = HTTPTransfer.time(ofDate: text) {
-            delay = Double(time) - Double(now)
+            delay = Double(time.milliseconds) - Double(now.milliseconds)
         }
-        return delay.map { UInt64(min(max($0, 0), Double(delayMax))) }
+        return delay.map { .milliseconds(UInt64(min(max($0, 0), Double(delayMax.milliseconds)))) }
     }
 }
 

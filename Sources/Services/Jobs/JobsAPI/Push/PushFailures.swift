@@ -1,13 +1,14 @@
 import JobEngine
+import Reactor
 
 /// Detects a misconfigured push target from a single call. `QueueFailures` covers failing handlers. A pure core.
 struct PushFailures {
     /// By queue: the latest error of its route, if no call has succeeded since.
     private var errors: [String: String] = [:]
     /// By queue: when a web page last completed one of its jobs, in monotonic milliseconds.
-    private var webPages: [String: UInt64] = [:]
+    private var webPages: [String: MonotonicTime] = [:]
 
-    private static let webPageTime: UInt64 = 3_600_000
+    private static let webPageTime = Interval.hours(1)
     private static let webPagesMax = 100
     /// These errors, like redirects, point to a wrong route rather than a problem with one job.
     private static let routeErrors: Set = ["http_401", "http_403", "http_404", "forbidden_address"]
@@ -24,13 +25,13 @@ struct PushFailures {
         }
     }
 
-    mutating func noteWebPage(of queue: String, now: UInt64) {
+    mutating func noteWebPage(of queue: String, now: MonotonicTime) {
         if webPages[queue] == nil { webPages = webPages.filter { $0.value + Self.webPageTime > now } }
         if webPages[queue] != nil || webPages.count < Self.webPagesMax { webPages[queue] = now }
     }
 
     /// The queues whose target has answered with a web page in the last hour.
-    func queuesWithWebPages(now: UInt64) -> [String] {
+    func queuesWithWebPages(now: MonotonicTime) -> [String] {
         webPages.filter { $0.value + Self.webPageTime > now }.keys.sorted()
     }
 

@@ -20,7 +20,7 @@ final class PushLoop: @unchecked Sendable {
     ///
     /// - Parameter now: the cluster's time, which may differ from this machine's.
     func send(
-        _ number: UInt64, _ call: PushCall, _ keys: PushKeys, _ addresses: AddressGuard, at now: UInt64,
+        _ number: UInt64, _ call: PushCall, _ keys: PushKeys, _ addresses: AddressGuard, at now: WallTime,
         completion: @escaping @Sendable (Settlement.Outcome, _ isWebPage: Bool) -> Void
     ) {
         loop.execute { [self] in
@@ -29,7 +29,7 @@ final class PushLoop: @unchecked Sendable {
             let began = loop.monotonicNow
             tickets[number] = client.send(request) { [self] result in
                 tickets[number] = nil
-                completion(call.outcome(of: result, at: now + loop.monotonicNow - began), call.isWebPage(result))
+                completion(call.outcome(of: result, at: now + loop.monotonicNow.since(began)), call.isWebPage(result))
             }
         }
     }

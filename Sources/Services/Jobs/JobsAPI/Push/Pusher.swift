@@ -16,7 +16,7 @@ final class Pusher: @unchecked Sendable {
     private struct Flight {
         let job: LeasedJob
         /// The monotonic time at which the lease was last granted or extended.
-        var renewedAt: UInt64
+        var renewedAt: MonotonicTime
         var isExtending = false
     }
 
@@ -45,12 +45,12 @@ final class Pusher: @unchecked Sendable {
     private var unanswered = 0
     private var timer: LoopTimer?
     private var isTicking = false
-    private var draining: (deadline: UInt64, completion: (() -> Void)?)?
+    private var draining: (deadline: MonotonicTime, completion: (() -> Void)?)?
 
     /// Milliseconds.
-    private static let leaseTime: UInt64 = 15_000
-    private static let extendAfter: UInt64 = 5_000
-    private static let tickTime: UInt64 = 250
+    private static let leaseTime = Interval.seconds(15)
+    private static let extendAfter = Interval.seconds(5)
+    private static let tickTime = Interval.milliseconds(250)
     private static let bytesMax = 64 << 20
     private static let jobsPerLease = 100
 
@@ -89,7 +89,7 @@ final class Pusher: @unchecked Sendable {
     }
 
     /// Takes no more jobs, and releases those whose calls last longer than `time` milliseconds.
-    func drain(time: UInt64, completion: @escaping () -> Void) {
+    func drain(time: Interval, completion: @escaping () -> Void) {
         draining = (loop.monotonicNow + time, completion)
         review()
         finishDraining()
@@ -206,7 +206,7 @@ extension Pusher {
         isTicking = false
         let now = loop.monotonicNow
         for (number, flight) in flights {
-            if now >= (draining?.deadline ?? .max) {
+            if now >= (draining?.deadline ?? .never) {
                 abort(number, .release(after: nil))
             } else if now >= flight.renewedAt + Self.leaseTime {
                 abort(number)
@@ -241,7 +241,9 @@ extension Pusher {
                 rest = rest.dropFirst(batch.count)
                 unanswered += 1
                 let command = JobCommand.settle(batch.map(\.settlement))
-                calls.begin(.command(command, id: nil), in: partition, time: draining == nil ? Self.leaseTime : 2_000) {
+                calls.begin(
+                    .command(command, id: nil), in: partition, time: draining == nil ? Self.leaseTime : .seconds(2)
+                ) {
                     [self] reply in
                     unanswered -= 1
                     for (place, (number, _)) in batch.enumerated() { noteExtension(of: number, reply, place, sentAt) }
@@ -252,7 +254,7 @@ extension Pusher {
     }
 
     /// Handles the reply to a lease extension. Replies for calls that have already ended are ignored.
-    private func noteExtension(of number: UInt64, _ reply: JobReply, _ place: Int, _ sentAt: UInt64) {
+    private func noteExtension(of number: UInt64, _ reply: JobReply, _ place: Int, _ sentAt: MonotonicTime) {
         flights[number]?.isExtending = false
         guard flights[number] != nil, case .answer(.settled(let all)) = reply, place < all.count else { return }
         if case .done = all[place] { flights[number]?.renewedAt = sentAt } else { abort(number) }

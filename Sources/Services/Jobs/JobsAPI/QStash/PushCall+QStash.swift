@@ -20,7 +20,7 @@ extension PushCall {
         return job.tags.value(after: "parent:").flatMap { JobID($0) }
     }
 
-    func request(of message: PushMessage, _ keys: PushKeys, at now: UInt64) -> HTTPTransfer.Request {
+    func request(of message: PushMessage, _ keys: PushKeys, at now: WallTime) -> HTTPTransfer.Request {
         let id = QStashName.text(of: job.id)
         let url = message.target.calledURL
         let body =
@@ -29,7 +29,7 @@ extension PushCall {
         request.body = body.isEmpty && ["GET", "HEAD"].contains(message.method) ? nil : body
         request.headers = [
             ("Upstash-Message-Id", id), ("Upstash-Retried", "\(job.attempt - 1)"),
-            ("Upstash-Signature", keys.qstashSignature(id: id, url: url, time: now / 1_000, body: body)),
+            ("Upstash-Signature", keys.qstashSignature(id: id, url: url, time: now.wholeSeconds, body: body)),
             // An empty value stops libcurl from adding a default.
             ("Content-Type", ""),
         ]
@@ -39,8 +39,9 @@ extension PushCall {
         return request
     }
 
-    func outcome(of message: PushMessage, _ result: HTTPClient.Outcome, at now: UInt64) -> Settlement.Outcome {
-        let delay = RetryDelay.milliseconds(message.retryDelay ?? Self.defaultDelay, retried: Int(job.attempt) - 1)
+    func outcome(of message: PushMessage, _ result: HTTPClient.Outcome, at now: WallTime) -> Settlement.Outcome {
+        let delay = RetryDelay.milliseconds(message.retryDelay ?? Self.defaultDelay, retried: Int(job.attempt) - 1).map(
+            Interval.init(milliseconds:))
         switch result {
         case .failure(let fault): return .fail(JobError(fault), retryIn: delay, isFinal: false)
         case .success(let response) where response.isSuccess:
@@ -61,7 +62,7 @@ extension PushCall {
     private static let resetHeaders = ["X-RateLimit-Reset", "X-RateLimit-Reset-Requests", "X-RateLimit-Reset-Tokens"]
 
     /// `Retry-After`, or else the time until the last of the target's rate limits resets.
-    private static func askedDelay(of response: HTTPTransfer.Response, at now: UInt64) -> UInt64? {
+    private static func askedDelay(of response: HTTPTransfer.Response, at now: WallTime) -> Interval? {
         let resets = response.status == 429 ? resetHeaders.compactMap(response.header) : []
         return response.retryAfter(at: now) ?? resets.compactMap { delay(of: $0, at: now) }.max()
     }
@@ -94,8 +95,8 @@ extension PushCall {
             json.member("method", source?.message.method ?? "POST")
             json.member("sourceHeader", json: (source?.message.target.headers ?? []).json)
             json.member("sourceBody", source.map { $0.message.body(of: $0.details.payload).base64 } ?? "")
-            json.member("notBefore", number: source?.notBefore ?? job.enqueuedAt)
-            json.member("createdAt", number: reportedJob?.milliseconds ?? job.enqueuedAt)
+            json.member("notBefore", number: (source?.notBefore ?? job.enqueuedAt).milliseconds)
+            json.member("createdAt", number: reportedJob?.milliseconds ?? job.enqueuedAt.milliseconds)
             if let schedule = source?.scheduleID { json.member("scheduleId", schedule) }
         }
         return json.bytes

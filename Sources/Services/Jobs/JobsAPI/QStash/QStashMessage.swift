@@ -5,7 +5,7 @@ import Web
 /// A job as QStash's clients see it. Times are milliseconds since 1970, and fields that are not set are left out.
 struct QStashMessage: Sendable {
     struct Event: Sendable {
-        let time: UInt64
+        let time: WallTime
         let state: String
         var attempt: JobAttempt?
     }
@@ -27,14 +27,14 @@ struct QStashMessage: Sendable {
     var retriesMax: Int { Int(summary.attemptsMax) - 1 }
     var scheduleID: String? { summary.tags.value(after: QStashName.schedule) }
 
-    var notBefore: UInt64 {
+    var notBefore: WallTime {
         summary.state == .scheduled || summary.state == .retrying ? summary.stateAt : summary.enqueuedAt
     }
 
     func write(to json: inout JSONWriter) {
         writeHead(to: &json)
-        json.member("notBefore", number: notBefore)
-        json.member("createdAt", number: summary.enqueuedAt)
+        json.member("notBefore", number: notBefore.milliseconds)
+        json.member("createdAt", number: summary.enqueuedAt.milliseconds)
         details.plan?.writeBody(details.payload, to: &json)
     }
 
@@ -69,7 +69,7 @@ struct QStashMessage: Sendable {
     }
 
     func write(_ event: Event, to json: inout JSONWriter) {
-        json.member("time", number: event.time)
+        json.member("time", number: event.time.milliseconds)
         json.member("state", event.state)
         writeHead(to: &json)
         if let delay = message.retryDelay { json.member("retryDelayExpr", delay) }
@@ -116,6 +116,6 @@ extension JobPlan {
             json.member("parallelism", concurrency)
         }
         if let rate = limit.limit.rate { json.member("rate", rate.count) }
-        json.member("period", number: (limit.limit.rate?.per ?? 1_000) / 1_000)
+        json.member("period", number: (limit.limit.rate?.per ?? .seconds(1)).wholeSeconds)
     }
 }

@@ -8,7 +8,7 @@ struct QStashOptions {
 
     private static let methods = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"]
     static let defaultParallelism = 100
-    private static let dedupeWindow: UInt64 = 600_000
+    private static let dedupeWindow = Interval.minutes(10)
 
     init(_ headers: [PushTarget.Header]) { self.headers = headers }
 
@@ -86,7 +86,7 @@ struct QStashOptions {
         var job = NewJob(type: QStashName.type, payload: Array("null".utf8))
         var plan = JobPlan()
         job.attemptsMax = UInt32(try number(prefix + "Retries", in: 0...Int(JobRanges.attemptsMax) - 1) ?? 3) + 1
-        job.timeout = try duration(prefix + "Timeout", in: JobRanges.lease) ?? 900_000
+        job.timeout = try duration(prefix + "Timeout", in: JobRanges.lease) ?? .minutes(15)
         plan.message = message
         // Limit each origin, or one hanging host could take every slot of the shared queue.
         if queue == QStashName.commonQueue {
@@ -113,8 +113,10 @@ struct QStashOptions {
     }
 
     private func start() throws -> NewJob.Start {
-        let latest = Int((WallClock.microseconds / 1_000 + JobLimits.waitMax) / 1_000)
-        if let time = try number("Not-Before", in: 0...latest) { return .at(UInt64(time) * 1_000) }
+        let latest = Int((WallClock.now + JobLimits.waitMax).wholeSeconds)
+        if let time = try number("Not-Before", in: 0...latest) {
+            return .at(WallTime(milliseconds: UInt64(time) * 1_000))
+        }
         return try duration("Delay", in: JobRanges.delay).map { .after($0) } ?? .now
     }
 
@@ -144,10 +146,13 @@ struct QStashOptions {
         guard JobName.isValid(key) else { throw fault("Flow-Control-Key", "text of 1 to 512 bytes") }
         var limit: JobLimit = JobLimit(concurrency: Self.defaultParallelism)
         var count: Int?
-        var period: UInt64 = 1_000
+        var period = Interval.seconds(1)
         for item in self["Flow-Control-Value"].map(Self.items) ?? [] {
             let value = String(item.drop { $0 != "=" }.dropFirst())
-            switch (item.prefix { $0 != "=" }.lowercased(), Int(value), DurationText.milliseconds(ofSum: value)) {
+            switch (
+                item.prefix { $0 != "=" }.lowercased(), Int(value),
+                DurationText.milliseconds(ofSum: value).map(Interval.init(milliseconds:))
+            ) {
             case ("parallelism", let number?, _) where 1...JobLimits.concurrencyMax ~= number:
                 limit.concurrency = number
             case ("rate", let number?, _) where 1...JobLimits.rateMax ~= number: count = number
@@ -168,10 +173,12 @@ struct QStashOptions {
         }
     }
 
-    private func duration(_ name: String, in range: ClosedRange<UInt64>) throws -> UInt64? {
+    private func duration(_ name: String, in range: ClosedRange<Interval>) throws -> Interval? {
         try self[name].map { text in
-            if let time = DurationText.milliseconds(ofSum: text), range.contains(time) { return time }
-            let longest = DurationText.render(.milliseconds(Int64(range.upperBound)))
+            if let time = DurationText.milliseconds(ofSum: text), range.contains(.milliseconds(time)) {
+                return .milliseconds(time)
+            }
+            let longest = range.upperBound.text
             throw fault(name, "a duration like 90s or 1h30m, up to \(longest)")
         }
     }

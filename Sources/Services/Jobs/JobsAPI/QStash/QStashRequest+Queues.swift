@@ -90,7 +90,7 @@ extension QStashRequest {
             json.member("parallelismCount", all.reduce(0) { $0 + $1.running })
             json.member("rateMax", all.first?.limit.rate?.count ?? 0)
             json.member("rateCount", all.reduce(0) { $0 + $1.recent })
-            json.member("ratePeriod", number: (all.first?.limit.rate?.per ?? 0) / 1_000)
+            json.member("ratePeriod", number: (all.first?.limit.rate?.per ?? .zero).wholeSeconds)
         }
     }
 
@@ -109,8 +109,8 @@ extension QueueFigures {
     func writeForQStash(to json: inout JSONWriter) {
         json.member("name", QStashName.name(ofQueue: name) ?? name)
         json.member("parallelism", setup?.rules.effectiveLimit.concurrency ?? 1)
-        json.member("createdAt", number: setup?.createdAt ?? 0)
-        json.member("updatedAt", number: setup?.updatedAt ?? 0)
+        json.member("createdAt", number: (setup?.createdAt ?? .zero).milliseconds)
+        json.member("updatedAt", number: (setup?.updatedAt ?? .zero).milliseconds)
         json.member("lag", JobState.allCases.filter { !$0.isSettled }.reduce(0) { $0 + count(of: $1) })
         json.member("paused", isPaused)
     }

@@ -86,13 +86,13 @@ extension QStashRequest {
         json.member("destination", job.plan?.message?.target.url ?? "")
         json.member(
             "cron", (schedule.zone == ZoneRules.utcName ? "" : "\(Self.zonePrefix)\(schedule.zone) ") + schedule.cron)
-        json.member("createdAt", number: details.createdAt)
+        json.member("createdAt", number: details.createdAt.milliseconds)
         json.member("retries", Int(job.attemptsMax) - 1)
         json.member("isPaused", details.isPaused)
-        if case .after(let delay) = job.start { json.member("delay", number: delay / 1_000) }
-        if let last = details.lastTick { json.member("lastScheduleTime", number: last) }
+        if case .after(let delay) = job.start { json.member("delay", number: delay.wholeSeconds) }
+        if let last = details.lastTick { json.member("lastScheduleTime", number: last.milliseconds) }
         if let next = details.ticks(1, after: call.exchange.loop.now, zones).first {
-            json.member("nextScheduleTime", number: next)
+            json.member("nextScheduleTime", number: next.milliseconds)
         }
         job.plan?.writeBody(job.payload, to: &json)
         job.plan?.writeOptions(queue: details.name.queue, tags: job.tags, to: &json)

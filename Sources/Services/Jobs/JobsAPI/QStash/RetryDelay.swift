@@ -12,7 +12,7 @@ struct RetryDelay {
     static func milliseconds(_ text: String, retried: Int) -> UInt64? {
         var parser = RetryDelay(text: text.filter { $0 != " " }[...], retried: Double(retried))
         guard text.utf8.count <= lengthMax, let value = parser.sum(), parser.text.isEmpty else { return nil }
-        return value.isNaN ? 0 : UInt64(min(max(value, 0), Double(PushCall.delayMax)))
+        return value.isNaN ? 0 : UInt64(min(max(value, 0), Double(PushCall.delayMax.milliseconds)))
     }
 
     private mutating func sum() -> Double? {

@@ -141,7 +141,7 @@ enum ScheduleHandlers {
     }
 
     private static func write(
-        _ details: ScheduleDetails, to json: inout JSONWriter, _ zones: [String: ZoneRules], now: UInt64
+        _ details: ScheduleDetails, to json: inout JSONWriter, _ zones: [String: ZoneRules], now: WallTime
     ) {
         let schedule = details.schedule
         json.member("id", details.name.id)
@@ -156,10 +156,10 @@ enum ScheduleHandlers {
         write(next: details.ticks(nextCount, after: now, zones), to: &json)
     }
 
-    private static func write(next ticks: [UInt64], to json: inout JSONWriter) {
+    private static func write(next ticks: [WallTime], to json: inout JSONWriter) {
         json.array("next") { json in
             for tick in ticks {
-                let text = Timestamp(milliseconds: min(Int64(tick), Timestamp.range.upperBound)).rfc3339
+                let text = Timestamp(tick).rfc3339
                 json.string(utf8: text.span)
             }
         }
@@ -168,7 +168,7 @@ enum ScheduleHandlers {
 
 extension ScheduleDetails {
     /// Returns the next `count` ticks, or none while the schedule is paused.
-    func ticks(_ count: Int, after now: UInt64, _ zones: [String: ZoneRules]) -> [UInt64] {
+    func ticks(_ count: Int, after now: WallTime, _ zones: [String: ZoneRules]) -> [WallTime] {
         guard !isPaused, let zone = zones[schedule.zone], let cron = try? Cron(schedule.cron) else { return [] }
         return cron.ticks(count, after: now, in: zone)
     }

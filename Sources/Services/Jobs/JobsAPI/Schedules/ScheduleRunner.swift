@@ -14,7 +14,7 @@ final class ScheduleRunner {
         var scheduler = Scheduler()
         var isBusy = false
         /// After a refusal, such as for a full disk, nothing is retried before this monotonic time.
-        var pauseUntil: UInt64 = 0
+        var pauseUntil = MonotonicTime.zero
 
         init(_ partition: QueuePartition, _ copy: QueuePartition.OpenCopy) {
             self.partition = partition
@@ -31,7 +31,7 @@ final class ScheduleRunner {
     private var timer: LoopTimer?
 
     /// The longest sleep, in milliseconds. It is short because the wall clock may be changed at any time.
-    private static let sleepMax: UInt64 = 1_000
+    private static let sleepMax = Interval.seconds(1)
 
     init(_ held: HeldPartitions) {
         self.held = held
@@ -77,7 +77,7 @@ final class ScheduleRunner {
                 load(timetable, current: status.scheduleRevision)
             } else if !held.isSuspended(status), !held.isFenced {
                 fire(timetable.scheduler.due(at: now), timetable)
-                if !timetable.isBusy { sleep = min(sleep, timetable.scheduler.deadline - now) }
+                if !timetable.isBusy { sleep = min(sleep, timetable.scheduler.deadline.since(now)) }
             }
         }
         timer?.start(after: sleep)

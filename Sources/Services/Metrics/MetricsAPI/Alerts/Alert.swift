@@ -22,13 +22,13 @@ struct Alert: Equatable, Sendable {
     var summary: String
     var severity: AlertRule.Severity
     /// Milliseconds since 1970, as are all times here.
-    var since: UInt64
+    var since: WallTime
     /// The value with which it began, or that was told last.
     var value: Double
     /// Nil: it fires.
-    var endedAt: UInt64?
+    var endedAt: WallTime?
     /// When a message of it was made last; nil: never, as it is silenced.
-    var announcedAt: UInt64?
+    var announcedAt: WallTime?
     /// `AlertTarget.urlHash` of those that it was announced to. Nil, as 0.5.0 leaves it, stands for everyone.
     var told: [String]?
     /// The notices to send, in order.
@@ -47,8 +47,8 @@ struct Alert: Equatable, Sendable {
         /// News of one evaluation have the same, and go together. A message that is sent twice has the same too.
         let message: String
         let kind: Kind
-        let at: UInt64
-        let since: UInt64
+        let at: WallTime
+        let since: WallTime
         let value: Double
         /// Names of `AlertTarget`s.
         var owed: [String]
@@ -58,7 +58,7 @@ struct Alert: Equatable, Sendable {
     static let noticesMax = 6
     fileprivate static let targetsMax = 64
 
-    mutating func announce(_ kind: Notice.Kind, _ message: String, at time: UInt64, to targets: [String]) {
+    mutating func announce(_ kind: Notice.Kind, _ message: String, at time: WallTime, to targets: [String]) {
         announcedAt = time
         guard !targets.isEmpty else { return }
         notices.append(Notice(message: message, kind: kind, at: time, since: since, value: value, owed: targets))
@@ -86,10 +86,10 @@ extension Alert {
             json.member("summary", summary)
             if let detail { json.member("detail", detail) }
             json.member("severity", severity.rawValue)
-            json.member("since", Int(since))
+            json.member("since", Int(since.milliseconds))
             json.member("value", value)
-            if let endedAt { json.member("endedAt", Int(endedAt)) }
-            if let announcedAt { json.member("announcedAt", Int(announcedAt)) }
+            if let endedAt { json.member("endedAt", Int(endedAt.milliseconds)) }
+            if let announcedAt { json.member("announcedAt", Int(announcedAt.milliseconds)) }
             if let told { json.member("told", texts: told) }
             json.array("notices") { json in
                 for notice in notices { notice.write(to: &json) }
@@ -108,11 +108,11 @@ extension Alert {
         let node = fields.required("node", .string).flatMap(NodeID.init)
         let summary = fields.required("summary", .string)
         let severity = fields.required("severity", JSONShape<AlertRule.Severity>.word)
-        let since = fields.required("since", .wallTime)
+        let since = fields.required("since", .wallTime).map(WallTime.init(milliseconds:))
         let value = fields.optional("value", .number(in: -.greatestFiniteMagnitude ... .greatestFiniteMagnitude)) ?? 0
         detail = fields.optional("detail", .string)
-        endedAt = fields.optional("endedAt", .wallTime)
-        announcedAt = fields.optional("announcedAt", .wallTime)
+        endedAt = fields.optional("endedAt", .wallTime).map(WallTime.init(milliseconds:))
+        announcedAt = fields.optional("announcedAt", .wallTime).map(WallTime.init(milliseconds:))
         told = fields.optional("told", .array(of: .string, countMax: Self.targetsMax))
         let notices = fields.required("notices", .array(of: Notice.shape, countMax: Self.noticesMax))
         guard faults.isEmpty, let rule, let labels, let node, let summary, let severity, let since, let notices else {
@@ -132,8 +132,8 @@ extension Alert.Notice {
         json.object { json in
             json.member("message", message)
             json.member("kind", kind.rawValue)
-            json.member("at", Int(at))
-            json.member("since", Int(since))
+            json.member("at", Int(at.milliseconds))
+            json.member("since", Int(since.milliseconds))
             json.member("value", value)
             json.array("owed") { json in for target in owed { json.string(target) } }
         }
@@ -142,8 +142,8 @@ extension Alert.Notice {
     fileprivate static let shape = JSONShape<Alert.Notice>.object { fields in
         let message = fields.required("message", .string)
         let kind = fields.required("kind", JSONShape<Kind>.word)
-        let at = fields.required("at", .wallTime)
-        let since = fields.required("since", .wallTime)
+        let at = fields.required("at", .wallTime).map(WallTime.init(milliseconds:))
+        let since = fields.required("since", .wallTime).map(WallTime.init(milliseconds:))
         let value = fields.optional("value", .number(in: -.greatestFiniteMagnitude ... .greatestFiniteMagnitude)) ?? 0
         let owed = fields.required("owed", .array(of: .string, countMax: Alert.targetsMax))
         guard let message, let kind, let at, let since, let owed else { return nil }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Decides which alerts begin and end, and what has to be told of them. A core: its shell gathers the figures, writes
 /// what comes out to the registry, and only then sends it.
@@ -19,14 +20,14 @@ struct AlertBook {
         /// A member that has not left has not answered.
         var lacksMember = false
         /// Milliseconds for which the same members have been running and answering.
-        var steadyTime = UInt64.max
+        var steadyTime = Interval.max
         var silences: [AlertSilence] = []
         /// The names of those that are told.
         var targets: [String] = []
         /// Their `AlertTarget.urlHash`, by name.
         var urlHashes: [String: String] = [:]
         /// Milliseconds until an alert that still fires is told again.
-        var repeatInterval: UInt64
+        var repeatInterval: Interval
         /// The id of the message that this evaluation makes.
         var message: String
         var own: NodeID
@@ -67,7 +68,7 @@ struct AlertBook {
     }
 
     /// Since when (monotonic) values have been beyond their thresholds.
-    private var held: [Instance: UInt64] = [:]
+    private var held: [Instance: MonotonicTime] = [:]
     /// By rule, for those with `over`.
     private var increases: [String: CounterIncreases] = [:]
     private var hasEvaluated = false
@@ -78,7 +79,7 @@ struct AlertBook {
     private static let alertsPerRuleMax = 100
 
     /// Milliseconds until applications' figures of the last minute are whole again, after a member has lost its part.
-    private static let refillTime: UInt64 = 70_000
+    private static let refillTime = Interval.seconds(70)
 
     /// `alerts`: those in the registry.
     mutating func evaluate(_ input: Input, _ alerts: [Alert]) -> [Directive] {
@@ -163,7 +164,7 @@ struct AlertBook {
         let isFiring = alert.map { $0.endedAt == nil } ?? false
         let isRefilling =
             rule.series.hasPrefix("tribe_app_") && input.steadyTime < Self.refillTime
-            && (alert?.since ?? 0) + input.steadyTime <= input.now.wall
+            && (alert?.since ?? .zero) + input.steadyTime <= input.now.wall
         let mayLackFigures = isFiring && (isRefilling || (rule.watchesWorstNode && input.lacksMember))
         let (isWrong, value): (Bool, Double)
         switch reading {
@@ -189,7 +190,7 @@ struct AlertBook {
         }
         let since = held[instance] ?? input.now.monotonic
         held[instance] = since
-        return isFiring || input.now.monotonic - since >= rule.hold ? .wrong(rule, value) : .unknown
+        return isFiring || input.now.monotonic.since(since) >= rule.hold ? .wrong(rule, value) : .unknown
     }
 
     /// Computes an alert's next state. For both `former` and the result, nil means that there is no alert.
@@ -253,7 +254,7 @@ extension Alert {
     }
 
     /// It may have ended before, and that may still be owed.
-    fileprivate mutating func begin(_ rule: AlertRule, _ value: Double, at now: UInt64) {
+    fileprivate mutating func begin(_ rule: AlertRule, _ value: Double, at now: WallTime) {
         summary = rule.summary
         severity = rule.severity
         since = now
@@ -268,7 +269,7 @@ extension Alert {
         let now = input.now.wall
         defer { told = input.urlHashes.values.sorted() }
         guard let last = announcedAt else { return announce(.firing, input.message, at: now, to: input.targets) }
-        if last <= now, now - last >= input.repeatInterval, notices.isEmpty {
+        if last <= now, now.since(last) >= input.repeatInterval, notices.isEmpty {
             return announce(.reminder, input.message, at: now, to: input.targets)
         }
 

@@ -112,14 +112,14 @@ enum AlertDocument {
 
     private static func write(change record: RegistryRecord, to json: inout JSONWriter) {
         json.member("by", record.author)
-        json.member("at", time: record.version.milliseconds)
+        json.member("at", time: record.version.wall)
         if !record.reason.isEmpty { json.member("reason", record.reason) }
     }
 }
 
 extension AlertMessage {
     /// To try the targets.
-    init(test id: String, _ kind: Alert.Notice.Kind = .firing, by author: String, _ node: NodeID, _ now: UInt64) {
+    init(test id: String, _ kind: Alert.Notice.Kind = .firing, by author: String, _ node: NodeID, _ now: WallTime) {
         self.init(id: id, at: now)
         let rule = AlertRule(
             "test", "Test message from \(author): alerts will arrive here", series: "test", threshold: 0)

@@ -91,10 +91,10 @@ enum AlertHandlers {
     }
 
     static let addSilence: Handler = { service, exchange, body in
-        let asked = exchange.readJSON(body) { fields -> (AlertSilence, UInt64, String)? in
+        let asked = exchange.readJSON(body) { fields -> (AlertSilence, Interval, String)? in
             let rule = fields.optional("rule", .text("the id of a rule") { AlertRule.isID($0) ? $0 : nil })
             let labels = fields.optional("labels", .alertLabels) ?? []
-            let time = fields.required("for", .duration(in: 1_000...30 * 86_400_000))
+            let time = fields.required("for", .duration(in: .seconds(1) ... .days(30)))
             let reason = fields.optional("reason", .alertText) ?? ""
             var random = SystemRandom()
             let id = String(random.next(), radix: 36)

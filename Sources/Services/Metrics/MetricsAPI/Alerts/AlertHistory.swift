@@ -1,4 +1,5 @@
 import MetricsEngine
+import Reactor
 
 /// The alerts that this node has seen end. A pure core; times are milliseconds since 1970.
 ///
@@ -9,7 +10,7 @@ struct AlertHistory {
     private struct Episode: Hashable {
         let rule: String
         let labels: [AlertLabel]
-        let since: UInt64
+        let since: WallTime
 
         init(_ alert: Alert) {
             rule = alert.key.rule
@@ -23,10 +24,10 @@ struct AlertHistory {
     /// The latest end first.
     private(set) var ended: [Alert] = []
 
-    static let age = TimelineFile.minutesMax * 60_000
+    static let age = Interval.minutes(TimelineFile.minutesMax)
 
     /// Takes the alerts that are in the registry now, and returns those that have ended since the last call.
-    mutating func see(_ alerts: [Alert], now: UInt64) -> [Alert] {
+    mutating func see(_ alerts: [Alert], now: WallTime) -> [Alert] {
         let before = firing
         let known = Dictionary(alerts.map { (Episode($0), $0) }) { first, _ in first }
         firing = alerts.filter { $0.endedAt == nil }
@@ -49,15 +50,19 @@ struct AlertHistory {
         }
     }
 
-    mutating func add(_ alerts: [Alert], now: UInt64) {
-        ended = Self.merged(ended + alerts, from: now - min(now, Self.age))
+    mutating func add(_ alerts: [Alert], now: WallTime) {
+        ended = Self.merged(ended + alerts, from: now - Self.age)
     }
 
     /// Each alert once, with the earliest end that any node saw. The latest end comes first.
-    static func merged(_ alerts: [Alert], from time: UInt64) -> [Alert] {
-        let episodes = Dictionary(alerts.map { (Episode($0), $0) }) { ($1.endedAt ?? 0) < ($0.endedAt ?? 0) ? $1 : $0 }
-        let recent = episodes.values.filter { ($0.endedAt ?? 0) >= time }
-        let ordered = recent.sorted { ($1.endedAt ?? 0, $1.since, $0.key) < ($0.endedAt ?? 0, $0.since, $1.key) }
+    static func merged(_ alerts: [Alert], from time: WallTime) -> [Alert] {
+        let episodes = Dictionary(alerts.map { (Episode($0), $0) }) {
+            ($1.endedAt ?? .zero) < ($0.endedAt ?? .zero) ? $1 : $0
+        }
+        let recent = episodes.values.filter { ($0.endedAt ?? .zero) >= time }
+        let ordered = recent.sorted {
+            ($1.endedAt ?? .zero, $1.since, $0.key) < ($0.endedAt ?? .zero, $0.since, $1.key)
+        }
         return Array(ordered.prefix(TimelineFile.alertsMax))
     }
 }

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// All that a node remembers between two evaluations of the rules. A core; times are monotonic milliseconds.
 struct AlertMemory {
@@ -6,21 +7,21 @@ struct AlertMemory {
     var figures = AlertFigures()
     private(set) var isEvaluator = false
     /// When a member last came, went or restarted.
-    private(set) var membersChangedAt: UInt64 = 0
+    private(set) var membersChangedAt = MonotonicTime.zero
     private var present: [NodeID: BootID] = [:]
     /// Each member's latest start, and when its recent restarts were seen. Every node counts, because the evaluator may
     /// be the one that keeps dying.
-    private var starts: [NodeID: (boot: BootID, times: [UInt64])] = [:]
+    private var starts: [NodeID: (boot: BootID, times: [MonotonicTime])] = [:]
 
-    private static let restartTime: UInt64 = 15 * 60_000
+    private static let restartTime = Interval.minutes(15)
     private static let restartsMax = 100
 
-    func restartCount(of member: NodeID, at now: UInt64) -> Int {
+    func restartCount(of member: NodeID, at now: MonotonicTime) -> Int {
         starts[member]?.times.count { $0 + Self.restartTime > now } ?? 0
     }
 
     /// `present`: the members that are there.
-    mutating func adopt(_ present: [NodeID: BootID], isEvaluator: Bool, at now: UInt64) {
+    mutating func adopt(_ present: [NodeID: BootID], isEvaluator: Bool, at now: MonotonicTime) {
         if present != self.present {
             self.present = present
             membersChangedAt = now

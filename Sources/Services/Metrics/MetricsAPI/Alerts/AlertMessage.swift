@@ -6,7 +6,7 @@ struct AlertMessage: Equatable, Sendable {
     /// The same when it has to be sent again.
     let id: String
     /// Milliseconds since 1970.
-    let at: UInt64
+    let at: WallTime
     var items: [Item] = []
 
     struct Item: Equatable, Sendable {
@@ -88,7 +88,7 @@ extension AlertMessage.Item {
     fileprivate func text(_ sender: AlertMessage.Sender) -> String {
         let labels = key.labels.map { "\($0.name): \($0.value)" }.joined(separator: ", ")
         let subject = ForeignText.line(labels.isEmpty ? summary : "\(summary) (\(labels))")
-        let lasted = DurationText.approximate(milliseconds: notice.at - min(notice.since, notice.at))
+        let lasted = DurationText.approximate(milliseconds: notice.at.since(notice.since).milliseconds)
         let now = AlertMessage.amount(notice.value, of: sender.series[key.rule] ?? "").map { ", now \($0)" } ?? ""
         switch notice.kind {
         case .firing: return "\(severity == .critical ? "🔴" : "🟠") \(subject)\(now)"

@@ -24,14 +24,14 @@ extension AlertRule {
         let over =
             if let value = fields.value("over") {
                 value.isNull
-                    ? nil : JSONShape.duration(in: 60_000...CounterIncreases.timeMax).read(value, fields.faults)
+                    ? nil : JSONShape.duration(in: .minutes(1)...CounterIncreases.timeMax).read(value, fields.faults)
             } else {
                 former?.over
             }
         let comparison = fields.optional("comparison", .word) ?? former?.comparison ?? .above
         let number = JSONShape<Double>.number(in: -1e15...1e15)
         let threshold = former == nil ? fields.required("threshold", number) : fields.optional("threshold", number)
-        let hold = fields.optional("for", .alertTime) ?? former?.hold ?? 0
+        let hold = fields.optional("for", .alertTime) ?? former?.hold ?? .zero
         let endLevel = fields.optional("endsAt", number)
         let missing = fields.optional("missing", .word) ?? former?.missing ?? .ends
         let isEnabled = fields.optional("enabled", .boolean) ?? former?.isEnabled ?? true
@@ -66,10 +66,10 @@ extension AlertRule {
         json.member("severity", severity.rawValue)
         json.member("series", series)
         json.object("labels") { AlertLabel.write(labels, to: &$0) }
-        if let over { json.member("over", DurationText.render(.milliseconds(Int64(over)))) }
+        if let over { json.member("over", over.text) }
         json.member("comparison", comparison.rawValue)
         json.member("threshold", threshold)
-        json.member("for", DurationText.render(.milliseconds(Int64(hold))))
+        json.member("for", hold.text)
         json.member("endsAt", endLevel)
         json.member("missing", missing.rawValue)
         json.member("enabled", isEnabled)
@@ -98,9 +98,9 @@ extension JSONShape where Output == String {
     }
 }
 
-extension JSONShape where Output == UInt64 {
+extension JSONShape where Output == Interval {
     /// Milliseconds for which something must be wrong.
-    static var alertTime: JSONShape { .duration(in: 0...7 * 86_400_000) }
+    static var alertTime: JSONShape { .duration(in: .zero ... .days(7)) }
 }
 
 extension JSONShape where Output == [AlertLabel] {

@@ -1,3 +1,4 @@
+import Reactor
 import Web
 
 /// When an alert begins and when it ends.
@@ -11,11 +12,11 @@ struct AlertRule: Equatable, Sendable {
     /// Only values that have all these labels. Each value is an alert of its own.
     let labels: [AlertLabel]
     /// Milliseconds in which the counter's increase is compared. Nil: its value is.
-    let over: UInt64?
+    let over: Interval?
     let comparison: Comparison
     let threshold: Double
     /// Milliseconds for which the value must be beyond the threshold.
-    let hold: UInt64
+    let hold: Interval
     /// The alert ends when the value is on the good side of this level. Apart from the threshold it keeps a value that
     /// goes up and down from telling of itself each time.
     let endLevel: Double
@@ -42,7 +43,7 @@ struct AlertRule: Equatable, Sendable {
 
     init(
         _ id: String, _ summary: String, severity: Severity = .warning, series: String, labels: [AlertLabel] = [],
-        over: UInt64? = nil, comparison: Comparison = .above, threshold: Double, for hold: UInt64 = 0,
+        over: Interval? = nil, comparison: Comparison = .above, threshold: Double, for hold: Interval = .zero,
         endLevel: Double? = nil, missing: Missing = .ends, isEnabled: Bool = true
     ) {
         self.id = id
@@ -97,7 +98,7 @@ struct AlertLabel: Hashable, Comparable, Sendable {
 
 extension AlertRule {
     /// Milliseconds. A cron route that runs every five minutes may miss one run.
-    private static let cronPatience: UInt64 = 11 * 60_000
+    private static let cronPatience = Interval.minutes(11)
 
     /// The rules that every cluster has until an operator changes them.
     static let defaults = [
@@ -108,28 +109,28 @@ extension AlertRule {
             "dead-jobs", "There are new dead jobs", series: MetricName.jobsDeadRecently, threshold: 0),
         AlertRule(
             "disk", "The disk of a node is filling up", series: MetricName.diskUsageRatio, threshold: 0.85,
-            for: 5 * 60_000, endLevel: 0.8),
+            for: .minutes(5), endLevel: 0.8),
         AlertRule(
             "disk-full", "A node has no disk space for new jobs or durable writes", severity: .critical,
             series: MetricName.diskFull, threshold: 0),
         AlertRule(
             "errors", "Applications report many errors", severity: .critical,
-            series: MetricName.appErrorsPerMinute, threshold: 10, for: 30_000, endLevel: 5),
+            series: MetricName.appErrorsPerMinute, threshold: 10, for: .seconds(30), endLevel: 5),
         AlertRule(
             "jobs-failing", "The jobs of a queue keep failing", severity: .critical,
-            series: MetricName.jobsFailing, threshold: 0, for: 30_000),
+            series: MetricName.jobsFailing, threshold: 0, for: .seconds(30)),
         AlertRule(
             "jobs-late", "Jobs are waiting too long", series: MetricName.jobsOldestReadySeconds,
             threshold: Health.lateSeconds, endLevel: 60),
         AlertRule(
             "jobs-no-quorum", "Queues have stopped: most of their copies are unavailable", severity: .critical,
-            series: MetricName.jobsPartitionsWithoutQuorum, threshold: 0, for: 10_000),
+            series: MetricName.jobsPartitionsWithoutQuorum, threshold: 0, for: .seconds(10)),
         AlertRule(
             "jobs-quorum-at-risk", "Jobs have too few copies: another failure may stop their queues",
-            series: MetricName.jobsPartitionsAtRisk, threshold: 0, for: 60_000),
+            series: MetricName.jobsPartitionsAtRisk, threshold: 0, for: .minutes(1)),
         AlertRule(
             "jobs-stalled", "Pushes or schedules stand still: tribe status says why", severity: .critical,
-            series: MetricName.jobsAutomationStalled, threshold: 0, for: 60_000),
+            series: MetricName.jobsAutomationStalled, threshold: 0, for: .minutes(1)),
         AlertRule(
             "jobs-without-workers", "Jobs are waiting and no worker takes them", severity: .critical,
             series: AlertFigures.jobsWithoutWorkers, threshold: 0, for: cronPatience),
@@ -138,20 +139,20 @@ extension AlertRule {
             series: MetricName.memberRecentRestarts, threshold: 3, endLevel: 1),
         AlertRule(
             "member-unreachable", "A node of the cluster is unreachable", severity: .critical,
-            series: AlertFigures.memberUnreachable, threshold: 0, for: 10_000),
+            series: AlertFigures.memberUnreachable, threshold: 0, for: .seconds(10)),
         AlertRule(
             "memory", "A node is running out of memory", severity: .critical, series: MetricName.memoryUsageRatio,
-            threshold: 0.9, for: 60_000, endLevel: 0.85),
+            threshold: 0.9, for: .minutes(1), endLevel: 0.85),
         AlertRule(
             "needs-attention", "Data, settings or a certificate need attention: tribe status says why",
             severity: .critical,
-            series: MetricName.condition, threshold: 0, for: 60_000),
+            series: MetricName.condition, threshold: 0, for: .minutes(1)),
         AlertRule(
             ApplicationFailures.ruleName, "A route or an operation fails every time", severity: .critical,
             series: ApplicationFailures.flagName, threshold: 0),
         AlertRule(
             "push-failing", "The pushes of a queue keep failing", severity: .critical,
-            series: MetricName.pushFailing, threshold: 0, for: 30_000),
+            series: MetricName.pushFailing, threshold: 0, for: .seconds(30)),
         AlertRule(
             "push-web-page",
             "A push URL answers with a web page, so jobs may have completed without running. Correct the URL, then "
@@ -159,6 +160,6 @@ extension AlertRule {
             severity: .critical, series: MetricName.pushWebPage, threshold: 0),
         AlertRule(
             "slow-responses", "Applications respond slowly",
-            series: MetricName.appResponseAverageSeconds, threshold: 1, for: 60_000, endLevel: 0.8),
+            series: MetricName.appResponseAverageSeconds, threshold: 1, for: .minutes(1), endLevel: 0.8),
     ]
 }

@@ -35,7 +35,7 @@ extension AlertService {
             "alerts.heartbeatURL", \.alerts.heartbeatURL, .optionalURL, .live, is: .secret,
             "Requested every minute while alerts work. Use a service that notifies you when the requests stop."),
         Setting(
-            "alerts.repeat", \.alerts.repeatInterval, .time(60_000...30 * 86_400_000), .live,
+            "alerts.repeat", \.alerts.repeatInterval, .time(.minutes(1) ... .days(30)), .live,
             "How often to repeat an alert that still fires."),
     ]
 }

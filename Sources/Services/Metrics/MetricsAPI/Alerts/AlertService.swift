@@ -36,21 +36,21 @@ package actor AlertService: NodeService {
     /// The versions of the rules and silences in the last evaluation.
     private var versions: [RegistryVersion] = []
     /// Monotonic milliseconds.
-    private var heartbeatAt: UInt64 = 0
+    private var heartbeatAt = MonotonicTime.zero
 
     /// The registry keys of alerts that fire.
     package static let statePrefix = Alert.prefix
 
     /// Milliseconds.
-    private static let interval: UInt64 = 10_000
-    private static let heartbeatInterval: UInt64 = 60_000
+    private static let interval = Interval.seconds(10)
+    private static let heartbeatInterval = Interval.minutes(1)
     /// A node that has just returned answers before it has opened its queues. For this long, a missing series does not
     /// end an alert.
-    private static let settlingTime: UInt64 = 8_000
+    private static let settlingTime = Interval.seconds(8)
     /// Until the registries of two nodes are alike, about.
-    private static let comparingTime: UInt64 = 100
+    private static let comparingTime = Interval.milliseconds(100)
     /// Messages wait this long for the registry, since a disk that hangs must not stop them.
-    private static let storeTimeMax: UInt64 = 2_000
+    private static let storeTimeMax = Interval.seconds(2)
 
     package init(_ start: ServiceStart) {
         loop = start.group.loops[0]
@@ -107,7 +107,7 @@ package actor AlertService: NodeService {
     }
 
     private func evaluateSoon() {
-        if isEvaluating { isDue = true } else { evaluation?.start(after: 0, every: Self.interval) }
+        if isEvaluating { isDue = true } else { evaluation?.start(after: .zero, every: Self.interval) }
     }
 
     /// Nil: this node does not know the others yet.
@@ -150,7 +150,7 @@ package actor AlertService: NodeService {
             sources: Set(answers.nodes.keys), details: answers.details,
             isComplete: answers.missing.isEmpty && answers.hasAllQueues && isSettled,
             lacksMember: answers.missing.contains { cluster.view.snapshot[$0]?.state != .left },
-            steadyTime: isOneSilent ? 0 : now.monotonic - memory.membersChangedAt,
+            steadyTime: isOneSilent ? .zero : now.monotonic.since(memory.membersChangedAt),
             silences: AlertDocument.silences(in: view),
             targets: targets.map(\.name),
             urlHashes: Dictionary(uniqueKeysWithValues: targets.map { ($0.name, $0.urlHash) }),
@@ -239,7 +239,7 @@ package actor AlertService: NodeService {
                 store(AlertBook.delivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
                 send(to: target)
             } else if let wait = queues.values.filter(\.isRetrying).map(\.pausedUntil).filter({ $0 > now }).min() {
-                retry?.start(after: wait - now)
+                retry?.start(after: wait.since(now))
             }
         }
     }

@@ -85,7 +85,7 @@ extension AlertQueue.Answer {
         }
         // Dates, the other form of the field, are rare and not worth a parser.
         let seconds = response.header("Retry-After").flatMap { UInt64($0) }
-        self = .refused(retryAfter: seconds.map { min($0, AlertQueue.retryAfterMax) * 1_000 })
+        self = .refused(retryAfter: seconds.map(Interval.seconds))
     }
 }
 

@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// How much the counters that one rule watches have risen lately. A pure core; times are monotonic milliseconds.
 ///
@@ -7,22 +8,22 @@ import Cluster
 struct CounterIncreases {
     private struct Counter {
         var value: Double
-        var seenAt: UInt64
-        var rises: [(time: UInt64, amount: Double)] = []
+        var seenAt: MonotonicTime
+        var rises: [(time: MonotonicTime, amount: Double)] = []
     }
 
     let series: String
     let labels: [AlertLabel]
-    private let watchedSince: UInt64
+    private let watchedSince: MonotonicTime
     private var counters: [[AlertLabel]: Counter] = [:]
     /// The nodes that answered at the last reading. Nil before the first.
     private var sources: Set<NodeID>?
 
     /// The longest time that a rule can look back.
-    static let timeMax: UInt64 = 3_600_000
+    static let timeMax = Interval.hours(1)
 
     /// - Parameter known: counters that another evaluator has seen, and that may be absent now.
-    init(for rule: AlertRule, known: [[AlertLabel]] = [], now: UInt64) {
+    init(for rule: AlertRule, known: [[AlertLabel]] = [], now: MonotonicTime) {
         series = rule.series
         labels = rule.labels
         watchedSince = now
@@ -53,10 +54,10 @@ struct CounterIncreases {
         return counters.isEmpty && rule.watchesStandstill ? [labels] : Array(counters.keys)
     }
 
-    func increase(of labels: [AlertLabel], over time: UInt64, now: UInt64) -> Double {
+    func increase(of labels: [AlertLabel], over time: Interval, now: MonotonicTime) -> Double {
         counters[labels]?.rises.reduce(0) { $0 + ($1.time + time > now ? $1.amount : 0) } ?? 0
     }
 
     /// False while the increase is only a lower bound, because the rule is new or another node has evaluated it.
-    func covers(_ time: UInt64, now: UInt64) -> Bool { now >= watchedSince + time }
+    func covers(_ time: Interval, now: MonotonicTime) -> Bool { now >= watchedSince + time }
 }

@@ -25,15 +25,17 @@ extension Metrics {
         var reader = WireReader(argument.span)
         var writer = WireWriter()
         guard let time = try? reader.number(UInt64.self) else { return nil }
-        writer.append(list: alertHistory.ended.filter { ($0.endedAt ?? 0) >= time }) { $0.append(data: $1.json) }
+        writer.append(list: alertHistory.ended.filter { ($0.endedAt ?? .zero).milliseconds >= time }) {
+            $0.append(data: $1.json)
+        }
         return writer.bytes
     }
 
     /// The alerts that any member saw end within `range`, and the members that did not answer.
     fileprivate func endedAlerts(in range: TimelineRange) async -> (alerts: [Alert], missing: [NodeID]) {
-        let time = loop.now - min(loop.now, range.milliseconds)
+        let time = loop.now - .milliseconds(range.milliseconds)
         var argument = WireWriter()
-        argument.append(time)
+        argument.append(time.milliseconds)
         let (documents, missing) = await documents(.init(kind: .endedAlerts, argument: argument.bytes))
         let stored = documents.flatMap { document -> [[UInt8]] in
             var reader = WireReader(document.span)

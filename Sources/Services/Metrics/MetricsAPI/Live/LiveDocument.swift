@@ -15,7 +15,7 @@ struct LiveDocument {
     let view: ClusterView
     let registry: RegistryView
     /// Milliseconds since 1970.
-    let time: UInt64
+    let time: WallTime
 
     func write(to json: inout JSONWriter) {
         json.object { json in
@@ -65,7 +65,7 @@ struct LiveDocument {
             json.member("memoryLimit", vitals.memoryLimit)
             let label = ("member", member.id.text)
             if let end = MetricFamily.value(MetricName.certificateEndTimeSeconds, label, in: figures.families) {
-                json.member("certificateEndsAt", time: UInt64(exactly: end * 1_000) ?? 0)
+                json.member("certificateEndsAt", time: WallTime(milliseconds: UInt64(exactly: end * 1_000) ?? 0))
             }
             guard let disk = vitals.disk else { return }
             json.member("diskFree", disk.free)

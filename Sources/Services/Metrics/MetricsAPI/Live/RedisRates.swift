@@ -1,4 +1,5 @@
 import MetricsEngine
+import Reactor
 import Web
 
 /// Turns the members' counts of Redis commands and errors into the timeline's rates per minute. A pure core.
@@ -10,8 +11,8 @@ struct RedisRates {
     private var slot: UInt64 = 0
 
     /// `members`: those that have answered.
-    mutating func take(_ samples: [MetricFamily.Sample], members: [String], at wall: UInt64) -> [Timeline.Reading] {
-        let now = wall / LookPace.idleInterval
+    mutating func take(_ samples: [MetricFamily.Sample], members: [String], at wall: WallTime) -> [Timeline.Reading] {
+        let now = wall.milliseconds / LookPace.idleInterval
         guard now != slot else { return [] }
         var counts = Dictionary(members.map { ($0, (commands: 0.0, errors: 0.0)) }) { $1 }
         for sample in samples where sample.labels.count == 2 {

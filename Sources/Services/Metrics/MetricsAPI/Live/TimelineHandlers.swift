@@ -27,9 +27,9 @@ enum TimelineRange: String, CaseIterable, Sendable {
 /// Several lines with values at the same, regular intervals.
 struct TimelinePlot: Sendable {
     /// Start of the first interval, in milliseconds since 1970.
-    let from: UInt64
+    let from: WallTime
     /// Length of an interval in milliseconds.
-    let step: UInt64
+    let step: Interval
     let lines: [(name: String, values: [Double?])]
 
     var json: [UInt8] {

@@ -13,7 +13,7 @@ final class TimelineKeeper {
     /// The last hour as JSON, cached because every open dashboard keeps asking for it.
     private var latest: (slot: UInt64, json: [UInt8])?
     /// Longer ranges as JSON. Reading one can take a second, so dashboards share both the read and its result.
-    private var plots: [TimelineRange: (expiry: UInt64, json: [UInt8])] = [:]
+    private var plots: [TimelineRange: (expiry: MonotonicTime, json: [UInt8])] = [:]
     private var waiting: [TimelineRange: [@Sendable ([UInt8]) -> Void]] = [:]
     /// False until the last hour before a restart has been read from the file.
     private var isRestored = false
@@ -34,7 +34,7 @@ final class TimelineKeeper {
             isRestored = true
             return
         }
-        let first = loop.now / 60_000 - min(loop.now / 60_000, 60)
+        let first = (loop.now - .hours(1)).milliseconds / 60_000
         let keeper = LoopBound(self, on: loop)
         file.read(TimelineFile.Span(first: first, step: 1)) { [loop] minutes in
             loop.executeHereOrThere { keeper.value.restore(minutes) }
@@ -59,7 +59,7 @@ final class TimelineKeeper {
         waiting[range, default: []].append(completion)
         guard waiting[range]?.count == 1 else { return }
         let step = range.step
-        let last = loop.now / 60_000 / step * step
+        let last = loop.now.milliseconds / 60_000 / step * step
         let first = last - min(last, minutes - step)
         let keeper = LoopBound(self, on: loop)
         file.read(TimelineFile.Span(first: first, step: step)) { [loop] found in
@@ -70,15 +70,15 @@ final class TimelineKeeper {
 
     private func share(_ json: [UInt8], of range: TimelineRange) {
         // Good for a fifth of a step.
-        plots[range] = (loop.monotonicNow + range.step * 60_000 / 5, json)
+        plots[range] = (loop.monotonicNow + .minutes(range.step) / 5, json)
         for completion in waiting.removeValue(forKey: range) ?? [] { completion(json) }
     }
 
     /// One point for each minute of `line` from `time` on, or of the last hour. `completion` is called on any thread.
-    func history(of line: String, from time: UInt64?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
+    func history(of line: String, from time: WallTime?, completion: @escaping @Sendable ([HistoryPoint]) -> Void) {
         let recent = timeline.latestMinutes(file == nil ? 60 : 1)
         guard let file else { return completion(recent.compactMap { HistoryPoint.of(line, in: $0) }) }
-        let first = (time ?? loop.now - min(loop.now, 3_600_000)) / 60_000
+        let first = (time ?? loop.now - .hours(1)).milliseconds / 60_000
         file.read(TimelineFile.Span(first: first, step: 1, line: line)) { saved in
             // After a restart, the file has an older part of the current minute.
             let minutes = saved.filter { $0.number != recent.first?.number } + recent
@@ -87,7 +87,7 @@ final class TimelineKeeper {
     }
 
     private var hour: [UInt8] {
-        let slot = loop.now / Timeline.step
+        let slot = loop.now.milliseconds / Timeline.step.milliseconds
         if let latest, latest.slot == slot { return latest.json }
         let hour = timeline.lastHour(at: loop.now)
         let json = TimelinePlot(from: hour.from, step: Timeline.step, lines: hour.lines).json
@@ -141,7 +141,7 @@ extension TimelinePlot {
             }
         }
         self.init(
-            from: first * 60_000, step: step * 60_000,
+            from: WallTime(milliseconds: first * 60_000), step: .minutes(step),
             lines: lines.sorted { $0.key < $1.key }.map { (name: $0.key, values: $0.value) })
     }
 }

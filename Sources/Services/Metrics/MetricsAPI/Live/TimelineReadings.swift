@@ -1,5 +1,6 @@
 import Cluster
 import MetricsEngine
+import Reactor
 import Web
 
 /// Selects the values that the timeline records at each look.
@@ -26,7 +27,7 @@ struct TimelineReadings {
         let failed: Double
     }
 
-    mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: UInt64) -> [Timeline.Reading] {
+    mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: WallTime) -> [Timeline.Reading] {
         let traffic = figures.families.samples(of: MetricName.respTraffic)
         let redis = redisRates.take(traffic, members: figures.nodes.keys.map(\.text), at: wall)
         return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobRates(figures, at: wall)
@@ -90,13 +91,13 @@ struct TimelineReadings {
 
     /// Per minute. Rates cover equal steps however often the node looks, so that their averages add up to the counts.
     /// Totals jump when a node or a leader comes or goes, so that step is skipped.
-    private mutating func jobRates(_ figures: ClusterFigures, at wall: UInt64) -> [Timeline.Reading] {
+    private mutating func jobRates(_ figures: ClusterFigures, at wall: WallTime) -> [Timeline.Reading] {
         func total(_ name: String) -> Double {
             figures.families.samples(of: name).reduce(0) { $0 + $1.value.number }
         }
         let totals = Totals(
             nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported,
-            slot: wall / LookPace.idleInterval,
+            slot: wall.milliseconds / LookPace.idleInterval,
             enqueued: total(MetricName.jobsEnqueued),
             completed: total(MetricName.jobsCompleted), failed: total(MetricName.jobsFailed))
         guard figures.hasAllQueues, let former, former.nodes == totals.nodes, former.partitions == totals.partitions,

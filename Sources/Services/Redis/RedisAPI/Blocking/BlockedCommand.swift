@@ -33,7 +33,7 @@ final class BlockedCommand: @unchecked Sendable {
         /// A request is under way.
         var isAsking = false
         /// The earliest time at which the partition may be asked again.
-        var askAt: UInt64 = 0
+        var askAt = MonotonicTime.zero
         /// The key that the partition reported as ready, until it is tried.
         var ready: Int?
     }
@@ -52,8 +52,8 @@ final class BlockedCommand: @unchecked Sendable {
     private var shares: [Share] = []
     private let since: UInt64
     /// Monotonic milliseconds, as is `timerAt`.
-    private let deadline: UInt64
-    private var timerAt = UInt64.max
+    private let deadline: MonotonicTime
+    private var timerAt = MonotonicTime.never
     private var timer: LoopTimer?
     /// The reply if the command was told to end and a try under way finds nothing.
     private var interruption: Reply?
@@ -65,9 +65,9 @@ final class BlockedCommand: @unchecked Sendable {
     private(set) var isBlocked = false
 
     /// Milliseconds before a refused try is repeated, and between the requests of a client that has to poll.
-    private static let restTime: UInt64 = 50
+    private static let restTime = Interval.milliseconds(50)
     /// Milliseconds for which a silent partition holds up the keys of the others.
-    private static let surveyTime: UInt64 = 500
+    private static let surveyTime = Interval.milliseconds(500)
     /// A non-blocking pop gives up after losing the race for an element this many times.
     private static let surveysMax = 16
 
@@ -82,9 +82,9 @@ final class BlockedCommand: @unchecked Sendable {
         self.executor = executor
         self.mandate = mandate
         self.completion = completion
-        since = executor.loop.now
+        since = executor.loop.now.milliseconds
         // The loop's clock is rounded down, and a timeout must not end early.
-        deadline = call.timeout.flatMap { $0 > 0 ? executor.loop.monotonicNow + $0 + 1 : nil } ?? .max
+        deadline = call.timeout.flatMap { $0 > 0 ? executor.loop.monotonicNow + .milliseconds($0 + 1) : nil } ?? .never
         waits = LoopRedis.of(executor.loop).waits
 
         let arguments = bound.list.arguments
@@ -100,7 +100,7 @@ final class BlockedCommand: @unchecked Sendable {
         }
     }
 
-    private var now: UInt64 { executor.loop.monotonicNow }
+    private var now: MonotonicTime { executor.loop.monotonicNow }
 
     /// Calls the completion once on this loop, possibly before returning.
     func start() {
@@ -239,7 +239,7 @@ extension BlockedCommand {
             switch answer {
             case .ready(let target): shares[index].ready = shares[index].keys[target]
             case .nothing:
-                shares[index].askAt = mode == .wait ? askedAt + Self.restTime : 0
+                shares[index].askAt = mode == .wait ? askedAt + Self.restTime : .zero
                 hasReachedPrimary = true
             case .failed(let error):
                 shares[index].askAt = now + Self.restTime
@@ -281,20 +281,20 @@ extension BlockedCommand {
 
         guard now < deadline else { return timeOut() }
         isBlocked = true
-        setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .max)
+        setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .never)
         for index in shares.indices where state == .waiting && !shares[index].isAsking && shares[index].askAt <= now {
             ask(.wait, index)
         }
     }
 
-    private func setTimer(_ time: UInt64, ignoresDeadline: Bool = false) {
+    private func setTimer(_ time: MonotonicTime, ignoresDeadline: Bool = false) {
         timerAt = ignoresDeadline ? time : min(time, deadline)
-        guard timerAt != .max else {
+        guard timerAt != .never else {
             timer?.stop()
             return
         }
         timer = timer ?? LoopTimer(loop: executor.loop) { [self] in timerFired() }
-        timer?.start(after: timerAt - min(timerAt, now))
+        timer?.start(after: timerAt.since(now))
     }
 
     private func timerFired() {

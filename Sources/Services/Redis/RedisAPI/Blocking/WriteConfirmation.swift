@@ -12,20 +12,20 @@ import Replication
 /// thus report too few copies, but never too many.
 struct WriteConfirmation {
     /// Monotonic milliseconds. Nil if the client has not written since its previous WAIT.
-    private var firstWriteAt: UInt64?
+    private var firstWriteAt: MonotonicTime?
     /// WAIT repeats this answer until the next write, so that asking again cannot confirm an unconfirmed write.
     private var lastAnswer = 1
 
     /// Loops read their clocks once a turn, so their times differ by up to about this many milliseconds.
-    private static let clockMargin: UInt64 = 100
+    private static let clockMargin = Interval.milliseconds(100)
 
     /// Writes of a single node do not pass the forwarder, and stay unconfirmed if other nodes join later.
-    init(hasOthers: Bool) { firstWriteAt = hasOthers ? nil : 0 }
+    init(hasOthers: Bool) { firstWriteAt = hasOthers ? nil : .zero }
 
-    mutating func noteWrite(now: UInt64) { firstWriteAt = firstWriteAt ?? now }
+    mutating func noteWrite(now: MonotonicTime) { firstWriteAt = firstWriteAt ?? now }
 
     /// The number of other nodes that are known to have the writes.
-    mutating func copies(lastUnconfirmedAt: UInt64) -> Int {
+    mutating func copies(lastUnconfirmedAt: MonotonicTime) -> Int {
         if let firstWriteAt { lastAnswer = lastUnconfirmedAt + Self.clockMargin < firstWriteAt ? 1 : 0 }
         firstWriteAt = nil
         return lastAnswer
@@ -45,6 +45,6 @@ struct WriteConfirmation {
         let times = await context.node.group.gather {
             LoopRedis.of($0).executor.coordinator.forwarder.lastUnconfirmedAt
         }
-        return .integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? 0))
+        return .integer(client.confirmation.copies(lastUnconfirmedAt: times.max() ?? .zero))
     }
 }

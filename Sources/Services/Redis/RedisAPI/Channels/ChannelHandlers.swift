@@ -14,8 +14,8 @@ enum ChannelHandlers {
     ]
 
     /// Milliseconds for which a grant lasts.
-    private static let grantTimeDefault: UInt64 = 1_800_000
-    private static let grantTimes: ClosedRange<UInt64> = 1...3_600_000
+    private static let grantTimeDefault = Interval.minutes(30)
+    private static let grantTimes: ClosedRange<Interval> = .milliseconds(1) ... .hours(1)
     private static let keyBytesMax = 512
 
     private static let publish: APIRoute.Handler = { service, exchange, body in
@@ -85,7 +85,7 @@ enum ChannelHandlers {
         return secrets
     }
 
-    private static func readGrant(_ fields: inout JSONFields) -> ([ChannelName], UInt64)? {
+    private static func readGrant(_ fields: inout JSONFields) -> ([ChannelName], Interval)? {
         let name = JSONShape<ChannelName>.text("a name of \(ChannelName.phrase)") { ChannelName(Array($0.utf8)) }
         let channels = fields.required("channels", .array(of: name, countMax: ChannelGrant.channelsMax))
         let time = fields.optional("ttl", .duration(in: grantTimes)) ?? grantTimeDefault

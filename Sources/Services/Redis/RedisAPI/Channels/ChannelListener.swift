@@ -25,7 +25,7 @@ final class ChannelListener: Hashable {
     /// The listener is waiting for its turn, or for its client to read. An open one that is not queued has caught up.
     var isQueued = false
     /// In monotonic milliseconds: the deadline while waiting, and the time of the next heartbeat once open.
-    var dueAt: UInt64
+    var dueAt: MonotonicTime
     private let exchange: HTTPExchange
     private var stream: HTTPResponseStream?
 
@@ -35,7 +35,7 @@ final class ChannelListener: Hashable {
     private static let retryTimes = 1_000...5_000
     private static let anyOrigin: StaticString = "Access-Control-Allow-Origin: *\r\n"
 
-    init(_ exchange: HTTPExchange, _ grant: ChannelGrant, by maker: Caller, _ state: State, dueAt: UInt64) {
+    init(_ exchange: HTTPExchange, _ grant: ChannelGrant, by maker: Caller, _ state: State, dueAt: MonotonicTime) {
         self.exchange = exchange
         self.grant = grant
         self.maker = maker

@@ -8,8 +8,8 @@ package final class ChannelRestore: RestoreSink {
     private let node: NodeContext
 
     /// Milliseconds for the restored database to load, and between two tries.
-    private static let loadTimeMax: UInt64 = 60_000
-    private static let retryTime: UInt64 = 100
+    private static let loadTimeMax = Interval.minutes(1)
+    private static let retryTime = Interval.milliseconds(100)
 
     package init(_ node: NodeContext) { self.node = node }
 
@@ -30,7 +30,7 @@ package final class ChannelRestore: RestoreSink {
         let deadline = loop.monotonicNow + loadTimeMax
         while loop.monotonicNow < deadline {
             if (try? await ChannelStore(on: loop).delete()) != nil { return nil }
-            await loop.sleep(milliseconds: retryTime)
+            await loop.sleep(for: retryTime)
         }
         let command = "DEL " + ChannelStore.keys.joined(separator: " ")
         return Problem(

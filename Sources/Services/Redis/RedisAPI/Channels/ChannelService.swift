@@ -51,12 +51,12 @@ package actor ChannelService: NodeService {
     private var isStopped = false
     private var hasWarnedOfForgery = false
     /// When a listener was last turned away, in monotonic milliseconds.
-    private var fullAt: UInt64?
+    private var fullAt: MonotonicTime?
 
     /// In milliseconds: the poll interval, the delay after a failed read, and how long the warning about `full` lasts.
-    private static let pollTime: UInt64 = 1_000
-    private static let retryTime: UInt64 = 100
-    private static let fullWarningTime: UInt64 = 3_600_000
+    private static let pollTime = Interval.seconds(1)
+    private static let retryTime = Interval.milliseconds(100)
+    private static let fullWarningTime = Interval.hours(1)
 
     package static let routes = ChannelHandlers.routes
     package static let settings = [
@@ -192,7 +192,8 @@ extension ChannelService {
         for reason in ChannelListener.End.allCases {
             ends.add(loops.reduce(0) { $0 + $1.ends[reason, default: 0] }, ("reason", reason.rawValue))
         }
-        let oldestAt = following.flatMap { UInt64($0.oldest.prefix { $0 != "-" }) } ?? loop.now
+        let oldestAt =
+            following.flatMap { UInt64($0.oldest.prefix { $0 != "-" }).map(WallTime.init(milliseconds:)) } ?? loop.now
         return [
             MetricFamily("tribe_channel_listeners", .gauge, "Clients that listen to channels.", listeners.value),
             MetricFamily(
@@ -204,7 +205,7 @@ extension ChannelService {
             ends,
             MetricFamily(
                 "tribe_channel_history_seconds", .gauge, "The age of the oldest kept event; 0 before any listener.",
-                Double(loop.now - min(loop.now, oldestAt)) / 1e3, merging: .highest),
+                Double(loop.now.since(oldestAt).milliseconds) / 1e3, merging: .highest),
         ]
     }
 }

@@ -15,7 +15,7 @@ final class LoopChannels: LoopPart {
     /// The number of the latest read that reached the end of the log, or 0 while the log is being loaded.
     private var completeRead: UInt64 = 0
     /// When a read last succeeded, in monotonic milliseconds.
-    private var readAt: UInt64 = 0
+    private var readAt = MonotonicTime.zero
 
     private var all: Set<ChannelListener> = []
     private var waiting: Set<ChannelListener> = []
@@ -24,7 +24,7 @@ final class LoopChannels: LoopPart {
     /// Listeners whose clients have too much unread output.
     private var stalled: [ChannelListener] = []
     private var isServiceDue = false
-    private var sweepAt: UInt64 = 0
+    private var sweepAt = MonotonicTime.zero
     private var isDraining = false
     private(set) var statistics = ChannelStatistics()
 
@@ -32,12 +32,12 @@ final class LoopChannels: LoopPart {
     private static let bytesPerTurnMax = 1 << 20
     /// In milliseconds: how long a new listener waits for a read, how long streams survive without a successful read,
     /// and the heartbeat interval.
-    private static let waitMax: UInt64 = 4_000
-    private static let silenceMax: UInt64 = 10_000
-    private static let heartbeatTime: UInt64 = 10_000
+    private static let waitMax = Interval.seconds(4)
+    private static let silenceMax = Interval.seconds(10)
+    private static let heartbeatTime = Interval.seconds(10)
     /// Milliseconds between checks of all deadlines, and before a stalled listener is tried again.
-    private static let sweepTime: UInt64 = 500
-    private static let stallTime: UInt64 = 50
+    private static let sweepTime = Interval.milliseconds(500)
+    private static let stallTime = Interval.milliseconds(50)
 
     init(_ service: ChannelService, _ parts: LoopParts) {
         self.service = service
@@ -85,7 +85,7 @@ extension LoopChannels {
         for listener in waiting { enqueue(listener) }
     }
 
-    func look(lateness: UInt64) {
+    func look(lateness: Interval) {
         guard !all.isEmpty, case let now = loop.monotonicNow, now >= sweepAt else { return }
         sweepAt = now + Self.sweepTime
         for listener in all {
@@ -104,7 +104,7 @@ extension LoopChannels {
         }
     }
 
-    func drain(time: UInt64, completion: @escaping (_ cut: Int) -> Void) {
+    func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) {
         isDraining = true
         for listener in all { end(listener, .unavailable) }
         completion(0)
@@ -126,7 +126,7 @@ extension LoopChannels {
         stalled.append(listener)
         guard stalled.count == 1 else { return }
         loop.run { [loop] in
-            await loop.sleep(milliseconds: LoopChannels.stallTime)
+            await loop.sleep(for: LoopChannels.stallTime)
             LoopChannels.of(loop).resumeStalled()
         }
     }

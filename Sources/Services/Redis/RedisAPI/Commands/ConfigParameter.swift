@@ -84,8 +84,8 @@ struct ConfigParameter: Sendable {
             "latency-monitor-threshold", .integer({ _ in 0...Int64.max }, { $0.live.latencyMilliseconds = $1 }),
             { "\($0.live.latencyMilliseconds)" }),
         ConfigParameter(
-            "timeout", .integer({ _ in 0...Int64(Int32.max) }, { $0.live.silenceMax = UInt64($1) * 1_000 }),
-            { "\($0.live.silenceMax / 1_000)" }),
+            "timeout", .integer({ _ in 0...Int64(Int32.max) }, { $0.live.silenceMax = .seconds(UInt64($1)) }),
+            { "\($0.live.silenceMax.wholeSeconds)" }),
     ]
 
     private static let otherPolicies = [

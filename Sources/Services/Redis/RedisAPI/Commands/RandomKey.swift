@@ -20,7 +20,7 @@ struct RandomKey {
     func find() async throws(WalkFault) -> [UInt8]? {
         let loop = context.loop
         let database = context.database
-        let askedAt = context.loop.now
+        let askedAt = context.loop.now.milliseconds
         if isForwarded, let sizes = LoopRedis.of(loop).partitionSizes[database], sizes.isRecent(at: askedAt),
             let key = try await draw(sizes.counts)
         {

@@ -22,7 +22,7 @@ final class KeyEventPublisher {
     /// Bytes of bookkeeping for one event.
     private static let overhead = 64
     /// Milliseconds.
-    private static let collectingInterval: UInt64 = 10
+    private static let collectingInterval = Interval.milliseconds(10)
 
     init(hub: PubSubHub, keyspace: ShardKeyspace) {
         self.hub = hub

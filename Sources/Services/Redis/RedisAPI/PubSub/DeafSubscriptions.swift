@@ -7,7 +7,7 @@ struct DeafSubscriptions {
     private struct Entry {
         let database: UInt8
         var openCount = 0
-        var endedAt: UInt64 = 0
+        var endedAt = MonotonicTime.zero
     }
 
     private var entries: [[UInt8]: Entry] = [:]
@@ -15,25 +15,25 @@ struct DeafSubscriptions {
     /// Further channels and patterns are not named.
     private static let namesMax = 4
     private static let shownBytesMax = 100
-    private static let shownTime: UInt64 = 3_600_000
+    private static let shownTime = Interval.hours(1)
 
     static func isOfDatabaseZero(_ name: [UInt8]) -> Bool {
         name.starts(with: "__keyevent@0__".utf8) || name.starts(with: "__keyspace@0__".utf8)
     }
 
-    mutating func began(_ name: [UInt8], in database: DatabaseID, now: UInt64) {
+    mutating func began(_ name: [UInt8], in database: DatabaseID, now: MonotonicTime) {
         entries = recent(now: now)
         guard entries[name] != nil || entries.count < Self.namesMax else { return }
         entries[name, default: Entry(database: database.shown.number)].openCount += 1
     }
 
-    mutating func ended(_ name: [UInt8], now: UInt64) {
+    mutating func ended(_ name: [UInt8], now: MonotonicTime) {
         guard let entry = entries[name], entry.openCount > 0 else { return }
         entries[name]?.openCount -= 1
         entries[name]?.endedAt = now
     }
 
-    func warnings(now: UInt64) -> [String] {
+    func warnings(now: MonotonicTime) -> [String] {
         recent(now: now).map { name, entry in
             let shown = ForeignText.line(String(decoding: name.prefix(Self.shownBytesMax), as: UTF8.self))
             return
@@ -42,7 +42,7 @@ struct DeafSubscriptions {
         }.sorted()
     }
 
-    private func recent(now: UInt64) -> [[UInt8]: Entry] {
+    private func recent(now: MonotonicTime) -> [[UInt8]: Entry] {
         entries.filter { $0.value.openCount > 0 || now < $0.value.endedAt + Self.shownTime }
     }
 }

@@ -21,9 +21,9 @@ final class ClientSession: @unchecked Sendable {
     var libraryName: [UInt8] = []
     var libraryVersion: [UInt8] = []
     /// When input last arrived, in the loop's monotonic milliseconds.
-    var latestAt: UInt64
+    var latestAt: MonotonicTime
     /// No unprocessed input arrived before this time, on the same clock. See `RESPConnection+Staleness`.
-    var arrivedAt: UInt64 = 0
+    var arrivedAt = MonotonicTime.zero
     var isExemptFromEviction = false
     var leavesNoTrace = false
     /// Set by READONLY: any copy on this node may answer reads.
@@ -73,7 +73,7 @@ final class ClientSession: @unchecked Sendable {
     static let nameMax = 1_024
 
     init(
-        id: UInt64, address: String, localAddress: String, caller: Caller, now: UInt64, monotonicNow: UInt64
+        id: UInt64, address: String, localAddress: String, caller: Caller, now: UInt64, monotonicNow: MonotonicTime
     ) {
         self.id = id
         self.caller = caller

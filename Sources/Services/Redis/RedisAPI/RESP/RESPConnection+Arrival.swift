@@ -29,14 +29,14 @@ extension RESPConnection {
     var isArriving: Bool { inputCharge > 0 || decoder.hasBlobs }
 
     /// Enforces `CONFIG SET timeout`. Clients that wait for messages or for a reply are exempt.
-    func closeIfSilent(now: UInt64) {
+    func closeIfSilent(now: MonotonicTime) {
         let limit = server.node.live.silenceMax
-        guard limit > 0, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !hasOrder else { return }
+        guard limit > .zero, session.latestAt + limit < now, connection.isAwaited, !isWaiting, !hasOrder else { return }
         if !session.isSubscriber, !session.isMonitor { connection.close() }
     }
 
     /// Ends a connection whose charged command arrives too slowly, unless the node itself has paused reading.
-    func checkArrival(now: UInt64) {
+    func checkArrival(now: MonotonicTime) {
         guard isArriving, !isWaiting, connection.isAwaited else {
             return arrivalWindow.begin(now: now)
         }

@@ -7,7 +7,9 @@ extension ClientSession {
 }
 
 extension RESPConnection {
-    var ageSeconds: UInt64 { (connection.loop.now - min(connection.loop.now, session.connectedAt)) / 1_000 }
+    var ageSeconds: UInt64 {
+        (connection.loop.now.milliseconds - min(connection.loop.now.milliseconds, session.connectedAt)) / 1_000
+    }
 
     /// This connection as a line of CLIENT LIST. Redis fields that do not apply to Tribe are zero.
     var listLine: String {
@@ -21,7 +23,7 @@ extension RESPConnection {
             ("id", "\(session.id)"), ("addr", session.address), ("laddr", session.localAddress),
             ("fd", "\(connection.descriptor)"), ("name", Self.text(session.name)),
             ("age", "\(ageSeconds)"),
-            ("idle", "\((loop.monotonicNow - session.latestAt) / 1_000)"), ("flags", flagsText),
+            ("idle", "\(loop.monotonicNow.since(session.latestAt).wholeSeconds)"), ("flags", flagsText),
             ("db", "\(session.database.shown.number)"),
             ("sub", "\(session.channelCount)"), ("psub", "\(session.patternCount)"),
             ("ssub", "\(session.shardChannelCount)"), ("multi", queued),

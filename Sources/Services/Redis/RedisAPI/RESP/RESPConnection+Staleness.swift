@@ -13,11 +13,11 @@ extension RESPConnection {
         /// The input that is being decoded is stale, so every command takes the path through `admits`.
         var isStale = false
         /// When the first write was refused since the connection last ran dry, in monotonic milliseconds.
-        var refusingSince: UInt64?
+        var refusingSince: MonotonicTime?
     }
 
     /// A busy client may never run dry. After this many milliseconds of refusals it has to connect again.
-    private static let refusalTimeMax: UInt64 = 5_000
+    private static let refusalTimeMax = Interval.seconds(5)
 
     /// Whether the client has sent anything that has not run yet. Do not ask while decoding.
     var hasInputWaiting: Bool { inputCount > 0 || decoder.hasBlobs || connection.hasUnreadInput }

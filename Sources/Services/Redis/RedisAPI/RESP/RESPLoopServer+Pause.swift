@@ -5,7 +5,7 @@ struct ClientPause: Sendable {
     /// Every command is held back, not just those that write.
     var holdsAll: Bool
     /// In the loop's monotonic milliseconds.
-    var end: UInt64
+    var end: MonotonicTime
 
     /// Longer pauses are capped at this, about 35 years.
     static let timeMax: Int64 = 1 << 40
@@ -15,14 +15,14 @@ struct ClientPause: Sendable {
 
 extension RESPLoopServer {
     /// Holds commands back for `time` ms. An existing pause can only be extended or widened.
-    func pause(holdsAll: Bool, time: UInt64) {
+    func pause(holdsAll: Bool, time: Interval) {
         let end = executor.loop.monotonicNow + time
         let present = pause ?? ClientPause(holdsAll: holdsAll, end: end)
         let pause = ClientPause(holdsAll: holdsAll || present.holdsAll, end: max(end, present.end))
         self.pause = pause
         let timer = pauseTimer ?? LoopTimer(loop: executor.loop) { [unowned self] in endPause() }
         pauseTimer = timer
-        timer.start(after: pause.end - executor.loop.monotonicNow)
+        timer.start(after: pause.end.since(executor.loop.monotonicNow))
     }
 
     func endPause() {

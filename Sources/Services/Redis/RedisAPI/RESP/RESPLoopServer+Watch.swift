@@ -56,12 +56,13 @@ extension RESPLoopServer {
     }
 
     /// Called ten times a second. `lateness` is how late this call is, in milliseconds.
-    func look(lateness: UInt64) {
+    func look(lateness: Interval) {
         rate.add(calls: callCount, at: executor.loop.monotonicNow)
         usedPeak = max(usedPeak, executor.cache.account.used)
         let threshold = node.live.latencyMilliseconds
-        guard threshold > 0, lateness >= UInt64(threshold) else { return }
-        executor.latencyLog.add(LatencyLog.Sample(time: executor.loop.now / 1_000, milliseconds: lateness))
+        guard threshold > 0, lateness.milliseconds >= UInt64(threshold) else { return }
+        executor.latencyLog.add(
+            LatencyLog.Sample(time: executor.loop.now.wholeSeconds, milliseconds: lateness.milliseconds))
     }
 
     /// Answers OK after so many seconds.
@@ -78,6 +79,6 @@ extension RESPLoopServer {
             timer = nil
             completion(.ok)
         }
-        timer?.start(after: UInt64(seconds * 1_000))
+        timer?.start(after: .milliseconds(UInt64(seconds * 1_000)))
     }
 }

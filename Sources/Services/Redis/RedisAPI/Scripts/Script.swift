@@ -52,10 +52,10 @@ final class Script: Sendable {
     var startsOnAllLoops: Bool { wideRunsLeft.load(ordering: .relaxed) > 0 }
 
     /// When any loop last ran or forwarded it, in monotonic milliseconds.
-    var lastUse: UInt64 { usedAt.load(ordering: .relaxed) }
+    var lastUse: MonotonicTime { MonotonicTime(milliseconds: usedAt.load(ordering: .relaxed)) }
 
-    func noteUse(at now: UInt64) {
-        if lastUse < now { usedAt.store(now, ordering: .relaxed) }
+    func noteUse(at now: MonotonicTime) {
+        if lastUse < now { usedAt.store(now.milliseconds, ordering: .relaxed) }
     }
 
     func noteRun(madeUpKeys: Bool) {

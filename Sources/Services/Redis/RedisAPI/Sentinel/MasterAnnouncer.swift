@@ -1,3 +1,5 @@
+import Reactor
+
 /// Decides when a node tells its subscribers of a new master. A pure core.
 ///
 /// ioredis ends for good if `+switch-master` arrives while it is asking the Sentinels, which it does as soon as its
@@ -6,7 +8,7 @@ struct MasterAnnouncer {
     typealias Message = (channel: String, text: String)
 
     /// Milliseconds.
-    static let delay: UInt64 = 3_000
+    static let delay = Interval.seconds(3)
 
     /// The first master that this node could name, and then the one that it announced last.
     private var announced: SentinelMaster?

@@ -20,15 +20,18 @@ struct RecentRefusals {
     /// Fewer refusals may be somebody's typing errors.
     private static let repeatedMin = 3
 
-    mutating func count(_ name: String, in database: DatabaseID, now: UInt64) {
-        if counts[now / Self.minute] == nil { counts = recent(now: now) }
-        counts[now / Self.minute, default: [:]][Call(name: name, database: database.shown.number), default: 0] += 1
+    mutating func count(_ name: String, in database: DatabaseID, now: MonotonicTime) {
+        if counts[now.milliseconds / Self.minute] == nil { counts = recent(now: now) }
+        counts[now.milliseconds / Self.minute, default: [:]][
+            Call(name: name, database: database.shown.number), default: 0] += 1
     }
 
-    func areRepeated(now: UInt64) -> Bool { recent(now: now).values.flatMap(\.values).reduce(0, +) >= Self.repeatedMin }
+    func areRepeated(now: MonotonicTime) -> Bool {
+        recent(now: now).values.flatMap(\.values).reduce(0, +) >= Self.repeatedMin
+    }
 
     /// The warning about calls that one of the databases 8 to 15 would have run, if there were any.
-    func warning(now: UInt64) -> String? {
+    func warning(now: MonotonicTime) -> String? {
         summary(now: now).map {
             "has refused calls in the last hour whose keys may be on several nodes: \($0). Give their keys the same "
                 + "{hash tag}, or \(CommandError.groupAdvice)"
@@ -36,14 +39,14 @@ struct RecentRefusals {
     }
 
     /// The warning about scripts that met their own limits, if there were any.
-    func scriptWarning(now: UInt64) -> String? {
+    func scriptWarning(now: MonotonicTime) -> String? {
         summary(now: now).map {
             "has ended and undone scripts in the last hour that met their time or memory limit: \($0). Give each call "
                 + "less work; a queue library may be deleting too many old jobs at once"
         }
     }
 
-    private func summary(now: UInt64) -> String? {
+    private func summary(now: MonotonicTime) -> String? {
         let totals = recent(now: now).values.reduce(into: [Call: Int]()) { $0.merge($1, uniquingKeysWith: +) }
         guard !totals.isEmpty else { return nil }
         let calls = totals.sorted {
@@ -53,8 +56,8 @@ struct RecentRefusals {
         return shown.joined(separator: ", ") + (calls.count > shown.count ? ", and others" : "")
     }
 
-    private func recent(now: UInt64) -> [UInt64: [Call: Int]] {
-        counts.filter { $0.key + Self.minutesKept > now / Self.minute }
+    private func recent(now: MonotonicTime) -> [UInt64: [Call: Int]] {
+        counts.filter { $0.key + Self.minutesKept > now.milliseconds / Self.minute }
     }
 }
 

@@ -54,7 +54,7 @@ enum SlowCommands {
         let list = ArgumentList(entry.words)
         var places = (try? CommandTable.shared.resolve(list.arguments))?.keys.places(in: list.arguments)
         let arguments = Array(entry.words.dropFirst().joined(separator: " ".utf8))
-        json.member("time", time: entry.time * 1_000)
+        json.member("time", time: WallTime(milliseconds: entry.time * 1_000))
         json.member("microseconds", number: entry.microseconds)
         json.member("command", text(entry.words.first ?? []).uppercased())
         json.member("key", orNull: places?.next().map { text(entry.words[$0]) })

@@ -35,7 +35,7 @@ extension ClientCommands {
         return .ok
     }
 
-    private static func readPause(_ arguments: Arguments) throws(CommandError) -> (holdsAll: Bool, time: UInt64) {
+    private static func readPause(_ arguments: Arguments) throws(CommandError) -> (holdsAll: Bool, time: Interval) {
         guard arguments.count <= 4 else { throw .wrongWords(arguments, of: "CLIENT") }
         var holdsAll = true
         if arguments.count == 4 {
@@ -47,7 +47,7 @@ extension ClientCommands {
 
         let time = try arguments.integer(2, CommandError("ERR timeout is not an integer or out of range"))
         guard time >= 0 else { throw CommandError("ERR timeout is negative") }
-        return (holdsAll, UInt64(min(time, ClientPause.timeMax)))
+        return (holdsAll, .milliseconds(UInt64(min(time, ClientPause.timeMax))))
     }
 
     static let endPause: StepsHandler = { context, _ in

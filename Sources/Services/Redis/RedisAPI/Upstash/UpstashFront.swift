@@ -74,7 +74,7 @@ enum UpstashLimits {
     /// A rendering buffer larger than this is not kept for the next answer.
     static let bufferKeptMax = 256 << 10
     /// Milliseconds between the keepalive comments of an event stream.
-    static let heartbeatInterval: UInt64 = 15_000
+    static let heartbeatInterval = Interval.seconds(15)
     /// The highest allowed `upstashBodyMax`, which is the size of the largest possible value.
     static let bodyMaxCeiling = NodeSettings.valueMaxCeiling
 }

@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Reactor
 
 /// One block of a backup file. docs/internals/formats.md describes the format, which every later release must read.
 package enum BackupBlock: Hashable, Sendable {
@@ -32,7 +32,7 @@ package enum BackupBlock: Hashable, Sendable {
         package let value: [UInt8]
         package let author: String
         package let reason: String
-        package let until: UInt64?
+        package let until: WallTime?
     }
 
     enum Kind: UInt8 {
@@ -50,11 +50,11 @@ package struct BackupHeader: Hashable, Sendable {
     /// The release that wrote it.
     package let version: String
     /// Milliseconds since 1970.
-    package let time: UInt64
+    package let time: WallTime
     package let jobPartitions: Int
     package let hasCache: Bool
 
-    package init(cluster: String, version: String, time: UInt64, jobPartitions: Int, hasCache: Bool) {
+    package init(cluster: String, version: String, time: WallTime, jobPartitions: Int, hasCache: Bool) {
         self.cluster = cluster
         self.version = version
         self.time = time
@@ -152,7 +152,7 @@ extension BackupBlock {
         case .header:
             self = .header(
                 BackupHeader(
-                    cluster: try reader.text(), version: try reader.text(), time: try reader.number(),
+                    cluster: try reader.text(), version: try reader.text(), time: try reader.time(),
                     jobPartitions: Int(try reader.number(UInt16.self)), hasCache: try reader.flag()))
         case .jobs:
             var piece = JobPiece()
@@ -171,7 +171,7 @@ extension BackupBlock {
                 try reader.list(max: contents.count) { reader throws(WireFault) in
                     Setting(
                         key: try reader.text(), value: try reader.data(), author: try reader.text(),
-                        reason: try reader.text(), until: try reader.optionalNumber())
+                        reason: try reader.text(), until: try reader.optionalTime())
                 })
         case .cache:
             self = .cache(try reader.list(max: contents.count) { reader throws(WireFault) in try reader.data() })

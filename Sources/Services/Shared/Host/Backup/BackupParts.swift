@@ -50,5 +50,5 @@ extension RegistryView {
 
     package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
     /// Milliseconds since 1970.
-    package var lastBackup: UInt64? { self[Self.backupKey]?.version.milliseconds }
+    package var lastBackup: WallTime? { self[Self.backupKey]?.version.wall }
 }

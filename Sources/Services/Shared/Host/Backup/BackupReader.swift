@@ -114,7 +114,7 @@ package struct BackupReader: Sendable {
     /// Adds the block to the totals. Returns false if it is not valid at this point in the file.
     private mutating func note(_ block: BackupBlock) throws(BackupFault) -> Bool {
         guard let header else {
-            if case .header(let first) = block, first.time < 1 << 47 { header = first }
+            if case .header(let first) = block, first.time < WallTime(milliseconds: 1 << 47) { header = first }
             return header != nil
         }
 

@@ -84,7 +84,7 @@ package struct ClusterDocument {
 
 extension ClusterEventLog.Entry {
     /// A member that changed. `time`: milliseconds since 1970.
-    init(number: UInt64, _ event: MemberEvent, time: UInt64) {
+    init(number: UInt64, _ event: MemberEvent, time: WallTime) {
         self.init(number: number, name: "member") { json in
             json.member("id", event.id.text)
             json.member("state", event.state.word)
@@ -92,35 +92,35 @@ extension ClusterEventLog.Entry {
             json.member("cause", event.cause.rawValue)
             json.member("uid", orNull: event.identity?.uid.text)
             json.member("incarnation", String(event.incarnation.rawValue, radix: 16))
-            json.member("time", Timestamp(milliseconds: Int64(time)).rfc3339.text)
+            json.member("time", Timestamp(time).rfc3339.text)
         }
     }
 
     /// A roster that is in force.
-    init(number: UInt64, _ roster: Roster, time: UInt64) {
+    init(number: UInt64, _ roster: Roster, time: WallTime) {
         self.init(number: number, name: "roster") { json in
             json.member("generation", roster.generation)
             json.member("rosterHash", roster.hashText)
             json.array("nodes") { json in for node in roster.nodes { json.string(node.id.text) } }
-            json.member("time", Timestamp(milliseconds: Int64(time)).rfc3339.text)
+            json.member("time", Timestamp(time).rfc3339.text)
         }
     }
 
     /// A condition has begun or its text has changed. `text` is nil if it has ended.
-    init(number: UInt64, _ condition: ClusterCondition, text: String?, time: UInt64) {
+    init(number: UInt64, _ condition: ClusterCondition, text: String?, time: WallTime) {
         self.init(number: number, name: "condition") { json in
             json.member("name", condition.rawValue)
             json.member("detail", orNull: text)
-            json.member("time", Timestamp(milliseconds: Int64(time)).rfc3339.text)
+            json.member("time", Timestamp(time).rfc3339.text)
         }
     }
 
     /// The progress of a partition migration.
-    init(number: UInt64, _ progress: MigrationProgress.News, time: UInt64) {
+    init(number: UInt64, _ progress: MigrationProgress.News, time: WallTime) {
         self.init(number: number, name: "migration") { json in
             json.member("stage", progress.stage.rawValue)
             json.member("moving", progress.left)
-            json.member("time", Timestamp(milliseconds: Int64(time)).rfc3339.text)
+            json.member("time", Timestamp(time).rfc3339.text)
         }
     }
 

@@ -39,7 +39,7 @@ extension ClusterView {
             return Member(
                 id: node.id, identity: isOwn ? own : nil,
                 incarnation: isOwn ? Incarnation(startingAt: own.boot) : .none, state: isOwn ? .alive : .unreachable,
-                lag: 0, heardAgo: isOwn ? 0 : nil)
+                lag: .zero, heardAgo: isOwn ? .zero : nil)
         }
 
         let others = Set(roster.nodes.map(\.id).filter { $0 != own.id })

@@ -11,7 +11,7 @@ package final class EventStreams {
     /// The maximum number of streams per loop.
     static let countMax = 1_000
     /// Milliseconds.
-    private static let heartbeatInterval: UInt64 = 15_000
+    private static let heartbeatInterval = Interval.seconds(15)
 
     /// `start` identifies this run of the node. `keeping` is how many events a client can catch up on.
     package init(loop: EventLoop, start: UInt64, keeping: Int = ClusterEventLog.entriesMax) {

@@ -1,6 +1,6 @@
 package import Cluster
 import Logging
-import Reactor
+package import Reactor
 
 /// Moving partitions to and from this node.
 extension NodeCluster {
@@ -21,7 +21,7 @@ extension NodeCluster {
 
     /// Hands this node's partitions to others before it stops. Calls `completion` when no partition needs the node any
     /// more, or after `limit` milliseconds.
-    package func handOver(within limit: UInt64, completion: @escaping () -> Void) {
+    package func handOver(within limit: Interval, completion: @escaping () -> Void) {
         guard let watch, let replication else { return completion() }
         var timer: LoopTimer?
         let end = { [self] in

@@ -1,5 +1,5 @@
 package import Cluster
-import Reactor
+package import Reactor
 
 /// The answers of the other members to one question, in the order of their ids.
 package struct MemberAnswers<Answer: Sendable>: Sendable {
@@ -36,7 +36,7 @@ extension NodeContext {
 
 extension NodeCluster {
     /// The async form of `ask`, for tasks on the first loop.
-    package func ask(_ id: NodeID, _ question: PeerQuestion, _ body: [UInt8], time: UInt64 = answerTime) async
+    package func ask(_ id: NodeID, _ question: PeerQuestion, _ body: [UInt8], time: Interval = answerTime) async
         -> [UInt8]?
     {
         await awaitCallback { ask(id, question, body, time: time, completion: $0) }

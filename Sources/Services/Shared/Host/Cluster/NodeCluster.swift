@@ -31,7 +31,7 @@ package final class NodeCluster: @unchecked Sendable {
     private var refusals = RefusalLog()
 
     /// The default time (ms) that a member has to answer a question.
-    static let answerTime: UInt64 = 1_000
+    static let answerTime = Interval.seconds(1)
 
     package var loop: EventLoop { node.group.loops[0] }
 
@@ -101,7 +101,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     /// Reports how late this loop's timer was.
-    func lag(_ milliseconds: UInt64) { shell?.lag(milliseconds) }
+    func lag(_ lateness: Interval) { shell?.lag(lateness) }
 
     // MARK: Settings
 
@@ -193,14 +193,14 @@ package final class NodeCluster: @unchecked Sendable {
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
     /// answer is nil if none arrives within `time` milliseconds, and empty if the node does not know the question.
     package func ask(
-        _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: UInt64 = answerTime,
+        _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: Interval = answerTime,
         completion: @escaping ([UInt8]?) -> Void
     ) {
         ask(id, payload: question.payload + body, time: time, completion: completion)
     }
 
     /// The same, for a payload that begins with the question's byte.
-    package func ask(_ id: NodeID, payload: [UInt8], time: UInt64, completion: @escaping ([UInt8]?) -> Void) {
+    package func ask(_ id: NodeID, payload: [UInt8], time: Interval, completion: @escaping ([UInt8]?) -> Void) {
         guard let shell else { return completion(nil) }
         shell.ask(id, payload, time: time, completion: completion)
     }

@@ -134,7 +134,7 @@ extension NodeFigures {
         figures.keys = readings.reduce(0) { $0 + $1.keys }
         figures.memoryUsed = readings.reduce(0) { $0 + $1.memoryUsed }
         figures.memoryBudget = readings.reduce(0) { $0 + $1.memoryBudget }
-        figures.lagMax = readings.reduce(0) { max($0, Int($1.loop.latenessMax)) }
+        figures.lagMax = readings.reduce(0) { max($0, Int($1.loop.latenessMax.milliseconds)) }
         figures.connections = readings.reduce(0) { $0 + $1.connections + $1.clients }
         figures.generation = roster.generation
         figures.rosterHash = roster.hashText

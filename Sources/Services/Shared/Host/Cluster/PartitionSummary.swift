@@ -1,4 +1,5 @@
 package import Cluster
+import Reactor
 package import Replication
 
 /// A node's report on partitions: the progress of their migration, and the state of its own copies.
@@ -39,17 +40,17 @@ struct FillingGate {
 
     private(set) var isOpen = false
     private var leastLacking = Int.max
-    private var progressAt: UInt64
+    private var progressAt: MonotonicTime
 
     /// The gate gives up after this many milliseconds without progress.
-    static let patience: UInt64 = 30_000
+    static let patience = Interval.seconds(30)
 
-    init(now: UInt64) {
+    init(now: MonotonicTime) {
         progressAt = now
     }
 
     /// Takes the current number of incomplete partitions. Call it only while the gate is closed.
-    mutating func look(lacking: Int, now: UInt64) -> Look {
+    mutating func look(lacking: Int, now: MonotonicTime) -> Look {
         if lacking < leastLacking {
             leastLacking = lacking
             progressAt = now
@@ -72,13 +73,13 @@ struct MigrationProgress {
         let left: Int
     }
 
-    private var told: (left: Int, at: UInt64)?
+    private var told: (left: Int, at: MonotonicTime)?
 
     /// Milliseconds.
-    static let interval: UInt64 = 1_000
+    static let interval = Interval.seconds(1)
 
     /// Returns nil if there is nothing to report.
-    mutating func look(moving left: Int, now: UInt64) -> News? {
+    mutating func look(moving left: Int, now: MonotonicTime) -> News? {
         guard left > 0 else {
             defer { told = nil }
             return told.map { _ in News(stage: .over, left: 0) }

@@ -27,8 +27,8 @@ final class PartitionWatch: @unchecked Sendable {
     /// The states that `summary.census` was computed from.
     private var statesSeen: PartitionStates?
     /// A census of all partitions is slow, so it is spaced out to leave the loop time for other work.
-    private var nextCensusAt: UInt64 = 0
-    private var nextCountAt: UInt64 = 0
+    private var nextCensusAt = MonotonicTime.zero
+    private var nextCountAt = MonotonicTime.zero
     private var isCounting = false
     /// Incremented whenever `isLeaving` changes, so that an earlier count cannot set `summary.needing`.
     private var round = 0
@@ -36,7 +36,7 @@ final class PartitionWatch: @unchecked Sendable {
     private var timer: LoopTimer?
 
     /// Milliseconds.
-    private static let interval: UInt64 = 100
+    private static let interval = Interval.milliseconds(100)
     private static let groups = DatabaseID.all.filter(\.hasOnePartition)
     /// The minimum time between two censuses, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
@@ -87,7 +87,7 @@ final class PartitionWatch: @unchecked Sendable {
             census.update(from: statesSeen, to: states)
             summary.census = census
             statesSeen = states
-            nextCensusAt = start + (Self.now - start) * Self.restMin
+            nextCensusAt = start + Self.now.since(start) * Self.restMin
         }
 
         if let states = replication.partitions {
@@ -103,7 +103,7 @@ final class PartitionWatch: @unchecked Sendable {
         if start >= nextCountAt, !summary.isFilled || summary.isLeaving { count() }
     }
 
-    private static var now: UInt64 { EventLoop.nanoseconds / 1_000_000 }
+    private static var now: MonotonicTime { MonotonicClock.now }
 
     /// Collects the `ReplicaHoldings` of every loop.
     private func count() {
@@ -114,7 +114,7 @@ final class PartitionWatch: @unchecked Sendable {
         let start = Self.now
         let counted = Collected<ReplicaHoldings?>(from: group.loops.count) { [self] holdings in
             isCounting = false
-            nextCountAt = start + (Self.now - start) * Self.restMin / 4
+            nextCountAt = start + Self.now.since(start) * Self.restMin / 4
             guard timer != nil, !holdings.contains(nil) else { return }
             take(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
         }

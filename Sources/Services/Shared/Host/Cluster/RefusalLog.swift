@@ -1,4 +1,5 @@
 import Cluster
+import Reactor
 
 /// Decides which refused connections are logged. A refused node redials several times a second until the cause is
 /// fixed, so each kind of refusal is logged once, and then once an hour with its count. A pure core.
@@ -10,15 +11,15 @@ struct RefusalLog {
         let isByPeer: Bool
     }
 
-    private var logged: [Kind: (at: UInt64, repeats: Int)] = [:]
+    private var logged: [Kind: (at: MonotonicTime, repeats: Int)] = [:]
 
     /// Milliseconds.
-    static let interval: UInt64 = 3_600_000
+    static let interval = Interval.hours(1)
     /// Without a secret, a peer can claim any node id. Beyond this many kinds, new ones are counted without their id.
     static let kindsMax = 1_000
 
     /// Returns how often this refusal was suppressed since it was last logged, or nil if it should not be logged now.
-    mutating func note(_ node: NodeID?, _ rejection: LinkRejection, at now: UInt64) -> Int? {
+    mutating func note(_ node: NodeID?, _ rejection: LinkRejection, at now: MonotonicTime) -> Int? {
         var kind = Kind(node: node, reason: rejection.reason, isByPeer: rejection.isByPeer)
         if logged[kind] == nil, logged.count >= Self.kindsMax {
             kind = Kind(node: nil, reason: rejection.reason, isByPeer: rejection.isByPeer)

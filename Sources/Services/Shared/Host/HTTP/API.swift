@@ -10,7 +10,7 @@ package final class APIRoute: Sendable {
     /// The largest body that this route accepts, in bytes. The default only allows for a body sent by mistake.
     let bodyMax: @Sendable (NodeContext) -> Int
     /// Reads from the query how many milliseconds a long poll adds to the deadline. Nil if the route never waits.
-    let wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)?
+    let wait: (@Sendable (_ query: Span<UInt8>) -> Interval)?
 
     /// A route that takes no body reads and discards up to this many bytes.
     package static let unusedBodyMax = 64 << 10
@@ -19,7 +19,7 @@ package final class APIRoute: Sendable {
     package init(
         _ route: Route<RouteHandler>,
         bodyMax: @escaping @Sendable (NodeContext) -> Int = { _ in APIRoute.unusedBodyMax },
-        wait: (@Sendable (_ query: Span<UInt8>) -> UInt64)? = nil
+        wait: (@Sendable (_ query: Span<UInt8>) -> Interval)? = nil
     ) {
         self.route = route
         self.wait = wait

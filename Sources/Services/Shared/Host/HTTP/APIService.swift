@@ -187,11 +187,11 @@ package final class APIService: HTTPService {
 
     /// Returns the timeout in milliseconds: the node's, or the caller's `X-Request-Timeout` if that is shorter. Returns
     /// nil if that header is invalid.
-    package func requestTime(of head: HTTPRequestHead) -> UInt64? {
+    package func requestTime(of head: HTTPRequestHead) -> Interval? {
         let time = node.live.requestTime
         guard let text = head[.xRequestTimeout] else { return time }
         guard let asked = try? DurationText.parse(text).milliseconds, asked > 0 else { return nil }
-        return min(time, UInt64(asked))
+        return min(time, .milliseconds(UInt64(asked)))
     }
 
     /// Applies the caller's timeout plus a long poll's `wait`. If the header is invalid, responds and returns false.

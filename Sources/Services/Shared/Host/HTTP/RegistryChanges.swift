@@ -31,7 +31,7 @@ extension APIService {
     /// Changes the registry on behalf of whoever sent the request (see `NodeRegistry.change`). `completion` is called
     /// on this loop with the members that could not be told; any failure is answered here.
     package func changeRegistry(
-        _ key: String, to value: [UInt8]?, reason: String = "", until: UInt64? = nil, for exchange: HTTPExchange,
+        _ key: String, to value: [UInt8]?, reason: String = "", until: WallTime? = nil, for exchange: HTTPExchange,
         completion: @escaping @Sendable (_ pending: [NodeID]) -> Void
     ) {
         let home = loop

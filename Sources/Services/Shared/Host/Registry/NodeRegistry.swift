@@ -1,6 +1,6 @@
 package import Cluster
 package import Logging
-import Reactor
+package import Reactor
 
 /// The state that operators change at run time: breaker settings, alert rules, silences. Keeps it on disk, agrees on it
 /// with the other nodes, and publishes it to all loops, which read their copy (`LoopParts.of(loop).registry`) without
@@ -19,7 +19,7 @@ package final class NodeRegistry: @unchecked Sendable {
     private var endTimer: LoopTimer?
 
     /// How often (ms) to look for tombstones that may be forgotten.
-    private static let tidyInterval: UInt64 = 3_600_000
+    private static let tidyInterval = Interval.hours(1)
 
     private var loop: EventLoop { node.group.loops[0] }
 
@@ -42,7 +42,7 @@ package final class NodeRegistry: @unchecked Sendable {
         // With the oldest possible version, a node that starts late cannot undo `tribe jobs resume`.
         _ = try registry.change(
             RegistryView.copiedKey, to: Array("true".utf8), by: "start", reason: change.text,
-            at: node.identity.peer.id, now: 0)
+            at: node.identity.peer.id, now: .zero)
         view = registry.view
         do throws(HostFile.Fault) {
             try file?.saveNow(registry, changes)
@@ -77,7 +77,7 @@ package final class NodeRegistry: @unchecked Sendable {
     /// milliseconds since 1970, is when it ends by itself. `completion` is called on this loop when the change is on
     /// disk and every node that is linked has it.
     package func change(
-        _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: UInt64? = nil,
+        _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: WallTime? = nil,
         completion: @escaping (RegistryOutcome) -> Void
     ) {
         change([(key, value)], by: author, reason: reason, until: until, completion: completion)
@@ -85,7 +85,7 @@ package final class NodeRegistry: @unchecked Sendable {
 
     /// The same for several keys, which are published and saved once. A refusal of one does not stop the others.
     package func change(
-        _ values: [(key: String, value: [UInt8]?)], by author: String, reason: String = "", until: UInt64? = nil,
+        _ values: [(key: String, value: [UInt8]?)], by author: String, reason: String = "", until: WallTime? = nil,
         completion: @escaping (RegistryOutcome) -> Void
     ) {
         loop.assertInLoop()
@@ -162,7 +162,7 @@ package final class NodeRegistry: @unchecked Sendable {
     }
 
     private func scheduleTidying() {
-        let wait = registry.nextEnd.map { $0 > loop.now ? $0 - loop.now : 1 } ?? Self.tidyInterval
+        let wait = registry.nextEnd.map { $0 > loop.now ? $0.since(loop.now) : .milliseconds(1) } ?? Self.tidyInterval
         endTimer?.start(after: min(wait, Self.tidyInterval))
     }
 

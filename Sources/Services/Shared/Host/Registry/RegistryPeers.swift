@@ -18,7 +18,7 @@ package final class RegistryPeers {
     package var whenInformed: (() -> Void)?
 
     /// Milliseconds between two comparisons with all linked nodes.
-    private static let interval: UInt64 = 15_000
+    private static let interval = Interval.seconds(15)
 
     init(_ cluster: NodeCluster, _ registry: NodeRegistry) {
         self.cluster = cluster

@@ -22,7 +22,7 @@ final class RegistryStore {
     /// startup.
     func load(_ logger: Logger) -> (Registry, ChangeLog)? {
         guard HostFile.status(of: path) != nil || HostFile.status(of: marker) != nil else { return nil }
-        let now = UInt64(max(0, HostProcess.wallMilliseconds))
+        let now = WallClock.now
         if let bytes = try? HostFile.contents(of: path, bytesMax: RegistryFile.bytesMax),
             let kept = try? RegistryFile.read(bytes, now: now)
         {

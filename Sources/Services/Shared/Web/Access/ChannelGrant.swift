@@ -1,5 +1,5 @@
 import Cluster
-import Reactor
+package import Reactor
 
 /// Lets a browser hear some channels for a while, in the name of the token that asked for it. A pure core.
 ///
@@ -9,7 +9,7 @@ import Reactor
 package struct ChannelGrant: Equatable, Sendable {
     package let channels: [ChannelName]
     /// Milliseconds since 1970.
-    package let deadline: UInt64
+    package let deadline: WallTime
     /// The newest entry of the log when the grant was made. Only later revocations end it.
     package let position: String
     /// Empty if the cluster has no tokens.
@@ -19,7 +19,7 @@ package struct ChannelGrant: Equatable, Sendable {
     private static let format: UInt8 = 1
     private static let label = "tribe channel grant"
 
-    package init(channels: [ChannelName], deadline: UInt64, position: String, by token: Token?) {
+    package init(channels: [ChannelName], deadline: WallTime, position: String, by token: Token?) {
         self.channels = channels
         self.deadline = deadline
         self.position = position
@@ -78,7 +78,7 @@ package struct ChannelGrant: Equatable, Sendable {
     init(content: [UInt8]) throws(WireFault) {
         var reader = WireReader(content.span)
         guard try reader.number() == Self.format else { throw .invalid }
-        deadline = try reader.number()
+        deadline = try reader.time()
         let count = Int(try reader.number(UInt8.self))
         guard (1...Self.channelsMax).contains(count),
             let tokenName = String(validating: try reader.field(), as: UTF8.self),
