@@ -37,7 +37,7 @@ struct DurableSwitchTests {
         #expect(DurableSwitch(isWanted: false, saved: mode, isFirstStart: false).meansDurable)
     }
 
-    @Test func aNewNodeServesNoOldGroupsUnlessTheSettingIsTakenBack() {
+    @Test func aNewNodeServesNoVolatileDatabasesUnlessTheSettingIsTakenBack() {
         #expect(DurableSwitch(isWanted: true, saved: .off, isFirstStart: true).meansDurable)
         var core = DurableSwitch(isWanted: true, saved: .willing, isFirstStart: false)
         #expect(goal(&core, .off, nil) == .willing && core.meansDurable)

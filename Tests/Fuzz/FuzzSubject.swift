@@ -30,7 +30,8 @@ enum FuzzSubjects {
             FuzzFrames.self, FuzzHTTPHeads.self, FuzzJSON.self, FuzzRESP.self, FuzzJobs.self, FuzzRaft.self,
             FuzzReplication.self, FuzzEntries.self, FuzzElements.self, FuzzStructures.self, FuzzSnapshots.self,
             FuzzLuaJSON.self, FuzzLuaPatterns.self, FuzzLuaMessagePack.self, FuzzLuaStruct.self, FuzzCron.self,
-            FuzzZones.self, FuzzBackups.self, FuzzGroups.self, FuzzRedo.self, FuzzGrants.self, FuzzCommands.self,
+            FuzzZones.self, FuzzBackups.self, FuzzDurableRecords.self, FuzzRedo.self, FuzzGrants.self,
+            FuzzCommands.self,
             FuzzReports.self, FuzzPaths.self,
         ]
     }

@@ -1,4 +1,4 @@
-"""A standby that is cut off takes over the home of a durable database, but not its log (Group rule 10)."""
+"""A standby that is cut off takes over the home of a durable database, but not its log (Durable rule 10)."""
 import pytest
 from cluster import tribe
 from durable_groups import durable, primary

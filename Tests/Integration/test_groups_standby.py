@@ -1,4 +1,4 @@
-"""The other owners of a durable database follow its log, and take over without loading it (Group rule 9)."""
+"""The other owners of a durable database follow its log, and take over without loading it (Durable rule 9)."""
 import os
 import random
 

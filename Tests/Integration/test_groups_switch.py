@@ -1,4 +1,4 @@
-"""A cluster switches to durable groups while it runs, and its old keys move in (Group rules 7 and 8)."""
+"""A cluster switches to durable groups while it runs, and its old keys move in (Durable rules 7 and 8)."""
 import itertools
 import shutil
 from contextlib import suppress

@@ -9,11 +9,11 @@ struct DurableFastPathTests {
     @Test(arguments: 1...5 as ClosedRange<UInt64>) func everyPredictionIsTheAnswerOfTheTables(seed: UInt64) throws {
         var (random, predictions) = (SeededRandom(seed: seed), 0)
         let jobs = try RaisedMachine()
-        let claim = JobCommand.group(DurableLogCall(group: 8, .claim))
+        let claim = JobCommand.durable(DurableLogCall(database: 8, .claim))
         try jobs.apply(claim)
         for round in 0..<500 {
-            let status = JobDatabaseStatus(isUsed: true, groups: jobs.machine.durableTables!.rows)
-            let state = status.groups[8]!.state
+            let status = JobDatabaseStatus(isUsed: true, databases: jobs.machine.durableTables!.rows)
+            let state = status.databases[8]!.state
             var append = DurableAppend(epoch: state.epoch, number: state.last + 1)
             (append.tail, append.size) = ([1], DurableSize(keys: round, bytes: 2 * round))
             switch Int.random(in: 0..<16, using: &random) {
@@ -25,11 +25,11 @@ struct DurableFastPathTests {
             case 5: append.tail = []
             default: break
             }
-            let call = DurableLogCall(group: 8, .append(append))
-            let answer = try jobs.apply(.group(call))
+            let call = DurableLogCall(database: 8, .append(append))
+            let answer = try jobs.apply(.durable(call))
             if round % 50 == 0 { try jobs.apply(claim) }
             guard let predicted = DurableFastPath().predict(call, status) else { continue }
-            #expect(answer == .group(DurableLogAnswer(predicted)))
+            #expect(answer == .durable(DurableLogAnswer(predicted)))
             predictions += 1
         }
         #expect(predictions > 200)

@@ -11,13 +11,15 @@ struct DurableTablesTests {
     init() throws { jobs = try RaisedMachine() }
 
     @discardableResult
-    private func call(_ request: DurableLogRequest, group: UInt8 = 8) throws -> DurableLogAnswer? {
-        let call = DurableLogCall(group: group, request)
-        let answer = try request.isChange ? jobs.apply(.group(call)) : jobs.machine.answer(.group(call))
-        return if case .group(let found) = answer { found } else { nil }
+    private func call(_ request: DurableLogRequest, database: UInt8 = 8) throws -> DurableLogAnswer? {
+        let call = DurableLogCall(database: database, request)
+        let answer = try request.isChange ? jobs.apply(.durable(call)) : jobs.machine.answer(.durable(call))
+        return if case .durable(let found) = answer { found } else { nil }
     }
 
-    private func claim(group: UInt8 = 8) throws -> UInt64 { try #require(try call(.claim, group: group)).state.epoch }
+    private func claim(database: UInt8 = 8) throws -> UInt64 {
+        try #require(try call(.claim, database: database)).state.epoch
+    }
 
     private func append(
         _ epoch: UInt64, _ number: UInt64, base: [UInt8] = [], tail: [UInt8] = [], seals: UInt64? = nil
@@ -42,7 +44,7 @@ struct DurableTablesTests {
         for _ in 1...2 { #expect(try call(append(epoch, 1, tail: [1]))?.state.last == 1) }
         let reopened = try JobMachine(jobs.machine.database, JobPartitionID(rawValue: 0))
         let page = try reopened.durableTables?.perform(
-            DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
+            DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 0)), at: 0)
         #expect(page?.chunks == [DurableChunk(number: 1, epoch: epoch, bytes: [1])])
     }
 
@@ -56,8 +58,8 @@ struct DurableTablesTests {
         #expect(jobs.machine.last.number == 1)
     }
 
-    @Test func aSealTrimsItsOwnGroupInSteps() throws {
-        try call(append(try claim(group: 9), 1, tail: [9]), group: 9)
+    @Test func aSealTrimsItsOwnDatabaseInSteps() throws {
+        try call(append(try claim(database: 9), 1, tail: [9]), database: 9)
         let epoch = try claim()
         for number: UInt64 in 1...600 { try call(append(epoch, number, tail: [1])) }
         var state = try #require(try call(append(epoch, 601, base: [2], tail: [3], seals: 601))).state
@@ -85,8 +87,8 @@ struct DurableTablesTests {
         for number: UInt64 in 1...3 { try call(append(epoch, number, tail: [1], seals: number == 1 ? 1 : nil)) }
         try jobs.machine.database.execute(harm)
         let tables = try #require(try DurableTables(jobs.machine.database))
-        #expect(try tables.damagedGroups() == [8])
-        let page = DurableLogCall(group: 8, .page(epoch: epoch, lane: .tail, from: 1))
+        #expect(try tables.damagedDatabases() == [8])
+        let page = DurableLogCall(database: 8, .page(epoch: epoch, lane: .tail, from: 1))
         #expect(throws: DatabaseFault.self) { try tables.perform(page, at: 0) }
     }
 

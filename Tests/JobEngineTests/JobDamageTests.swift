@@ -28,11 +28,11 @@ final class JobDamageTests {
         let schedule = Schedule(cron: "0 3 * * *", zone: "UTC", job: .make())
         try jobs.apply(
             .schedule(ScheduleRequest(ScheduleName(queue: "q", id: "s"), .put(schedule, isPaused: false, rules: nil))))
-        try jobs.apply(.group(DurableLogCall(group: 8, .claim)), id: WriteID(high: 1, low: 1))
+        try jobs.apply(.durable(DurableLogCall(database: 8, .claim)), id: WriteID(high: 1, low: 1))
         for number: UInt64 in 1...3 {
             var append = DurableAppend(epoch: jobs.time.milliseconds, number: number)
             append.tail = [1, 2, 3]
-            try jobs.apply(.group(DurableLogCall(group: 8, .append(append))), id: WriteID(high: 2, low: number))
+            try jobs.apply(.durable(DurableLogCall(database: 8, .append(append))), id: WriteID(high: 2, low: number))
         }
         try jobs.machine.database.checkpointWAL(emptiesWAL: true)
     }
@@ -89,7 +89,7 @@ final class JobDamageTests {
         try use()
         #expect(try damage().isEmpty)
         let salvage = try salvage()
-        #expect(salvage.jobs == 10 && salvage.lost == 0 && salvage.notes == [] && salvage.lostGroups == [])
+        #expect(salvage.jobs == 10 && salvage.lost == 0 && salvage.notes == [] && salvage.lostDatabases == [])
     }
 
     @Test(arguments: [

@@ -31,7 +31,7 @@ private struct Reports {
         }
     }
 
-    var group: JobPartitionView {
+    var view: JobPartitionView {
         var peers = others
         for (member, copy) in copies {
             var report = JobReport()
@@ -54,21 +54,21 @@ struct JobPartitionViewTests {
     @Test func thePrimaryOfADatabaseIsPreferredWhileItCanLead() {
         var reports = Reports()
         reports.favourite = c.id
-        #expect(reports.group.target.leader == c.id && reports.group.isMoving)
+        #expect(reports.view.target.leader == c.id && reports.view.isMoving)
         reports.leaving = [c]
-        #expect(reports.group.target.leader == a.id)
+        #expect(reports.view.target.leader == a.id)
         reports.favourite = NodeID("elsewhere")
-        #expect(reports.group.target.leader == a.id && !reports.group.isMoving)
+        #expect(reports.view.target.leader == a.id && !reports.view.isMoving)
     }
 
     @Test func requestsGoToTheLeaderOfTheHighestTerm() {
         var reports = Reports()
-        #expect(reports.group.route == .leader(a.id) && reports.group.state == .ok && !reports.group.isMoving)
+        #expect(reports.view.route == .leader(a.id) && reports.view.state == .ok && !reports.view.isMoving)
         reports.copies[b]?.isLeader = true
         reports.copies[b]?.term = Term(rawValue: 2)
-        #expect(reports.group.route == .leader(b.id))
+        #expect(reports.view.route == .leader(b.id))
         reports.copies[b]?.logID = 6
-        #expect(reports.group.route == .leader(a.id), "a leader of a log that was given up counts for nothing")
+        #expect(reports.view.route == .leader(a.id), "a leader of a log that was given up counts for nothing")
     }
 
     @Test func aLeaderKnowsHowFarBehindMembersAreOnceItHasHeardFromThem() {
@@ -76,32 +76,32 @@ struct JobPartitionViewTests {
         reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 1))
         reports.copies[b] = nil
         for (count, expected) in [(4, 4), (9, nil)] as [(UInt64, UInt64?)] {
-            let behind = reports.group.members.all.map { $0 == b ? count : 0 }
+            let behind = reports.view.members.all.map { $0 == b ? count : 0 }
             reports.copies[a]?.behind = behind
-            #expect(reports.group.behind(b) == expected)
-            #expect(reports.group.behind(a) == 0)
+            #expect(reports.view.behind(b) == expected)
+            #expect(reports.view.behind(a) == 0)
         }
     }
 
     @Test func requestsWaitWhileAMajorityMayBeThere() {
         var reports = Reports()
         reports.copies[a] = nil
-        #expect(reports.group.route == .awaited && reports.group.state == .atRisk)
+        #expect(reports.view.route == .awaited && reports.view.state == .atRisk)
         (reports.copies[b], reports.others[b.id]) = (nil, .awaited)
-        #expect(reports.group.route == .awaited)
+        #expect(reports.view.route == .awaited)
         reports.others[b.id] = .linked(member("b", life: 2).uid, JobReport())
-        #expect(reports.group.route == .blocked(JobOutage(unreachable: [a.id], broken: [b.id])))
-        #expect(reports.group.state == .noQuorum && reports.group.bestCopy == c.id)
+        #expect(reports.view.route == .blocked(JobOutage(unreachable: [a.id], broken: [b.id])))
+        #expect(reports.view.state == .noQuorum && reports.view.bestCopy == c.id)
     }
 
     @Test func aLeavingLeaderIsNeededOnlyWhileAnotherCouldLead() {
         var reports = Reports()
         reports.leaving = [a]
-        #expect(reports.group.target.leader == b.id && reports.group.needs(a))
+        #expect(reports.view.target.leader == b.id && reports.view.needs(a))
         reports.copies[b]?.trouble = "full"
-        #expect(reports.group.target.leader == c.id)
+        #expect(reports.view.target.leader == c.id)
         reports.leaving = [a, c]
-        #expect(reports.group.target.leader == nil && !reports.group.needs(a) && !reports.group.needs(c))
+        #expect(reports.view.target.leader == nil && !reports.view.needs(a) && !reports.view.needs(c))
     }
 
     @Test func aRemovedVoterIsNeededUntilItsRemovalIsCommitted() {
@@ -110,25 +110,25 @@ struct JobPartitionViewTests {
         reports.copies[a]?.members = RaftMembers(voters: [a, c])
         reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 1))
         reports.copies[a]?.isSettled = false
-        #expect(reports.group.needs(b))
+        #expect(reports.view.needs(b))
         reports.copies[a]?.isLeader = false
-        #expect(reports.group.needs(b))
+        #expect(reports.view.needs(b))
         reports.copies[a]?.isLeader = true
         reports.copies[a]?.isSettled = true
-        #expect(!reports.group.needs(b))
+        #expect(!reports.view.needs(b))
     }
 
     @Test func aFileGoesOnlyOnceItsRemovalIsCommitted() {
         var reports = Reports()
         reports.homes = [a, b]
-        #expect(reports.group.needs(c) && !reports.group.hasDropped(c))
+        #expect(reports.view.needs(c) && !reports.view.hasDropped(c))
         reports.copies[a]?.members = RaftMembers(voters: [a, b])
         reports.copies[a]?.isSettled = false
-        #expect(!reports.group.hasDropped(c))
+        #expect(!reports.view.hasDropped(c))
         reports.copies[a]?.isSettled = true
-        #expect(reports.group.hasDropped(c))
+        #expect(reports.view.hasDropped(c))
         reports.copies[c]?.last = LogPosition(index: LogIndex(rawValue: 9), term: Term(rawValue: 2))
-        #expect(!reports.group.hasDropped(c), "that leader's report is out of date")
+        #expect(!reports.view.hasDropped(c), "that leader's report is out of date")
     }
 
     @Test func messagesOfCopiesAreReadWholeOrNotAtAll() throws {
@@ -180,33 +180,33 @@ struct JobDiskViewTests {
         var all: [[Health]] = [[.roomy], [.short]]
         for _ in 1..<count { all = all.flatMap { first in Health.allCases.map { first + [$0] } } }
         for healths in all {
-            let group = reports(healths).group
+            let view = reports(healths).view
             let hasOpenMajority = 2 * healths.count(where: \.isOpen) > count
             let hasRoomyMajority = 2 * healths.count(where: \.hasRoom) > count
-            #expect((group.headroom != nil) == (count >= 3 && hasOpenMajority), "\(healths)")
-            if let headroom = group.headroom { #expect((headroom >= 500) == hasRoomyMajority, "\(healths)") }
-            #expect((group.state == .ok) == healths.allSatisfy { $0 == .roomy || $0 == .old }, "\(healths)")
+            #expect((view.headroom != nil) == (count >= 3 && hasOpenMajority), "\(healths)")
+            if let headroom = view.headroom { #expect((headroom >= 500) == hasRoomyMajority, "\(healths)") }
+            #expect((view.state == .ok) == healths.allSatisfy { $0 == .roomy || $0 == .old }, "\(healths)")
         }
     }
 
     @Test func aLaggingCopyIsNamedAndChangesNeitherRouteNorTarget() {
-        let (sound, lagging) = (reports([.roomy, .roomy, .roomy]).group, reports([.roomy, .lagging, .roomy]).group)
+        let (sound, lagging) = (reports([.roomy, .roomy, .roomy]).view, reports([.roomy, .lagging, .roomy]).view)
         #expect(lagging.trouble(of: b) == "it is catching up" && lagging.trouble(of: c) == nil)
         #expect(lagging.route == sound.route && lagging.target == sound.target && lagging.needs(c) == sound.needs(c))
     }
 
     @Test func onlyTheOneFullDiskThatCannotCatchUpIsOutgrown() {
-        #expect(reports([.roomy, .failed, .roomy]).group.outgrown == b)
+        #expect(reports([.roomy, .failed, .roomy]).view.outgrown == b)
         for healths in [[.roomy, .short, .roomy], [.roomy, .lagging, .roomy], [.roomy, .failed, .away]] as [[Health]] {
-            #expect(reports(healths).group.outgrown == nil)
+            #expect(reports(healths).view.outgrown == nil)
         }
         var broken = reports([.roomy, .failed, .roomy])
         broken.copies[b]?.room = JobRoom(fileBytes: 10, headroom: 500)
         broken.copies[b]?.room?.hasFault = true
         var shortAndLagging = reports([.roomy, .short, .roomy])
         shortAndLagging.copies[a]?.behind = [0, 500, 0]
-        #expect(shortAndLagging.group.outgrown == nil)
-        #expect(broken.group.outgrown == nil)
+        #expect(shortAndLagging.view.outgrown == nil)
+        #expect(broken.view.outgrown == nil)
     }
 
     /// A report is up to a tick old when it is judged, and followers are half a tick behind.
@@ -221,7 +221,7 @@ struct JobDiskViewTests {
             for isAfterTick in [false, true] {
                 if isAfterTick { mark.tick() }
                 reports.mark = mark.index
-                #expect(reports.group.state == .ok)
+                #expect(reports.view.state == .ok)
             }
         }
         #expect(mark.index == 1_000 + 200 * 17)

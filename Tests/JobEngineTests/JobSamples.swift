@@ -110,8 +110,8 @@ enum JobSamples {
             ("entry-debounce", .enqueue(EnqueueRequest(queue: "mail", jobs: [.debounced("1")]))),
             ("entry-delete-queue", .deleteQueue("mial")),
             ("entry-step-notify", .step(StepRequest(id: id, name: "review", .notify(result: nil)))),
-            ("entry-group-claim", .group(DurableLogCall(group: 8, .claim))),
-            ("entry-group-append", .group(DurableLogCall(group: 15, .append(.sample)))),
+            ("entry-group-claim", .durable(DurableLogCall(database: 8, .claim))),
+            ("entry-group-append", .durable(DurableLogCall(database: 15, .append(.sample)))),
         ]
     }
 
@@ -205,7 +205,7 @@ enum JobSamples {
             ("answer-many", .many([.enqueued([Enqueued(id: id)]), .refused(.keyReused)])),
             (
                 "answer-group",
-                .group(DurableLogAnswer(DurableLogState(), chunks: [DurableChunk(number: 1, epoch: 2, bytes: [3])]))
+                .durable(DurableLogAnswer(DurableLogState(), chunks: [DurableChunk(number: 1, epoch: 2, bytes: [3])]))
             ),
             ("answer-jobs", .jobs([summary], next: JobPosition(rank: 5 << 48, id: id))),
             ("answer-queues", .queues([figures])),
@@ -230,8 +230,8 @@ enum JobSamples {
         ("query-search", .search(JobSearch(filter, text: "ann", after: JobPosition(rank: 1, id: id), limit: 100))),
         ("query-steps", .steps(id)),
         ("query-run-times", .runTimes(queue: "mail")),
-        ("query-group-check", .group(DurableLogCall(group: 8, .check(epoch: 1, last: 2)))),
-        ("query-group-page", .group(DurableLogCall(group: 8, .page(epoch: 1, lane: .tail, from: 2)))),
+        ("query-group-check", .durable(DurableLogCall(database: 8, .check(epoch: 1, last: 2)))),
+        ("query-group-page", .durable(DurableLogCall(database: 8, .page(epoch: 1, lane: .tail, from: 2)))),
         ("query-key", .key("k", queue: "mail")),
     ]
 

@@ -21,7 +21,7 @@ struct JobStepTests {
     }
 
     @Test(arguments: [true, false]) func aClaimWorksBeforeAndAfterTheFirstStep(claimsFirst: Bool) throws {
-        let claim = JobCommand.group(DurableLogCall(group: 8, .claim))
+        let claim = JobCommand.durable(DurableLogCall(database: 8, .claim))
         if claimsFirst { try jobs.apply(claim) }
         #expect(try step("a", .save(JobToken(rawValue: 99), result: nil)) == .settled([.leaseLost]))
         #expect(try jobs.machine.database.number(of: "user_version") == (claimsFirst ? 4 : 3))

@@ -149,7 +149,7 @@ final class RedoFileTests {
 
     @Test(arguments: 3...5, [true, false]) func newTablesKeepTheCheckpoint(tables: Int, areCommitted: Bool) throws {
         let step = StepRequest(id: copy!.machine.last.job, name: "a", .notify(result: nil))
-        let commands: [JobCommand] = [.group(DurableLogCall(group: 8, .claim)), .step(step)]
+        let commands: [JobCommand] = [.durable(DurableLogCall(database: 8, .claim)), .step(step)]
         for bytes in ([JobEntry.raise] + commands.map { JobEntry($0).bytes }).prefix(tables - 2) { try write(bytes) }
         if areCommitted { try copy?.commit() }
         #expect(version == 100 + tables)

@@ -1,7 +1,7 @@
 package import Cluster
 package import Reactor
 
-/// How well a node can serve the durable database of which a partition is the home (Group rule 9). For any other
+/// How well a node can serve the durable database of which a partition is the home (Durable rule 9). For any other
 /// partition it is always `fit`.
 package enum HomeFitness: Sendable {
     case fit

@@ -7,11 +7,11 @@ struct JobPartitionsReport {
     private var troubles: [String] = []
 
     init(_ bytes: [UInt8], movingOnly: Bool) {
-        guard let document = try? JSONDocument(bytes), var groups = document.root.member("jobs")?.elements else {
+        guard let document = try? JSONDocument(bytes), var partitions = document.root.member("jobs")?.elements else {
             return
         }
-        while let group = groups.next() {
-            if !movingOnly || group.member("moving")?.boolean == true { add(group) }
+        while let partition = partitions.next() {
+            if !movingOnly || partition.member("moving")?.boolean == true { add(partition) }
         }
     }
 
@@ -22,11 +22,11 @@ struct JobPartitionsReport {
         return table + (troubles.isEmpty ? "" : "\n" + troubles.joined())
     }
 
-    private mutating func add(_ group: JSONValue) {
+    private mutating func add(_ partition: JSONValue) {
         var voters: [String] = []
         var learners: [String] = []
         var behind: [String] = []
-        guard var copies = group.member("copies")?.elements else { return }
+        guard var copies = partition.member("copies")?.elements else { return }
         while let copy = copies.next() {
             let node = copy.member("node")?.string ?? "?"
             if copy.member("voter")?.boolean == true { voters.append(node) } else { learners.append(node) }
@@ -36,9 +36,9 @@ struct JobPartitionsReport {
                 troubles.append("\(node): \(trouble)\n")
             }
         }
-        let number = "\(group.member("id")?.integer(as: Int.self) ?? 0)"
+        let number = "\(partition.member("id")?.integer(as: Int.self) ?? 0)"
         rows.append(
-            [number, group.member("state")?.string ?? "?", group.member("leader")?.string ?? "-"]
+            [number, partition.member("state")?.string ?? "?", partition.member("leader")?.string ?? "-"]
                 + [voters, learners, behind].map { $0.isEmpty ? "-" : $0.joined(separator: ",") })
     }
 }

@@ -83,8 +83,8 @@ struct FieldTimesTests {
 
     /// Splices go by position, and a later record extends the deadline.
     @Test(arguments: [2, 100]) func aLogOfEditsLoadsAlikeLongAfterItsFirstDeadline(size: Int) throws {
-        let (log, first, second) = (NaiveLog(), try GroupNode(), try GroupNode())
-        let (key, start, year) = (testGroup.key(for: key.span), first.harness.now, UInt64(365 * 86_400_000))
+        let (log, first, second) = (NaiveLog(), try DatabaseNode(), try DatabaseNode())
+        let (key, start, year) = (testDatabase.key(for: key.span), first.harness.now, UInt64(365 * 86_400_000))
         try first.load(log)
         for (end, more) in [(start + 10, size), (start + 20, 1), (start + 2 * year, 1)] {
             try first.harness.editHash(key, FieldTimes(first: start + 10, end: end), more: more)

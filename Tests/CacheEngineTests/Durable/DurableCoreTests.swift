@@ -6,9 +6,9 @@ import Testing
 
 @testable import CacheEngine
 
-private typealias Primary = GroupNode
+private typealias Primary = DatabaseNode
 
-private let (group, names) = (testGroup, groupNames)
+private let (database, names) = (testDatabase, durableNames)
 
 struct DurableCoreTests {
     /// Each successor's clock is behind, and it takes over in the middle of a record or of a compaction. Every
@@ -36,7 +36,7 @@ struct DurableCoreTests {
             }
             _ = log.perform(.claim)
             while primary.core.phase != .idle { primary.step(log) }
-            let size = primary.harness.table.size(of: group)
+            let size = primary.harness.table.size(of: database)
             #expect(size == DurableSize())
         }
         #expect(log.seals > 5)
@@ -87,7 +87,7 @@ struct DurableCoreTests {
     @Test func oldKeysMoveInOnlyFromAWholeHomeAndStartOverAfterABreak() throws {
         var random = SeededRandom(seed: 1)
         let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
-        for _ in 0..<200 { try primary.change(in: group.shown, using: &random) }
+        for _ in 0..<200 { try primary.change(in: database.shown, using: &random) }
         primary.core.home = .here(isWhole: false)
         for _ in 0..<20 { primary.step(log) }
         #expect(log.state.last == 0)
@@ -98,7 +98,7 @@ struct DurableCoreTests {
         #expect(primary.core.phase == .idle && log.state.sealed == 0)
         primary.core.home = .here(isWhole: true)
         try primary.load(log)
-        #expect(primary.contents() == primary.contents(of: group.shown).map { $0.map(EntryCodec.madeDurable) })
+        #expect(primary.contents() == primary.contents(of: database.shown).map { $0.map(EntryCodec.madeDurable) })
     }
 
     /// The seed of key hashes comes from the cluster's name.
@@ -106,11 +106,11 @@ struct DurableCoreTests {
         let (log, element) = (NaiveLog(), [UInt8](repeating: 1, count: 60))
         let first = try Primary(seed: 1)
         try first.load(log)
-        for name in names[1...3] { try first.harness.putPlain(group.key(for: name.span), element) }
+        for name in names[1...3] { try first.harness.putPlain(database.key(for: name.span), element) }
         first.edit(names[0]) { list in for _ in 0..<3_000 { list.append(element.span) } }
         first.store(log)
         first.edit(names[0]) { $0.remove(0..<1) }
-        first.harness.remove(groupKey(1))
+        first.harness.remove(durableKey(1))
         first.store(log)
 
         let interrupted = try Primary(seed: 2)
@@ -122,7 +122,7 @@ struct DurableCoreTests {
         try second.load(log)
         #expect(second.contents() == first.contents())
         second.edit(names[0]) { $0.remove(0..<1) }
-        second.harness.remove(groupKey(2))
+        second.harness.remove(durableKey(2))
         second.store(log)
 
         let third = try Primary(seed: 3)
@@ -135,19 +135,19 @@ struct DurableCoreTests {
         let (log, primary) = (NaiveLog(), try Primary(chunkBytes: 300))
         try primary.load(log)
         for index in names.indices {
-            try primary.harness.putPlain(groupKey(index), .init(repeating: 1, count: 5_000))
+            try primary.harness.putPlain(durableKey(index), .init(repeating: 1, count: 5_000))
             primary.store(log)
         }
         return log
     }
 
-    @Test func aGroupWithKeysIsDownUntilItIsLoadedAndCountsOnceInMemory() throws {
+    @Test func aDatabaseWithKeysIsDownUntilItIsLoadedAndCountsOnceInMemory() throws {
         let (log, primary) = (try filledLog(), try Primary())
         #expect(primary.report.isDown && primary.report.trouble == .noLog)
         primary.step(log)
         var loaded: Set<Int> = []
         while primary.core.phase != .serving {
-            let bytes = primary.harness.table.size(of: group).bytes
+            let bytes = primary.harness.table.size(of: database).bytes
             #expect(primary.report.isDown && primary.report.trouble == .loading)
             #expect(primary.report.bytesElsewhere + bytes == log.state.size.bytes)
             loaded.insert(bytes)
@@ -156,7 +156,7 @@ struct DurableCoreTests {
         #expect(loaded.count > 2 && primary.report.trouble == nil && primary.report.bytesElsewhere == 0)
     }
 
-    @Test func anEmptyGroupIsDownOnlyWhileItsStateIsUnknown() throws {
+    @Test func anEmptyDatabaseIsDownOnlyWhileItsStateIsUnknown() throws {
         let (log, primary) = (NaiveLog(), try Primary())
         primary.step(log)
         for _ in 0..<4_000 {

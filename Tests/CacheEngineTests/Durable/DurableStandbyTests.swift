@@ -7,9 +7,9 @@ import Testing
 
 @testable import CacheEngine
 
-extension GroupNode {
-    fileprivate static func standby() throws -> GroupNode {
-        let node = try GroupNode()
+extension DatabaseNode {
+    fileprivate static func standby() throws -> DatabaseNode {
+        let node = try DatabaseNode()
         (node.core.home, node.core.isOwner) = (.away, true)
         return node
     }
@@ -26,14 +26,14 @@ extension GroupNode {
     }
 
     fileprivate func put(_ index: Int, _ value: UInt8, _ log: NaiveLog) throws {
-        try harness.putPlain(groupKey(index), Array(repeating: value, count: 100))
+        try harness.putPlain(durableKey(index), Array(repeating: value, count: 100))
         store(log)
     }
 
     fileprivate func compact(_ log: NaiveLog) throws {
         let seals = log.seals
-        for _ in 0..<30 { try harness.putPlain(groupKey(5), Array(repeating: 0, count: 1_000)) }
-        edit(groupNames[4]) { list in for _ in 0..<(log.seals * 2_000) { list.append(Span()) } }
+        for _ in 0..<30 { try harness.putPlain(durableKey(5), Array(repeating: 0, count: 1_000)) }
+        edit(durableNames[4]) { list in for _ in 0..<(log.seals * 2_000) { list.append(Span()) } }
         store(log)
         for _ in 0..<200 where log.seals == seals { step(log) }
         try #require(log.seals > seals)
@@ -42,17 +42,17 @@ extension GroupNode {
 
 struct DurableStandbyTests {
     private let log = NaiveLog()
-    private let primary: GroupNode
-    private let standby: GroupNode
+    private let primary: DatabaseNode
+    private let standby: DatabaseNode
 
     init() throws {
-        (primary, standby) = (try GroupNode(), try .standby())
+        (primary, standby) = (try DatabaseNode(), try .standby())
         try primary.load(log)
         try primary.put(0, 1, log)
     }
 
     @Test func aStandbyThatSawALogOfAnotherNameRewrittenDoesNotRewriteItAgain() throws {
-        let (renamed, follower) = (try GroupNode(seed: 2), try GroupNode(seed: 2))
+        let (renamed, follower) = (try DatabaseNode(seed: 2), try DatabaseNode(seed: 2))
         (follower.core.home, follower.core.isOwner) = (.away, true)
         follower.look(log)
         try renamed.load(log)
@@ -95,12 +95,12 @@ struct DurableStandbyTests {
         standby.look(log)
         #expect(standby.report.isStandby && !standby.core.takesRequests && standby.contents() == primary.contents())
         #expect(standby.report.bytesElsewhere == 0)
-        let place = standby.harness.table.place(of: testGroup)
+        let place = standby.harness.table.place(of: testDatabase)
         let (counted, isOwn) = (standby.harness.table.statistics.entries, standby.harness.table.isOwn(place))
         #expect(counted == 0 && !isOwn, "expiry visits only a node's own partitions")
     }
 
-    /// Group rule 10.
+    /// Durable rule 10.
     @Test func aNodeThatMayHaveARivalClaimsOnlyALogThatHasAnsweredForASecond() throws {
         standby.look(log)
         (standby.core.home, standby.core.mayHaveRival) = (.here(isWhole: true), true)
@@ -132,7 +132,7 @@ struct DurableStandbyTests {
 
     @Test func aStandbyThatACompactionHasOvertakenLoadsAgain() throws {
         standby.look(log)
-        primary.harness.remove(groupKey(0))
+        primary.harness.remove(durableKey(0))
         try primary.compact(log)
         try standby.takeOver(log)
         #expect(standby.contents() == primary.contents())
@@ -144,7 +144,7 @@ struct DurableStandbyTests {
         try primary.put(1, 2, log)
         standby.look(log)
         (log.state, log.lanes) = earlier
-        let next = try GroupNode()
+        let next = try DatabaseNode()
         try next.load(log)
         for index in 2...3 { try next.put(index, 3, log) }
         standby.look(log)

@@ -21,7 +21,7 @@ import Testing
     }
 
     private func overfill(_ network: SickNetwork, _ node: Int, percent: Int = 100) {
-        let account = network.nodes[node].group.harness.table.account
+        let account = network.nodes[node].database.harness.table.account
         account.keepElsewhere(account.budget / 100 * percent, entries: 0)
     }
 
@@ -79,7 +79,7 @@ import Testing
 
         let unlinked = (0..<3).filter { conditions(network, at: $0).contains(.unlinked) }
         #expect(Set(unlinked) == network.cut)
-        let report = network.nodes[sick].group.report
+        let report = network.nodes[sick].database.report
         if !network.logless.isEmpty { #expect(report.trouble == .noLog && !report.isDown) }
         if [.littleMemory, .littleMemoryAfterRestart].contains(fault) {
             #expect(report.trouble == .memoryShort && network.primary(at: sick) != sick)
@@ -106,7 +106,7 @@ import Testing
         #expect(network.primary(at: 0) == primary)
         for _ in 0..<200 {
             network.run(for: 10)
-            #expect(network.nodes[primary].group.report.isDown)
+            #expect(network.nodes[primary].database.report.isDown)
         }
         guard count > 1 else { return }
 

@@ -8,7 +8,7 @@ import TestSupport
 /// Processes that each join a `ClusterCore`, the replica of database 8's home and its `DurableCore`, as their shells
 /// do. They share one `NaiveLog`, which answers a process that is linked to a majority.
 final class SickNetwork {
-    static let home = testGroup.partition!.home
+    static let home = testDatabase.partition!.home
     /// Milliseconds that each step of the clock, frame and call to the log takes.
     private static let beat: Interval = 10
     private static let mtu = 1_450
@@ -19,7 +19,7 @@ final class SickNetwork {
         var replication: ReplicationCore
         var replica: PartitionReplica?
         var store = NaiveStore(contents: NaiveShard.Contents())
-        let group = try! GroupNode()
+        let database = try! DatabaseNode()
         var wakeAt = MonotonicTime.never
         var isRunning = true
         var outbox = PeerOutbox(.replication, linkForLong: .control)
@@ -232,8 +232,8 @@ final class SickNetwork {
     private func endTurn(_ process: Process) {
         if process.wakeAt <= now { give(.wake, to: process) }
         perform(process.replication.tick(), process)
-        advanceGroup(process)
-        let fitness = process.group.core.fitness(now: now)
+        advanceDatabase(process)
+        let fitness = process.database.core.fitness(now: now)
         if let replica = process.replica, replica.fitness != fitness || replica.nextDeadline <= now {
             process.replica?.fitness = fitness
             step(process) { $0.tick(&$1, at: moment) }
@@ -243,23 +243,23 @@ final class SickNetwork {
 
     // MARK: The database
 
-    private func advanceGroup(_ process: Process) {
-        let group = process.group
-        group.time = now
-        group.core.isOffering = process.replica?.isYielding ?? false
-        group.core.isOwner = process.replica?.isOwner ?? false
-        group.core.mayHaveRival = process.replica?.mayHaveRival(at: now) ?? false
+    private func advanceDatabase(_ process: Process) {
+        let database = process.database
+        database.time = now
+        database.core.isOffering = process.replica?.isYielding ?? false
+        database.core.isOwner = process.replica?.isOwner ?? false
+        database.core.mayHaveRival = process.replica?.mayHaveRival(at: now) ?? false
         switch process.route() {
-        case .execute, .full: group.core.home = .here(isWhole: true)
-        case .wait, .read: group.core.home = .unsure
-        case .forward: group.core.home = .away
+        case .execute, .full: database.core.home = .here(isWhole: true)
+        case .wait, .read: database.core.home = .unsure
+        case .forward: database.core.home = .away
         }
-        guard let (ticket, request) = group.core.nextCall(&group.harness.table, now: now) else { return }
+        guard let (ticket, request) = database.core.nextCall(&database.harness.table, now: now) else { return }
         if case .page = request, neverLoading.contains(process.node) { return }
         let hasMajority = 2 * (process.cluster.snapshot.links.count + 1) > roster.nodes.count
         let isRefused = logless.contains(process.node) || (refusesClaims && request == .claim)
         let answer = hasMajority && !isRefused ? log.perform(request) : nil
-        due.append { group.answered(ticket, answer) }
+        due.append { database.answered(ticket, answer) }
     }
 
     private enum Answer: UInt8 {
@@ -273,13 +273,13 @@ final class SickNetwork {
         case .forward(let targets): send(0, path + [UInt8(process.node)], to: targets[0], from: process)
         case .execute:
             answer(.cached, at: process, path: path)
-            let group = process.group
-            guard group.core.takesRequests else {
-                group.core.isWanted = true
+            let database = process.database
+            guard database.core.takesRequests else {
+                database.core.isWanted = true
                 return
             }
-            try! group.harness.putPlain(groupKey(0), [1])
-            group.commit { [unowned self, unowned process] in answer(.stored, at: process, path: path) }
+            try! database.harness.putPlain(durableKey(0), [1])
+            database.commit { [unowned self, unowned process] in answer(.stored, at: process, path: path) }
         default: break
         }
     }

@@ -8,11 +8,11 @@ import Testing
 
 struct StringEditTests {
     private let log = NaiveLog()
-    private let primary: GroupNode
-    private let key = groupKey(0)
+    private let primary: DatabaseNode
+    private let key = durableKey(0)
 
     init() throws {
-        primary = try GroupNode()
+        primary = try DatabaseNode()
         primary.harness.table.editsStringsAbove = CacheTable.wholeStringMax
         try primary.load(log)
         try primary.harness.putPlain(key, Array(repeating: 7, count: 20_000))
@@ -51,7 +51,7 @@ struct StringEditTests {
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>) func aStandbyAndAReloadHaveThePrimarysBytes(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
-        let standby = try GroupNode()
+        let standby = try DatabaseNode()
         (standby.core.home, standby.core.isOwner) = (.away, true)
         let seals = log.seals
         for _ in 0..<300 {
@@ -70,7 +70,7 @@ struct StringEditTests {
 
         standby.time += 10_000
         for _ in 0..<300 { standby.step(log) }
-        let fresh = try GroupNode()
+        let fresh = try DatabaseNode()
         try fresh.load(log)
         #expect(log.seals > seals)
         #expect(standby.contents() == primary.contents() && fresh.contents() == primary.contents())

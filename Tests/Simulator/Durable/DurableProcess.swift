@@ -69,9 +69,9 @@ struct DurableProcess: SimulatedProcess {
             log.handle(.asked(number.littleEndianBytes + tampered(bytes)), at: moment, calls: &calls)
         case .answered(let number, var answer):
             guard let caller = callers.removeValue(forKey: number) else { return }
-            if case .group(var page) = answer {
+            if case .durable(var page) = answer {
                 page.chunks = Array(page.chunks.prefix(.random(in: Self.pageChunks, using: &random)))
-                (answer, latestEpoch) = (.group(page), max(latestEpoch, page.state.epoch))
+                (answer, latestEpoch) = (.durable(page), max(latestEpoch, page.state.epoch))
             }
             log.send(.reply(number, answer), to: caller, calls: &calls)
         case .heard(.reply(let number, let answer), let member):
@@ -79,7 +79,7 @@ struct DurableProcess: SimulatedProcess {
             lastLeader = answer == nil ? nil : member
             switch answer {
             case nil: call?.sendAt = moment.monotonic + Self.retryTime
-            case .group(let answer): finish(answer, at: moment)
+            case .durable(let answer): finish(answer, at: moment)
             default: finish(nil, at: moment)
             }
         default: self.news.append(news)
@@ -97,18 +97,19 @@ struct DurableProcess: SimulatedProcess {
         guard call.sendAt <= now || leader != nil && leader != call.attempt?.member else { return }
         if call.attempt != nil { lastLeader = nil }
         let member = leader ?? lastLeader ?? (log.peers + [log.own]).randomElement(using: &random)!
-        let (number, body) = (random.next() as UInt64, DurableLogCall(group: 8, call.request))
+        let (number, body) = (random.next() as UInt64, DurableLogCall(database: 8, call.request))
         (call.attempt, call.sendAt) = ((number, member), now + Self.silenceMax)
         self.call = call
-        let bytes = call.request.isChange ? JobEntry(.group(body), id: nil).bytes : JobProcess.bytes(of: .group(body))
+        let bytes =
+            call.request.isChange ? JobEntry(.durable(body), id: nil).bytes : JobProcess.bytes(of: .durable(body))
         log.send(.call(number, bytes), to: member, calls: &calls)
     }
 
     private func tampered(_ bytes: [UInt8]) -> [UInt8] {
-        guard mutant == .rewriteStaleEpoch, case .group(let call) = (try? JobEntry(reading: bytes.span))?.command,
+        guard mutant == .rewriteStaleEpoch, case .durable(let call) = (try? JobEntry(reading: bytes.span))?.command,
             case .append(var append) = call.request
         else { return bytes }
         append.epoch = max(append.epoch, latestEpoch)
-        return JobEntry(.group(DurableLogCall(group: call.group, .append(append))), id: nil).bytes
+        return JobEntry(.durable(DurableLogCall(database: call.database, .append(append))), id: nil).bytes
     }
 }

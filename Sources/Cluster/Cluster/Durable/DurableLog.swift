@@ -1,16 +1,16 @@
 package import Reactor
 
-/// Stores the changes of durable groups on a majority of disks, and shuts out earlier primaries. The job plane
+/// Stores the changes of durable databases on a majority of disks, and shuts out earlier primaries. The job plane
 /// provides it, and sees only bytes.
 package protocol DurableLog: Sendable {
     /// Calls `completion` once, asynchronously, on `loop`. The answer is nil if the request was refused or took longer
     /// than `DurableLogRequest.time`.
     func call(
-        _ group: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
+        _ database: DatabaseID, _ request: DurableLogRequest, on loop: EventLoop,
         completion: @escaping @Sendable (DurableLogAnswer?) -> Void)
 }
 
-/// A request that names an epoch is refused once another primary has claimed the group.
+/// A request that names an epoch is refused once another primary has claimed the database.
 package enum DurableLogRequest: Hashable, Sendable {
     /// Begins a new epoch.
     case claim
@@ -62,7 +62,7 @@ package struct DurableAppend: Hashable, Sendable {
     }
 }
 
-/// A group's keys, and the memory that they take at its primary.
+/// A database's keys, and the memory that they take at its primary.
 package struct DurableSize: Hashable, Sendable {
     package var keys: Int
     package var bytes: Int
@@ -73,13 +73,13 @@ package struct DurableSize: Hashable, Sendable {
     }
 }
 
-/// The contents of a group are the base chunks `start...sealed`, followed by the tail from `start` on.
+/// The contents of a database are the base chunks `start...sealed`, followed by the tail from `start` on.
 package struct DurableLogState: Hashable, Sendable {
     package var epoch: UInt64 = 0
     /// The number of the last append.
     package var last: UInt64 = 0
     package var start: UInt64 = 0
-    /// Zero if the group has not been moved into the log yet.
+    /// Zero if the database has not been moved into the log yet.
     package var sealed: UInt64 = 0
     package var size = DurableSize()
     /// Chunks before `start` are left. Each append deletes some.
@@ -105,7 +105,7 @@ package struct DurableChunk: Hashable, Sendable {
 package struct DurableLogAnswer: Hashable, Sendable {
     package var state: DurableLogState
     package var chunks: [DurableChunk]
-    /// The leader's disk has too little free space for the groups to grow.
+    /// The leader's disk has too little free space for the databases to grow.
     package var isDiskShort = false
     /// The number of disks that hold an append.
     package var copies = 1

@@ -1,11 +1,11 @@
 package import Reactor
 
-/// How far a node has come in switching to durable groups. From `switched` on there is no way back.
+/// How far a node has come in switching to durable databases. From `switched` on there is no way back.
 package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     case off = 0
     /// `groups.durable` is set.
     case willing = 1
-    /// Its clients no longer reach the old groups.
+    /// Its clients no longer reach the volatile databases 8 to 15.
     case switched = 2
     /// No node's clients do, so the old keys may move in.
     case complete = 3
@@ -13,7 +13,7 @@ package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     package static func < (left: DurableMode, right: DurableMode) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Decides one node's `DurableMode` from those of its peers (Group rule 8). A pure core. Times are milliseconds.
+/// Decides one node's `DurableMode` from those of its peers (Durable rule 8). A pure core. Times are milliseconds.
 package struct DurableSwitch: Sendable {
     /// The setting.
     package var isWanted: Bool
@@ -21,7 +21,7 @@ package struct DurableSwitch: Sendable {
     package var peers: [NodeID: DurableMode] = [:]
     /// The mode on disk. Here `willing` means that the node has been willing since its first start.
     package var saved: DurableMode
-    /// Until this time, a request for an old group may still be in flight.
+    /// Until this time, a request for a volatile database may still be in flight.
     package var quietAt = MonotonicTime.zero
     /// The mode that ought to be on the disk.
     package private(set) var goal: DurableMode

@@ -27,9 +27,9 @@ package struct Hello: Hashable, Sendable {
     }
 
     /// The versions that this program offers. Release 0.6.0 speaks up to version 9. Never raise the lower bound: a peer
-    /// takes a bound of 5 or more to mean that the cluster has switched to durable groups.
+    /// takes a bound of 5 or more to mean that the cluster has switched to durable databases.
     package static let versionsSpoken: ClosedRange<UInt16> = 4...11
-    package static let versionWithGroups: UInt16 = 5
+    package static let versionWithDurableDatabases: UInt16 = 5
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 9
 

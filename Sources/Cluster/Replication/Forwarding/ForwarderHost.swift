@@ -113,7 +113,7 @@ package protocol ReplicaService: AnyObject {
     /// entries that each follower of a cache partition gets, and zero for a durable one.
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int
 
-    /// Confirms a read of a durable group, whose reply holds `bytes` bytes. Reports `token` once everything that the
+    /// Confirms a read of a durable database, whose reply holds `bytes` bytes. Reports `token` once everything that the
     /// read saw is stored, and no other node has taken over.
     func confirm(_ partition: PartitionID, bytes: Int, token: WriteToken)
 

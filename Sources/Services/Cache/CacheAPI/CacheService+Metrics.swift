@@ -7,7 +7,7 @@ package import Web
 extension CacheService {
     package func gatherMetrics() async -> [MetricFamily] {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].statistics }
-        let own = Self.snapshots(snapshotStatistics) + groupFigures + [conditions, await databases()]
+        let own = Self.snapshots(snapshotStatistics) + durableFigures + [conditions, await databases()]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 
@@ -17,12 +17,12 @@ extension CacheService {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].entriesByDatabase }
         var family = MetricFamily(
             MetricName.databaseEntries, .gauge, "Entries of a Redis database that is not durable.")
-        volatileGroups = []
-        for database in DatabaseID.all where !database.hasOnePartition || !LoopParts.of(loop).node.live.hasDurableGroups
-        {
+        volatileDatabases = []
+        for database in DatabaseID.all
+        where !database.hasOnePartition || !LoopParts.of(loop).node.live.hasDurableDatabases {
             let count = shards.reduce(0) { $0 + $1[database.index] }
             if count > 0 { family.add(count, ("database", "\(database.number)")) }
-            if count > 0, database.hasOnePartition { volatileGroups.append(database.number) }
+            if count > 0, database.hasOnePartition { volatileDatabases.append(database.number) }
         }
         return family
     }

@@ -61,7 +61,7 @@ extension CacheService {
             starts.
             """),
         Setting(
-            "groups.durable", \.wantsDurableGroups, .boolean, .live,
+            "groups.durable", \.wantsDurableDatabases, .boolean, .live,
             """
             Databases 8 to 15 answer a change only once a majority of nodes has synced it. \
             It takes effect once all nodes have it, and cannot be undone. `tribe dev` ignores it.

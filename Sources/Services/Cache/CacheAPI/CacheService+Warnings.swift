@@ -35,7 +35,7 @@ extension CacheService {
                 "has cache versions from a clock that was ahead: restart no node before "
                     + "\(versionsAheadUntil.rfc3339.text), or old values can come back")
         }
-        return warnings + groupWarnings
+        return warnings + durableWarnings
     }
 
     /// One gauge per cache problem, which is 1 while that problem lasts. The alert `needs-attention` watches these
@@ -44,7 +44,7 @@ extension CacheService {
         var family = MetricFamily.conditions
         family.add(orphanCount > 0 ? 1 : 0, ("name", "copies_away"))
         family.add(isKeptNearlyFull ? 1 : 0, ("name", "kept_memory_full"))
-        family.add(hasGroupTrouble ? 1 : 0, ("name", "group_refuses"))
+        family.add(hasDurableTrouble ? 1 : 0, ("name", "group_refuses"))
         family.add(versionsAheadUntil == nil ? 0 : 1, ("name", "versions_ahead"))
         guard let snapshotStatistics else { return family }
         family.add(snapshotStatistics.isFailing ? 1 : 0, ("name", "snapshot_failed"))

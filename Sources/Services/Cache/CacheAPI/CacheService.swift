@@ -9,14 +9,14 @@ import Synchronization
 /// The node's cache service. It owns the shards of all loops and the snapshot on disk.
 package actor CacheService: NodeService {
     package nonisolated let directory: CacheDirectory
-    package nonisolated let groups = DurableReports()
+    package nonisolated let durableReports = DurableReports()
     let kept: SnapshotKeeper.Kept
     let begin: ServiceStart
     /// Nil if the node has no data directory.
     private var snapshots: SnapshotKeeper?
     private var trimmer: MemoryTrimmer?
     /// Runs the cluster's switch to durable databases (`groups.durable`). Nil if the node has no peer port.
-    private(set) var groupSwitch: DurableSwitchKeeper?
+    private(set) var durableSwitch: DurableSwitchKeeper?
     /// Identifies the last restore of a backup into this cluster, by the version of its record in the cluster's
     /// registry. Nil if there was no restore.
     private(set) var lastRestore: RegistryVersion?
@@ -32,11 +32,11 @@ package actor CacheService: NodeService {
     private(set) var settings: NodeSettings
     private var cluster: NodeCluster { LoopParts.of(loop).nodeCluster }
     /// Those of the databases 8 to 15 that held keys without being durable, when the metrics were last gathered.
-    var volatileGroups: [UInt8] = []
+    var volatileDatabases: [UInt8] = []
     /// Invalidates tags on all nodes.
     private(set) lazy var tags = makeTagInvalidator()
 
-    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .groups, .keyCount]
+    package static let questions: [PeerQuestion] = [.hotKeys, .clock, .invalidate, .durableSwitch, .keyCount]
     package static let messages: [FrameType] = [.exchange, .replication, .records, .state, .tags]
 
     package init(_ start: ServiceStart) throws {
@@ -61,7 +61,7 @@ package actor CacheService: NodeService {
         cluster.watch(replication)
         trimmer = MemoryTrimmer(loop: loop, account: directory.account)
         if begin.settings.ownNode != nil {
-            groupSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveGroups)
+            durableSwitch = DurableSwitchKeeper(begin, cluster, whenComplete: replication.serveDurableDatabases)
         }
         snapshots = begin.dataDirectory.map {
             SnapshotKeeper(node, $0, isDue: kept.isDamaged, logger: begin.logger)
@@ -84,19 +84,19 @@ package actor CacheService: NodeService {
         if settings.eviction != self.settings.eviction { cluster.node.adopt(settings.eviction) }
         self.settings = settings
         snapshots?.adopt(settings.snapshotInterval)
-        groupSwitch?.adopt(settings)
+        durableSwitch?.adopt(settings)
     }
 
     package func clusterChanged(_ view: ClusterView) {
         if view.partitions.isFilled { snapshots?.noteFilled() }
-        groupSwitch?.review()
+        durableSwitch?.review()
     }
 
     package func registryChanged(_ view: RegistryView) {
         if view.isOpen(.stringEdits) { for shard in directory.shards { shard.tellLater { $0.allowStringEdits() } } }
         guard case let version = view.lastRestore?.version, version != lastRestore else { return }
         lastRestore = version
-        replication.forgetGroupLogs()
+        replication.forgetDurableLogs()
     }
 
     package func answer(
@@ -107,8 +107,8 @@ package actor CacheService: NodeService {
             loop.run { [node = cluster.node] in completion(await HotKeyReport.answerPeer(node, prefix: payload)) }
         } else if question == .keyCount {
             loop.run { [node = cluster.node] in completion(await KeyCount.answerPeer(node, payload)) }
-        } else if question == .groups {
-            completion(groupSwitch?.answer(payload, from: peer.id) ?? [])
+        } else if question == .durableSwitch {
+            completion(durableSwitch?.answer(payload, from: peer.id) ?? [])
         } else if question == .invalidate {
             invalidate(payload, completion: completion)
         } else {
@@ -142,12 +142,12 @@ package actor CacheService: NodeService {
 
     package func lost(_ peer: NodeID) {
         replication.lost(peer)
-        groupSwitch?.lost(peer)
+        durableSwitch?.lost(peer)
     }
 
     package func relinked(_ peer: NodeID) {
         replication.relinked(peer)
-        groupSwitch?.relinked(peer)
+        durableSwitch?.relinked(peer)
     }
 
     package func stop() async {

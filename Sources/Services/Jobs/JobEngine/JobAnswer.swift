@@ -21,7 +21,7 @@ package enum JobAnswer: Hashable, Sendable {
     /// `next`: as in `jobs`.
     case found([FoundJob], next: JobPosition?)
     case runTimes([RunTimes])
-    indirect case group(DurableLogAnswer)
+    indirect case durable(DurableLogAnswer)
     /// For each request of `JobCommand.many`: `enqueued` or `refused`.
     case many([JobAnswer])
     case steps([JobStep])
@@ -29,15 +29,15 @@ package enum JobAnswer: Hashable, Sendable {
 
     /// The number of disks that hold the new jobs or records.
     package var copies: Int {
-        if case .group(let answer) = self { return answer.copies }
+        if case .durable(let answer) = self { return answer.copies }
         if case .many(let answers) = self { return answers.reduce(1) { max($0, $1.copies) } }
         return if case .enqueued(let jobs) = self { jobs.first?.copies ?? 1 } else { 1 }
     }
 
     package func with(copies: Int) -> JobAnswer {
-        if case .group(var answer) = self {
+        if case .durable(var answer) = self {
             answer.copies = copies
-            return .group(answer)
+            return .durable(answer)
         }
         if case .many(let answers) = self { return .many(answers.map { $0.with(copies: copies) }) }
         guard copies != self.copies, case .enqueued(var jobs) = self else { return self }

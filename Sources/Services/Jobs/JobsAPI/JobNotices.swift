@@ -20,7 +20,8 @@ enum JobNotices {
     }
 
     static func rewound(by lead: Interval) -> String {
-        "a wrong clock had moved the time of job partitions \(DurationText.approximate(milliseconds: lead.milliseconds)) ahead, and "
+        "a wrong clock had moved the time of job partitions "
+            + "\(DurationText.approximate(milliseconds: lead.milliseconds)) ahead, and "
             + "it was set back. Jobs delayed meanwhile may start that much late: "
             + "tribe jobs retry --safe starts one now"
     }

@@ -192,7 +192,7 @@ extension JobService {
         let node = LoopParts.of(loop).node
         let bytes = node.durableBytes.load(ordering: .relaxed)
         let reserve = parts?.held.settings.jobs.diskReserve ?? 0
-        let hasRoom = statistics.allSatisfy { $0.hasRoom(forGroupsOf: bytes, reserve: reserve) }
+        let hasRoom = statistics.allSatisfy { $0.hasRoom(forDatabasesOf: bytes, reserve: reserve) }
         // A disk that is quite full has no open files to measure.
         let hasFullCopy = parts?.held.reports[node.identity.peer.id]?.copies.values.contains { $0.room?.headroom == 0 }
         family.add(hasRoom && hasFullCopy != true ? 0 : 1, ("member", node.identity.peer.id.text))
@@ -261,7 +261,7 @@ extension JobService {
 
     /// The durable databases whose logs are in `partition`.
     private func databases(in partition: JobPartitionID) -> [UInt8] {
-        guard LoopParts.of(loop).node.live.hasDurableGroups else { return [] }
+        guard LoopParts.of(loop).node.live.hasDurableDatabases else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter {
             JobPartitionID(logOf: $0, count: begin.settings.jobPartitions) == partition
         }
@@ -270,11 +270,11 @@ extension JobService {
     private var partitionsJSON: [UInt8] {
         var json = JSONWriter()
         json.array { json in
-            for group in parts?.held.views ?? [] {
+            for partitionView in parts?.held.views ?? [] {
                 json.object { json in
-                    group.write(to: &json)
+                    partitionView.write(to: &json)
                     json.array("databases") { json in
-                        for number in databases(in: group.id) { json.integer(Int(number)) }
+                        for number in databases(in: partitionView.id) { json.integer(Int(number)) }
                     }
                 }
             }

@@ -74,18 +74,18 @@ extension JobService.Parts {
 
     /// The durable databases whose logs lie in these partitions.
     private func databases(in partitions: [JobPartitionView]) -> [UInt8] {
-        guard cluster.node.live.hasDurableGroups else { return [] }
+        guard cluster.node.live.hasDurableDatabases else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter { number in
-            partitions.contains { $0.id == DurableLogCall(group: number, .figures).partition(of: held.all.count) }
+            partitions.contains { $0.id == DurableLogCall(database: number, .figures).partition(of: held.all.count) }
         }
     }
 
     /// Restarts the partitions that have no intact copy, using the readable parts of this node's damaged files.
     func salvage(time: Interval, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
-        let damaged = zip(held.all, held.views).filter { partition, group in
+        let damaged = zip(held.all, held.views).filter { partition, partitionView in
             guard partition.assumeIsolated({ $0.isVacant }) else { return false }
-            return group.outage != nil && group.bestCopy == nil && partition.file?.damaged != nil
+            return partitionView.outage != nil && partitionView.bestCopy == nil && partition.file?.damaged != nil
         }.map(\.0)
         guard !damaged.isEmpty else {
             let detail =
@@ -112,7 +112,7 @@ extension JobService.Parts {
             }
 
             let behind = salvaged.filter(\.lacksLatest).map(\.partition)
-            let lost = salvaged.flatMap(\.lostGroups)
+            let lost = salvaged.flatMap(\.lostDatabases)
             recovery.rewoundDatabases = databases(in: held.views.filter { behind.contains($0.id) }).filter {
                 !lost.contains($0)
             }

@@ -85,7 +85,7 @@ enum RecoveryHandlers {
             call.answer { json in
                 json.member("partitions", recovery.partitions)
                 json.member("empty", recovery.empty)
-                let lost = (recovery.lostDatabases + recovery.salvaged.flatMap(\.lostGroups)).sorted()
+                let lost = (recovery.lostDatabases + recovery.salvaged.flatMap(\.lostDatabases)).sorted()
                 for (name, numbers) in [("lostDatabases", lost), ("rewoundDatabases", recovery.rewoundDatabases)] {
                     json.array(name) { json in for number in numbers { json.integer(Int(number)) } }
                 }

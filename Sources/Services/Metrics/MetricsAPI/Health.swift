@@ -201,7 +201,7 @@ extension Health {
     private static func cluster(_ figures: ClusterFigures) -> Check {
         var check = Check(name: "cluster")
         for condition in figures.conditions { check.warn(10, max: 20, Issue(condition)) }
-        for sample in figures.families.samples(of: MetricName.groupDown) where sample.value.number > 0 {
+        for sample in figures.families.samples(of: MetricName.durableDown) where sample.value.number > 0 {
             check.fail(60, Issue("database \(sample.firstLabel) is not served: see tribe status"))
         }
         return check

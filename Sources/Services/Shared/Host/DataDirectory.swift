@@ -181,19 +181,19 @@ package final class DataDirectory: Sendable {
     /// Blocking.
     func forgetDepartures() { HostFile.remove(departuresFile) }
 
-    private var groupsFile: String { "\(folder)/groups" }
+    private var durableModeFile: String { "\(folder)/groups" }
 
     /// An unreadable file counts as `switched`: the node then does not serve the old, non-durable databases 8 to 15,
     /// and asks its peers.
-    package var groupMode: DurableMode {
-        guard HostFile.status(of: groupsFile) != nil else { return .off }
-        let bytes = try? HostFile.contents(of: groupsFile, bytesMax: Self.sectorBytes)
+    package var durableMode: DurableMode {
+        guard HostFile.status(of: durableModeFile) != nil else { return .off }
+        let bytes = try? HostFile.contents(of: durableModeFile, bytesMax: Self.sectorBytes)
         return DurableMode.allCases.first { Self.line(of: $0) == bytes } ?? .switched
     }
 
     /// Blocking.
     package func keep(_ mode: DurableMode) throws(HostFile.Fault) {
-        try HostFile.replace(groupsFile, with: Self.line(of: mode))
+        try HostFile.replace(durableModeFile, with: Self.line(of: mode))
     }
 
     private static func line(of mode: DurableMode) -> [UInt8] { Array("\(mode.rawValue)\n".utf8) }

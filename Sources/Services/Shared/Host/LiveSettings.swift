@@ -10,8 +10,8 @@ package final class LiveSettings: Sendable {
     private let latencyThreshold = Atomic<Int64>(0)
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
-    private let durableGroups = Atomic(false)
-    private let oldGroupsServed = Atomic(false)
+    private let durableDatabases = Atomic(false)
+    private let volatileDatabasesServed = Atomic(false)
 
     private let clients: Atomic<Int>
     private let output: Atomic<Int>
@@ -49,23 +49,25 @@ package final class LiveSettings: Sendable {
     }
 
     /// Whether clients' databases 8 to 15 are the durable ones.
-    package var hasDurableGroups: Bool {
-        get { durableGroups.load(ordering: .sequentiallyConsistent) }
-        set { durableGroups.store(newValue, ordering: .sequentiallyConsistent) }
+    package var hasDurableDatabases: Bool {
+        get { durableDatabases.load(ordering: .sequentiallyConsistent) }
+        set { durableDatabases.store(newValue, ordering: .sequentiallyConsistent) }
     }
 
     /// The database that a client means by this number.
     package func database(_ shown: DatabaseID) -> DatabaseID {
-        if shown.hasOnePartition, !hasDurableGroups { oldGroupsServed.store(true, ordering: .sequentiallyConsistent) }
-        return hasDurableGroups ? shown.durable : shown
+        if shown.hasOnePartition, !hasDurableDatabases {
+            volatileDatabasesServed.store(true, ordering: .sequentiallyConsistent)
+        }
+        return hasDurableDatabases ? shown.durable : shown
     }
 
     /// Whether `database(_:)` may have returned one of the old, non-durable databases 8 to 15.
-    package var hasServedOldGroups: Bool { oldGroupsServed.load(ordering: .sequentiallyConsistent) }
+    package var hasServedVolatileDatabases: Bool { volatileDatabasesServed.load(ordering: .sequentiallyConsistent) }
 
     /// Whether this is the variant (durable or not) of a database from 8 to 15 that its number no longer selects.
     package func isOutdated(_ database: DatabaseID) -> Bool {
-        database.hasOnePartition && database.isDurable != hasDurableGroups
+        database.hasOnePartition && database.isDurable != hasDurableDatabases
     }
 
     /// Applies reloaded settings, except `clientsMax` and `eviction`, which CONFIG SET may have changed.

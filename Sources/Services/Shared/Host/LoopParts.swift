@@ -11,8 +11,8 @@ package protocol LoopPart: AnyObject {
     func adopt(_ tls: TLSContext?)
     /// The loop has a new token table, so clients that are logged in need checking again.
     func tokensChanged()
-    /// `LiveSettings.hasDurableGroups` has changed.
-    func groupsSwitched()
+    /// `LiveSettings.hasDurableDatabases` has changed.
+    func databasesSwitched()
     /// Called every 100 ms with the milliseconds by which the loop's timer was late.
     func look(lateness: Interval)
     func add(to reading: inout LoopReading)
@@ -25,7 +25,7 @@ extension LoopPart {
     package func adopt(_ settings: NodeSettings) {}
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
-    package func groupsSwitched() {}
+    package func databasesSwitched() {}
     package func look(lateness: Interval) {}
     package func add(to reading: inout LoopReading) {}
     package func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) { completion(0) }

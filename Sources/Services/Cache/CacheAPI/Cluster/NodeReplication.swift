@@ -47,12 +47,13 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
     func start() { hub.start(hosts) }
 
     /// Starts serving the durable databases. Call once, when the whole cluster has switched to them.
-    func serveGroups() {
+    func serveDurableDatabases() {
         guard let log = node.services.all.lazy.compactMap({ $0 as? any DurableLog }).first else { return }
         let cache = CacheService.of(node)
         for host in hosts {
             host.loop.executeHereOrThere { [node] in
-                host.serveGroups(in: LoopCache.of(host.loop).keyspace, log: log, board: cache.groups) { id, old, new in
+                host.serveDurableDatabases(in: LoopCache.of(host.loop).keyspace, log: log, board: cache.durableReports)
+                { id, old, new in
                     node.durableBytes.wrappingAdd(new.size.bytes - old.size.bytes, ordering: .relaxed)
                     if let trouble = new.trouble, trouble != old.trouble { cache.log(trouble, of: id) }
                 }
@@ -60,7 +61,7 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
         }
     }
 
-    func forgetGroupLogs() { for host in hosts { host.loop.executeHereOrThere { host.forgetGroupLogs() } } }
+    func forgetDurableLogs() { for host in hosts { host.loop.executeHereOrThere { host.forgetDurableLogs() } } }
 
     func holdings(of loop: EventLoop) -> ReplicaHoldings? { hosts[loop.index].holdings }
 

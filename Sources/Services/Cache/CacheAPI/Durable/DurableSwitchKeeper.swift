@@ -29,7 +29,7 @@ final class DurableSwitchKeeper {
         logger = start.logger
         self.whenComplete = whenComplete
         core = DurableSwitch(
-            isWanted: start.settings.wantsDurableGroups && directory != nil, saved: directory?.groupMode ?? .off,
+            isWanted: start.settings.wantsDurableDatabases && directory != nil, saved: directory?.durableMode ?? .off,
             isFirstStart: directory?.formerBoot == nil)
         timer = LoopTimer(loop: cluster.loop) { [unowned self] in
             told = [:]
@@ -59,7 +59,7 @@ final class DurableSwitchKeeper {
     }
 
     func adopt(_ settings: NodeSettings) {
-        core.isWanted = settings.wantsDurableGroups && directory != nil
+        core.isWanted = settings.wantsDurableDatabases && directory != nil
         review()
     }
 
@@ -82,18 +82,20 @@ final class DurableSwitchKeeper {
         guard !isComplete else { return }
         // The current list of nodes is known only once the peer port is open. Until then `protocolFloor` is nil.
         if let floor = cluster.protocolFloor {
-            core.review(others: others, hasAnySwitched: floor >= Hello.versionWithGroups, at: now)
+            core.review(others: others, hasAnySwitched: floor >= Hello.versionWithDurableDatabases, at: now)
         }
         let live = cluster.node.live
-        if live.hasDurableGroups != core.meansDurable {
-            live.hasDurableGroups = core.meansDurable
-            if live.hasServedOldGroups { core.quietAt = now + max(live.requestTime, Self.interval) + Self.interval }
+        if live.hasDurableDatabases != core.meansDurable {
+            live.hasDurableDatabases = core.meansDurable
+            if live.hasServedVolatileDatabases {
+                core.quietAt = now + max(live.requestTime, Self.interval) + Self.interval
+            }
             for loop in cluster.node.group.loops {
-                loop.execute { for part in LoopParts.of(loop).services { part.groupsSwitched() } }
+                loop.execute { for part in LoopParts.of(loop).services { part.databasesSwitched() } }
             }
         }
         if core.goal != core.saved { save(core.goal) }
-        if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithGroups) }
+        if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithDurableDatabases) }
         tellPeers()
         guard core.saved == .complete else { return }
         timer.take()?.close()
@@ -105,7 +107,7 @@ final class DurableSwitchKeeper {
         let mode = core.reported(at: now)
         for peer in others where mode != .off && told[peer] != mode && cluster.view.snapshot.links[peer] != nil {
             told[peer] = mode
-            cluster.ask(peer, .groups, [mode.rawValue]) { [self] answer in
+            cluster.ask(peer, .durableSwitch, [mode.rawValue]) { [self] answer in
                 if let answer { heard(answer, from: peer) }
             }
         }

@@ -107,7 +107,7 @@ package final class CacheRestore: RestoreSink {
                 if place?.isKept == true { keptSkipped += 1 }
             }
             guard let place, keepsTagged || !place.hasTags else { continue }
-            if node.live.hasDurableGroups, let partition = place.database.durable.partition {
+            if node.live.hasDurableDatabases, let partition = place.database.durable.partition {
                 deferredBytes += entry.count
                 guard place.isKept, deferredBytes <= node.cache.account.limits.keptMax else { continue }
                 later[partition, default: []].append(CacheShard.madeDurable(entry))

@@ -4,7 +4,7 @@ import Replication
 
 /// Splits the records of one primary's epoch into appends to the log, and compacts the log at the same time. The log
 /// has a *base*, a copy of all keys, and a *tail*, the changes made since. Compaction writes a new base once the tail
-/// outgrows the old base, or most of the base's keys are deleted (Group rule 6).
+/// outgrows the old base, or most of the base's keys are deleted (Durable rule 6).
 struct DurableWriter {
     var tail = DurableRecordWriter()
     private let database: DatabaseID

@@ -29,13 +29,13 @@ extension ReplicaHost {
     ///
     /// - Parameter issuedAt: when the request first reached a node, in milliseconds since 1970 on that node's clock.
     package func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
-        guard !partition.isDurable else { return group(partition).answer(to: id, issuedAt: issuedAt) }
+        guard !partition.isDurable else { return durableHost(of: partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }
         return ask(place(of: partition)) { $0.answer(to: id, issuedAt: issuedAt) }
     }
 
     package func isUnknown(_ id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> Bool {
-        guard !partition.isDurable else { return group(partition).isUnknown(id, issuedAt: issuedAt) }
+        guard !partition.isDurable else { return durableHost(of: partition).isUnknown(id, issuedAt: issuedAt) }
         return replicas.isEmpty || ask(place(of: partition)) { $0.isUnknown(id, issuedAt: issuedAt) }
     }
 

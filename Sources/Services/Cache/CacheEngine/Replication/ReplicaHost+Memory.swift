@@ -83,7 +83,7 @@ extension ReplicaHost {
         let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }
         // The partitions of databases 8 to 15 go last, because applications cannot reload their keys like cached
         // values.
-        let ranks = replicas.indices.map { partition(at: $0).group == nil ? counts[$0] : 0 }
+        let ranks = replicas.indices.map { partition(at: $0).database == nil ? counts[$0] : 0 }
         for place in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
             step(place) { $0.surrender(&$1, at: $2) }
             excess -= counts[place]

@@ -8,7 +8,7 @@ package struct DurableFastPath: Sendable {
     struct Append: Sendable {
         let ticket: UInt64
         let position: LogPosition
-        let group: UInt8
+        let database: UInt8
         /// The state after the append.
         let state: DurableLogState
     }
@@ -24,17 +24,18 @@ package struct DurableFastPath: Sendable {
     private var latest: [UInt8: Append] = [:]
 
     /// Returns a durable database's state as of the last `takeCommitted`, or nil if only `JobDatabase` knows it.
-    func state(of group: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
+    func state(of database: UInt8, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard status.isUsed, status.applied >= barrier else { return nil }
-        if let latest = latest[group], latest.position.index > status.applied { return latest.state }
-        return status.groups[group]?.state
+        if let latest = latest[database], latest.position.index > status.applied { return latest.state }
+        return status.databases[database]?.state
     }
 
     /// Predicts the state that `DurableTables` will answer with. Returns nil if the call is not a plain append, or the
     /// answer is uncertain.
     func predict(_ call: DurableLogCall, _ status: borrowing JobDatabaseStatus) -> DurableLogState? {
         guard case .append(let append) = call.request, append.base.isEmpty, append.seals == nil,
-            !uncommitted.contains(where: { $0.group == call.group }), var state = state(of: call.group, status),
+            !uncommitted.contains(where: { $0.database == call.database }),
+            var state = state(of: call.database, status),
             !state.hasGarbage, append.epoch == state.epoch, append.number == state.last + 1
         else { return nil }
         state.last = append.number
@@ -51,7 +52,7 @@ package struct DurableFastPath: Sendable {
 
     mutating func takeCommitted(through index: LogIndex) -> Append? {
         guard let first = uncommitted.first, first.position.index <= index else { return nil }
-        latest[first.group] = first
+        latest[first.database] = first
         return uncommitted.removeFirst()
     }
 

@@ -2,10 +2,10 @@ package import Cluster
 
 /// A request to the log of a durable database, as a `JobCommand` or a `JobQuery` carries it:
 ///
-///     call  group 1 | kind 1 | fields
+///     call  database 1 | kind 1 | fields
 package struct DurableLogCall: Hashable, Sendable {
     /// The database number that clients use.
-    package let group: UInt8
+    package let database: UInt8
     package let request: DurableLogRequest
 
     private enum Kind: UInt8 {
@@ -16,15 +16,15 @@ package struct DurableLogCall: Hashable, Sendable {
         case figures = 5
     }
 
-    package init(group: UInt8, _ request: DurableLogRequest) {
-        self.group = group
+    package init(database: UInt8, _ request: DurableLogRequest) {
+        self.database = database
         self.request = request
     }
 
-    package func partition(of count: Int) -> JobPartitionID { JobPartitionID(logOf: group, count: count) }
+    package func partition(of count: Int) -> JobPartitionID { JobPartitionID(logOf: database, count: count) }
 
     func write(to writer: inout WireWriter) {
-        writer.append(group)
+        writer.append(database)
         switch request {
         case .claim: writer.append(Kind.claim.rawValue)
         case .append(let append):
@@ -48,7 +48,7 @@ package struct DurableLogCall: Hashable, Sendable {
 
     /// - Parameter isChange: whether the call came as a command. A change in a query would reach only one copy.
     init(reading reader: inout WireReader, isChange: Bool) throws(WireFault) {
-        group = try reader.number()
+        database = try reader.number()
         switch try reader.word(Kind.self) {
         case .claim: request = .claim
         case .append:
@@ -68,7 +68,7 @@ package struct DurableLogCall: Hashable, Sendable {
 
 extension JobPartitionID {
     /// The partition, out of `count`, that holds the log of this durable database.
-    package init(logOf group: UInt8, count: Int) { self.init(rawValue: UInt16(Int(group) % count)) }
+    package init(logOf database: UInt8, count: Int) { self.init(rawValue: UInt16(Int(database) % count)) }
 }
 
 extension DurableLogAnswer {

@@ -4,8 +4,8 @@ import Reactor
 /// The logs of durable databases: the tables of version 4, which a file gets with its first claim.
 final class DurableTables {
     private let database: Database
-    private let selectGroup: Statement
-    private let saveGroup: Statement
+    private let selectRow: Statement
+    private let saveRow: Statement
     private let insertChunk: Statement
     private let selectChunks: Statement
     private let selectChunkBefore: Statement
@@ -43,7 +43,7 @@ final class DurableTables {
             hasChecksum = row.uint(2) == checksum(id, row.uint(1), bytes)
         }
 
-        var group: UInt8 { UInt8(clamping: id >> 53) }
+        var database: UInt8 { UInt8(clamping: id >> 53) }
 
         func fits(_ row: Row?) -> Bool {
             guard let state = row?.state, id & numberMax <= state.last else { return false }
@@ -60,11 +60,11 @@ final class DurableTables {
 
     /// Returns nil if the file has an earlier version.
     init?(_ database: Database) throws(DatabaseFault) {
-        guard try JobSchema.hasGroups(database) else { return nil }
+        guard try JobSchema.hasDurableTables(database) else { return nil }
         self.database = database
-        selectGroup = try database.prepare(
+        selectRow = try database.prepare(
             "SELECT epoch, last, start, sealed, keys, bytes, garbage, chunks FROM groups WHERE id = ?")
-        saveGroup = try database.prepare("INSERT OR REPLACE INTO groups VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)")
+        saveRow = try database.prepare("INSERT OR REPLACE INTO groups VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)")
         insertChunk = try database.prepare("INSERT INTO chunks VALUES (?, ?, ?, ?)")
         let range = "FROM chunks WHERE id BETWEEN ? AND ?"
         let select = "SELECT id, epoch, checksum, bytes FROM chunks"
@@ -76,32 +76,32 @@ final class DurableTables {
 
     /// Returns nil if the call is refused.
     func perform(_ call: DurableLogCall, at time: WallTime) throws(DatabaseFault) -> DurableLogAnswer? {
-        var row = try row(of: call.group) ?? Row()
-        guard row.isPossible else { throw Self.damaged(call.group) }
+        var row = try row(of: call.database) ?? Row()
+        guard row.isPossible else { throw Self.damaged(call.database) }
         switch call.request {
         case .claim:
             // Epochs follow the clock, so that a restored log never reuses one.
             row.state.epoch = max(row.state.epoch + 1, time.milliseconds)
-            try save(row, of: call.group)
+            try save(row, of: call.database)
         case .append(let append):
             guard append.epoch == row.state.epoch, (append.seals ?? 0) <= append.number else { return nil }
             guard append.number != row.state.last else { break }
             guard append.number == row.state.last + 1 else { return nil }
-            try store(append, in: call.group, &row)
+            try store(append, in: call.database, &row)
         case .check(let epoch, let last):
             guard epoch == row.state.epoch, last == row.state.last else { return nil }
         case .page(let epoch, let lane, let from):
             guard epoch == row.state.epoch else { return nil }
             let last = lane == .base ? row.state.sealed : row.state.last
-            return DurableLogAnswer(row.state, chunks: try page(of: call.group, lane, from: from, through: last))
+            return DurableLogAnswer(row.state, chunks: try page(of: call.database, lane, from: from, through: last))
         case .figures: break
         }
         return DurableLogAnswer(row.state)
     }
 
-    private func store(_ append: DurableAppend, in group: UInt8, _ row: inout Row) throws(DatabaseFault) {
+    private func store(_ append: DurableAppend, in databaseNumber: UInt8, _ row: inout Row) throws(DatabaseFault) {
         for (lane, bytes) in [(DurableLane.base, append.base), (.tail, append.tail)] where !bytes.isEmpty {
-            let id = Self.id(group, lane, append.number)
+            let id = Self.id(databaseNumber, lane, append.number)
             try insertChunk.bind(id).bind(append.epoch).bind(Self.checksum(id, append.epoch, bytes)).run(blob: bytes)
             row.chunks += 1
         }
@@ -115,22 +115,26 @@ final class DurableTables {
         }
 
         if row.state.hasGarbage {
-            let count = try trim(group, .base, before: row.state.start) + trim(group, .tail, before: row.state.start)
+            let count =
+                try trim(databaseNumber, .base, before: row.state.start)
+                + trim(databaseNumber, .tail, before: row.state.start)
             row.chunks -= count
             row.state.hasGarbage = count > 0
         }
-        rows[group] = row
-        unsaved.insert(group)
+        rows[databaseNumber] = row
+        unsaved.insert(databaseNumber)
     }
 
     /// Call it before a commit, and before reading the table `groups`.
     func saveRows() throws(DatabaseFault) {
-        while let group = unsaved.popFirst() { if let row = rows[group] { try save(row, of: group) } }
+        while let databaseNumber = unsaved.popFirst() {
+            if let row = rows[databaseNumber] { try save(row, of: databaseNumber) }
+        }
     }
 
     /// Returns how many chunks it has deleted.
-    private func trim(_ group: UInt8, _ lane: DurableLane, before start: UInt64) throws(DatabaseFault) -> Int {
-        let first = Self.id(group, lane, 0)
+    private func trim(_ databaseNumber: UInt8, _ lane: DurableLane, before start: UInt64) throws(DatabaseFault) -> Int {
+        let first = Self.id(databaseNumber, lane, 0)
         var bytes = 0
         let ids = try selectLengths.bind(first).bind(first + start - 1).bind(Self.trimMax.chunks).prefix { row in
             defer { bytes += row.int(1) }
@@ -143,10 +147,10 @@ final class DurableTables {
     /// A damaged id can end a range early or send a search astray, and gaps in a log are legal. So a page also checks
     /// the row before it and the row after it.
     private func page(
-        of group: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
+        of databaseNumber: UInt8, _ lane: DurableLane, from first: UInt64, through last: UInt64
     ) throws(DatabaseFault) -> [DurableChunk] {
-        let firstID = Self.id(group, lane, first)
-        let lastID = Self.id(group, lane, last)
+        let firstID = Self.id(databaseNumber, lane, first)
+        let lastID = Self.id(databaseNumber, lane, last)
         var checks = try selectChunkBefore.bind(firstID).all { ChunkCheck($0, bytes: $0.blob(3)) }
         var isInOrder = checks.allSatisfy { Int(truncatingIfNeeded: $0.id) < firstID }
         var nextID = firstID
@@ -164,23 +168,25 @@ final class DurableTables {
             return chunk
         }
 
-        guard isInOrder else { throw Self.damaged(group) }
-        for check in checks where !check.fits(try row(of: check.group)) {
+        guard isInOrder else { throw Self.damaged(databaseNumber) }
+        for check in checks where !check.fits(try row(of: check.database)) {
             // A salvage by 0.5.0 may have left a row of no database. Only the counts tell whether a log lacks it.
             if strayIDs.contains(check.id) { continue }
-            guard rows[check.group] == nil, try damagedGroups().isEmpty else { throw Self.damaged(group) }
+            guard rows[check.database] == nil, try damagedDatabases().isEmpty else {
+                throw Self.damaged(databaseNumber)
+            }
             strayIDs.insert(check.id)
         }
         return chunks
     }
 
-    static func damaged(_ group: UInt8) -> DatabaseFault {
-        DatabaseFault(.corrupt, "the log of database \(group) fails its checksum")
+    static func damaged(_ databaseNumber: UInt8) -> DatabaseFault {
+        DatabaseFault(.corrupt, "the log of database \(databaseNumber) fails its checksum")
     }
 
-    private func row(of group: UInt8) throws(DatabaseFault) -> Row? {
-        if let row = rows[group] { return row }
-        rows[group] = try selectGroup.bind(Int(group)).first {
+    private func row(of databaseNumber: UInt8) throws(DatabaseFault) -> Row? {
+        if let row = rows[databaseNumber] { return row }
+        rows[databaseNumber] = try selectRow.bind(Int(databaseNumber)).first {
             var state = DurableLogState()
             state.epoch = $0.uint(0)
             state.last = $0.uint(1)
@@ -190,18 +196,18 @@ final class DurableTables {
             state.hasGarbage = $0.int(6) != 0
             return Row(state: state, chunks: $0.int(7))
         }
-        return rows[group]
+        return rows[databaseNumber]
     }
 
-    private func save(_ row: Row, of group: UInt8) throws(DatabaseFault) {
+    private func save(_ row: Row, of databaseNumber: UInt8) throws(DatabaseFault) {
         let state = row.state
-        try saveGroup.bind(Int(group)).bind(state.epoch).bind(state.last).bind(state.start).bind(state.sealed)
+        try saveRow.bind(Int(databaseNumber)).bind(state.epoch).bind(state.last).bind(state.start).bind(state.sealed)
             .bind(state.size.keys).bind(state.size.bytes).bind(state.hasGarbage ? 1 : 0).bind(row.chunks).run()
-        rows[group] = row
+        rows[databaseNumber] = row
     }
 
-    private static func id(_ group: UInt8, _ lane: DurableLane, _ number: UInt64) -> UInt64 {
-        UInt64(group) << 53 | UInt64(lane.rawValue) << 52 | min(number, numberMax)
+    private static func id(_ databaseNumber: UInt8, _ lane: DurableLane, _ number: UInt64) -> UInt64 {
+        UInt64(databaseNumber) << 53 | UInt64(lane.rawValue) << 52 | min(number, numberMax)
     }
 
     private static func checksum(_ id: UInt64, _ epoch: UInt64, _ bytes: [UInt8]) -> UInt64 {
@@ -223,36 +229,39 @@ extension DurableTables {
     /// Returns the number of keys in each database, by the database number that clients use.
     func keyCounts() throws(DatabaseFault) -> [UInt8: Int] {
         var counts: [UInt8: Int] = [:]
-        for group in DatabaseID.allDurable.map(\.shown.number) { counts[group] = try row(of: group)?.state.size.keys }
+        for databaseNumber in DatabaseID.allDurable.map(\.shown.number) {
+            counts[databaseNumber] = try row(of: databaseNumber)?.state.size.keys
+        }
         return counts
     }
 
     /// Returns the durable databases that lack their row, or have a missing or damaged chunk. Replaying the rest of
     /// such a log would produce contents that never existed.
-    func damagedGroups() throws(DatabaseFault) -> [UInt8] {
-        let groups = DatabaseID.allDurable.map(\.shown.number)
-        for group in groups { _ = try row(of: group) }
+    func damagedDatabases() throws(DatabaseFault) -> [UInt8] {
+        let databaseNumbers = DatabaseID.allDurable.map(\.shown.number)
+        for databaseNumber in databaseNumbers { _ = try row(of: databaseNumber) }
         var damaged: Set<UInt8> = []
         var counts: [UInt8: Int] = [:]
         let _: [Void] = try selectChunks.bind(Int.min).all { row in
             let check = ChunkCheck(row, bytes: row.blob(3))
-            counts[check.group, default: 0] += 1
-            if !check.fits(rows[check.group]) { damaged.insert(check.group) }
+            counts[check.database, default: 0] += 1
+            if !check.fits(rows[check.database]) { damaged.insert(check.database) }
         }
-        return groups.filter { group in
-            let row = rows[group] ?? Row()
-            return damaged.contains(group) || !row.isPossible || counts[group, default: 0] != row.chunks
+        return databaseNumbers.filter { databaseNumber in
+            let row = rows[databaseNumber] ?? Row()
+            return damaged.contains(databaseNumber) || !row.isPossible
+                || counts[databaseNumber, default: 0] != row.chunks
         }
     }
 
     /// Also deletes rows whose damaged ids belong to no database.
-    func empty(_ groups: [UInt8]) throws(DatabaseFault) {
+    func empty(_ databaseNumbers: [UInt8]) throws(DatabaseFault) {
         let known = DatabaseID.allDurable.map { "\($0.shown.number)" }.joined(separator: ", ")
         try database.execute(
             "DELETE FROM chunks WHERE id >> 53 NOT IN (\(known)); DELETE FROM groups WHERE id NOT IN (\(known));")
-        for group in groups {
-            try deleteChunks.bind(Self.id(group, .base, 0)).bind(Self.id(group, .tail, .max)).run()
-            try save(Row(), of: group)
+        for databaseNumber in databaseNumbers {
+            try deleteChunks.bind(Self.id(databaseNumber, .base, 0)).bind(Self.id(databaseNumber, .tail, .max)).run()
+            try save(Row(), of: databaseNumber)
         }
     }
 }

@@ -21,7 +21,7 @@ extension JobMachine {
         case .key(let key, let queue): return try figures(of: key, in: queue)
         case .search(let asked): return try search(asked)
         case .runTimes(let queue): return try runTimes(in: queue)
-        case .group(let call): return try perform(call)
+        case .durable(let call): return try perform(call)
         case .steps(let id): return try listSteps(of: id)
         }
     }

@@ -137,15 +137,15 @@ enum JobSchema {
         try upgrade(database, to: openingVersion + 1)
     }
 
-    static let groupsVersion = 4
+    static let durableVersion = 4
 
-    static func hasGroups(_ database: Database) throws(DatabaseFault) -> Bool {
-        try version(of: database).tables >= groupsVersion
+    static func hasDurableTables(_ database: Database) throws(DatabaseFault) -> Bool {
+        try version(of: database).tables >= durableVersion
     }
 
     /// Upgrades from version 3 to 4, within the caller's transaction.
-    static func addGroups(_ database: Database) throws(DatabaseFault) {
-        try upgrade(database, to: groupsVersion)
+    static func addDurableTables(_ database: Database) throws(DatabaseFault) {
+        try upgrade(database, to: durableVersion)
     }
 
     static let stepsVersion = 5
@@ -156,7 +156,7 @@ enum JobSchema {
 
     /// Upgrades from version 3 or 4 to 5, within the caller's transaction.
     static func addSteps(_ database: Database) throws(DatabaseFault) {
-        if try !hasGroups(database) { try addGroups(database) }
+        if try !hasDurableTables(database) { try addDurableTables(database) }
         try upgrade(database, to: stepsVersion)
     }
 

@@ -48,7 +48,7 @@ package final class JobDatabase {
 
     /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
     package func checkDurableLogs() throws(DatabaseFault) {
-        if let group = try machine.durableTables?.damagedGroups().first { throw DurableTables.damaged(group) }
+        if let number = try machine.durableTables?.damagedDatabases().first { throw DurableTables.damaged(number) }
     }
 
     private func adoptState() {
@@ -162,7 +162,7 @@ extension JobDatabase {
             applied: log.state.applied.index, base: log.state.base.index, time: machine.time,
             nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
-            failures: machine.failures, waitCounts: machine.waitCounts, groups: machine.durableTables?.rows ?? [:],
+            failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables?.rows ?? [:],
             hasSteps: machine.steps != nil, hasStepChecksums: machine.steps?.hasChecksums == true,
             hasStrictTurns: machine.hasStrictTurns, hasStrictOrder: machine.hasStrictOrder,
             hasFamilies: machine.families != nil)

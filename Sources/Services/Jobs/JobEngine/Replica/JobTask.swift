@@ -64,7 +64,7 @@ package struct JobDatabaseStatus: Sendable {
     /// See `JobMachine.waitCounts`.
     package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable databases that have been queried.
-    var groups: [UInt8: DurableTables.Row] = [:]
+    var databases: [UInt8: DurableTables.Row] = [:]
     /// The tables have version 5 or later.
     var hasSteps = false
     /// The tables have version 6 or later.

@@ -47,7 +47,7 @@ package struct JobDamage: Sendable, CustomStringConvertible {
                 steps.append(id)
             }
         }
-        databases = try DurableTables(database)?.damagedGroups() ?? []
+        databases = try DurableTables(database)?.damagedDatabases() ?? []
     }
 
     package var isEmpty: Bool { !isSerious && finished.isEmpty }

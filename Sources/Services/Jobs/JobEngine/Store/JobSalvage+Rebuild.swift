@@ -53,8 +53,8 @@ extension JobSalvage {
             try machine.raise()
             tables += ["rules", "plans", "suspension", "schedules"]
         }
-        if version >= JobSchema.groupsVersion {
-            try JobSchema.addGroups(machine.database)
+        if version >= JobSchema.durableVersion {
+            try JobSchema.addDurableTables(machine.database)
             tables += ["groups", "chunks"]
         }
         if version >= JobSchema.stepsVersion {

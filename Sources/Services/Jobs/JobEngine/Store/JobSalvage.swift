@@ -54,7 +54,7 @@ package struct JobSalvage: Sendable {
     }
 
     /// The numbers of durable databases that are empty now.
-    package var lostGroups: [UInt8] { damage.databases }
+    package var lostDatabases: [UInt8] { damage.databases }
 
     /// Lines for the operator.
     package var notes: [String] {
@@ -115,7 +115,7 @@ package struct JobSalvage: Sendable {
         // `Array(_:)` of an empty deque writes to the shared empty array, which is a data race.
         var entries = copy.log.unapplied.map(\.self)
         if case .write(let write) = task { entries += write.entries }
-        for (position, answer) in try copy.stage([task]).answers where lost > 0 || !lostGroups.isEmpty {
+        for (position, answer) in try copy.stage([task]).answers where lost > 0 || !lostDatabases.isEmpty {
             guard case .settled(let outcomes) = answer, outcomes.contains(.leaseLost) else { continue }
             lacksLatest = true
             let bytes = entries.last { $0.position == position }?.content.bytes ?? []

@@ -53,7 +53,7 @@ package struct JobStoreStatistics: Hashable, Sendable {
 
     /// Whether durable databases of this total size may grow. Emptying them takes room too: pops are logged, and a
     /// compaction writes a second copy before the first goes.
-    package func hasRoom(forGroupsOf bytes: Int, reserve: Int) -> Bool {
+    package func hasRoom(forDatabasesOf bytes: Int, reserve: Int) -> Bool {
         shortage == nil && freeBytes.map { $0 + spareBytes >= reserve + 2 * bytes } ?? true
     }
 }

@@ -12,7 +12,7 @@ package final class RestoredFile: @unchecked Sendable {
     private let partitionCount: Int
     private var draft: DraftFile?
     /// The number of keys in durable databases, after `finish`. Nil if the file has no durable database.
-    package private(set) var groupKeys: Int?
+    package private(set) var durableKeys: Int?
     /// The version of the file's tables, after `finish`.
     package private(set) var version = 0
     /// The damaged contents that `finish` has left out.
@@ -53,7 +53,7 @@ package final class RestoredFile: @unchecked Sendable {
             try losses.remove(from: database)
             if pausesQueues { try database.execute("UPDATE queues SET paused = 1;") }
             try AutomationTables(database)?.suspend()
-            groupKeys = try DurableTables(database)?.restore(at: now)
+            durableKeys = try DurableTables(database)?.restore(at: now)
             version = try JobSchema.version(of: database).tables
             try database.execute("COMMIT;")
 
@@ -78,7 +78,7 @@ package final class RestoredFile: @unchecked Sendable {
     package func discard() {
         rebuilt = nil
         draft = nil
-        groupKeys = nil
+        durableKeys = nil
         version = 0
         losses = JobDamage()
         file.remove()

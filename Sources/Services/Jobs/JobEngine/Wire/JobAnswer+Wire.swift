@@ -24,7 +24,7 @@ extension JobAnswer {
         case key = 14
         case found = 15
         case runTimes = 16
-        case group = 17
+        case durable = 17
         case many = 18
         case steps = 19
         case stepsWithEvents = 20
@@ -44,7 +44,7 @@ extension JobAnswer {
         case .leased(let jobs): jobs.reduce(256) { $0 + 256 + $1.payload.count }
         case .job(let details): 1_024 + details.payload.count
         case .filePart(let part): 256 + part.bytes.count
-        case .group(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
+        case .durable(let answer): answer.chunks.reduce(256) { $0 + 20 + $1.bytes.count }
         case .many(let answers): 256 + 32 * answers.count
         case .steps(let steps): steps.reduce(256) { $0 + 32 + $1.size }
         default: 256
@@ -108,8 +108,8 @@ extension JobAnswer {
         case .runTimes(let types):
             writer.append(Kind.runTimes.rawValue)
             writer.append(list: types) { $1.write(to: &$0) }
-        case .group(let answer):
-            writer.append(Kind.group.rawValue)
+        case .durable(let answer):
+            writer.append(Kind.durable.rawValue)
             answer.write(to: &writer)
         case .many(let answers):
             writer.append(Kind.many.rawValue)
@@ -193,7 +193,7 @@ extension JobAnswer {
             let jobs = try reader.list(max: JobLimits.rowsPerPageMax, FoundJob.init(reading:))
             self = .found(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .runTimes: self = .runTimes(try reader.list(max: JobLimits.rowsPerPageMax, RunTimes.init(reading:)))
-        case .group: self = .group(try DurableLogAnswer(reading: &reader))
+        case .durable: self = .durable(try DurableLogAnswer(reading: &reader))
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:
             var steps = try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:))

@@ -45,7 +45,7 @@ package struct JobEntry: Hashable, Sendable {
         case fire = 15
         case removeDead = 16
         case resume = 17
-        case group = 18
+        case durable = 18
         case many = 19
         case step = 20
         // 21 is `raiseSteps`.
@@ -114,7 +114,7 @@ extension JobCommand {
         case .fire: .fire
         case .removeDead: .removeDead
         case .resume: .resume
-        case .group: .group
+        case .durable: .durable
         case .many: .many
         case .step(let request) where request.concernsChildren: request.isJoin ? .join : .spawn
         case .step(let request): request.events.isEmpty ? .step : .waitForAny
@@ -156,7 +156,7 @@ extension JobCommand {
         case .removeDead(let ids): writer.append(list: ids) { $0.append($1.rawValue) }
         case .resume: break
         case .deleteQueue(let queue): writer.append(text: queue)
-        case .group(let call): call.write(to: &writer)
+        case .durable(let call): call.write(to: &writer)
         case .step(let request): request.write(to: &writer)
         case .many(let requests): writer.append(list: requests) { $1.write(to: &$0) }
         }
@@ -214,7 +214,7 @@ extension JobCommand {
             self = .removeDead(
                 try reader.list(max: JobLimits.jobsPerEntryMax) { reader throws(WireFault) in try reader.jobID() })
         case .resume: self = .resume
-        case .group: self = .group(try DurableLogCall(reading: &reader, isChange: true))
+        case .durable: self = .durable(try DurableLogCall(reading: &reader, isChange: true))
         case .step, .spawn: self = .step(try StepRequest(reading: &reader, hasEvents: false))
         case .waitForAny, .join: self = .step(try StepRequest(reading: &reader, hasEvents: true))
         case .deleteQueue: self = .deleteQueue(try reader.text())

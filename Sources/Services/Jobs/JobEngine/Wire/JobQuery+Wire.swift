@@ -18,7 +18,7 @@ extension JobQuery {
         case key = 8
         case search = 9
         case runTimes = 10
-        case group = 11
+        case durable = 11
         case steps = 12
     }
 
@@ -57,8 +57,8 @@ extension JobQuery {
         case .runTimes(let queue):
             writer.append(Kind.runTimes.rawValue)
             writer.append(text: queue)
-        case .group(let call):
-            writer.append(Kind.group.rawValue)
+        case .durable(let call):
+            writer.append(Kind.durable.rawValue)
             call.write(to: &writer)
         case .steps(let id):
             writer.append(Kind.steps.rawValue)
@@ -84,7 +84,7 @@ extension JobQuery {
         case .key: self = .key(try reader.text(), queue: try reader.text())
         case .search: self = .search(try JobSearch(reading: &reader))
         case .runTimes: self = .runTimes(queue: try reader.text())
-        case .group: self = .group(try DurableLogCall(reading: &reader, isChange: false))
+        case .durable: self = .durable(try DurableLogCall(reading: &reader, isChange: false))
         case .steps: self = .steps(try reader.jobID())
         }
         try reader.finish()

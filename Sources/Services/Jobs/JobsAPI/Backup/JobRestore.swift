@@ -15,7 +15,7 @@ package final class JobRestore: RestoreSink {
     /// The log id of each fully restored file.
     private var logs: [JobPartitionID: UInt64] = [:]
     private var jobs: [UInt16: Int] = [:]
-    private var groupKeys: [UInt16: Int] = [:]
+    private var durableKeys: [UInt16: Int] = [:]
     private var random = LoopRandom()
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
@@ -31,7 +31,7 @@ package final class JobRestore: RestoreSink {
     }
 
     private var held: HeldPartitions { parts.held }
-    private var hasDurableGroups: Bool { (parts.cluster.protocolFloor ?? 0) >= Hello.versionWithGroups }
+    private var hasDurableDatabases: Bool { (parts.cluster.protocolFloor ?? 0) >= Hello.versionWithDurableDatabases }
 
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
@@ -77,13 +77,13 @@ package final class JobRestore: RestoreSink {
 
     package func write(to json: inout JSONWriter) {
         json.member("jobs", jobs.values.reduce(0, +))
-        json.member("groupKeys", groupKeys.values.reduce(0, +))
+        json.member("groupKeys", durableKeys.values.reduce(0, +))
         let losses = files.reduce(into: JobDamage()) { $0.add($1.losses) }
         let rebuilt = files.compactMap(\.rebuilt)
         var warnings = rebuilt.map { "job partition \($0.partition.rawValue) was damaged, and has been rebuilt" }
         warnings += rebuilt.flatMap(\.notes)
         if !losses.finished.isEmpty, !losses.isSerious { warnings.append("the backup has lost \(losses)") }
-        if jobs.values.reduce(0, +) + groupKeys.values.reduce(0, +) == 0 {
+        if jobs.values.reduce(0, +) + durableKeys.values.reduce(0, +) == 0 {
             warnings.append("the backup has no jobs and no durable keys. If you expected some, try an older one")
         }
         if !warnings.isEmpty { json.array("warnings") { json in for warning in warnings { json.string(warning) } } }
@@ -104,10 +104,11 @@ package final class JobRestore: RestoreSink {
             return completion(Problem(.noQuorum, "A restore needs all nodes, and \(missing.phrase) can't be reached."))
         }
 
-        let groups =
-            hasDurableGroups ? DatabaseID.allDurable.map { DurableLogCall(group: $0.shown.number, .figures) } : []
+        let logCalls =
+            hasDurableDatabases ? DatabaseID.allDurable.map { DurableLogCall(database: $0.shown.number, .figures) } : []
         let queries =
-            held.all.map { ($0.id, JobQuery.queues) } + groups.map { ($0.partition(of: held.all.count), .group($0)) }
+            held.all.map { ($0.id, JobQuery.queues) }
+            + logCalls.map { ($0.partition(of: held.all.count), .durable($0)) }
         var problem: Problem?
         var count = 0
         var keys = 0
@@ -122,7 +123,7 @@ package final class JobRestore: RestoreSink {
             parts.calls.begin(.query(query), in: partition, time: Self.answerTime) { reply in
                 problem = problem ?? Problem(reply)
                 if case .answer(.queues(let queues)) = reply { count += queues.flatMap(\.counts).reduce(0, +) }
-                if case .answer(.group(let group)) = reply { keys += group.state.size.keys }
+                if case .answer(.durable(let log)) = reply { keys += log.state.size.keys }
                 countdown.arrive()
             }
         }
@@ -143,8 +144,8 @@ package final class JobRestore: RestoreSink {
                 if let logID { try file.finish(logID: logID, as: own, pausesQueues: pausesQueues, now: now) }
             }
         } completion: { [self] result in
-            groupKeys[piece.partition] = file.groupKeys
-            guard groupKeys.isEmpty || hasDurableGroups else {
+            durableKeys[piece.partition] = file.durableKeys
+            guard durableKeys.isEmpty || hasDurableDatabases else {
                 let detail = "The backup has durable databases: set groups.durable on all nodes first."
                 return completion(Problem(.conflict, detail))
             }

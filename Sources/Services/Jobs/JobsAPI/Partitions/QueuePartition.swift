@@ -178,10 +178,10 @@ actor QueuePartition: LoopActor {
     private func submit(_ command: JobCommand, id: WriteID?, completion: @escaping JobStore.Completion) {
         if host.isFenced, command.addsData { return completion(.refused(.restoring)) }
         // A durable database that is served before the restore would report its keys as missing.
-        if host.awaitsRestore, case .group = command { return completion(.refused(.restoring)) }
+        if host.awaitsRestore, case .durable = command { return completion(.refused(.restoring)) }
 
         if let store {
-            guard case .group = command else { return store.submit(command, id: id, completion: completion) }
+            guard case .durable = command else { return store.submit(command, id: id, completion: completion) }
             return store.submit(command, id: id, completion: notingDisk(of: store, completion))
         }
 
@@ -194,7 +194,7 @@ actor QueuePartition: LoopActor {
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         guard let store else { return completion(isLeader ? query.answerWithoutJobs : nil) }
-        guard case .group(let call) = query else { return store.ask(query, completion: completion) }
+        guard case .durable(let call) = query else { return store.ask(query, completion: completion) }
         if host.awaitsRestore, call.request != .figures { return completion(.refused(.restoring)) }
         store.ask(query, completion: notingDisk(of: store, completion))
     }
@@ -202,12 +202,12 @@ actor QueuePartition: LoopActor {
     /// Wraps `completion`, so that a durable log's answer says whether the disks have room for the databases to grow.
     private func notingDisk(of store: JobStore, _ completion: @escaping JobStore.Completion) -> JobStore.Completion {
         { [host, headroom] answer in
-            guard case .group(var group) = answer else { return completion(answer) }
+            guard case .durable(var log) = answer else { return completion(answer) }
             // The node's total may be a few seconds old, and undercount a fast-growing database.
-            let bytes = max(LoopParts.of(host.loop).node.durableBytes.load(ordering: .relaxed), group.state.size.bytes)
-            let hasOwnRoom = store.statistics.hasRoom(forGroupsOf: bytes, reserve: host.settings.jobs.diskReserve)
-            group.isDiskShort = headroom.map { $0 == 0 || $0 < 2 * bytes } ?? !hasOwnRoom
-            completion(.group(group))
+            let bytes = max(LoopParts.of(host.loop).node.durableBytes.load(ordering: .relaxed), log.state.size.bytes)
+            let hasOwnRoom = store.statistics.hasRoom(forDatabasesOf: bytes, reserve: host.settings.jobs.diskReserve)
+            log.isDiskShort = headroom.map { $0 == 0 || $0 < 2 * bytes } ?? !hasOwnRoom
+            completion(.durable(log))
         }
     }
 }
@@ -400,7 +400,7 @@ extension JobCommand {
         switch self {
         case .enqueue, .many, .configure, .setRules: nil
         case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
-        case .group(let call): call.request == .claim ? nil : .refused(.conflict)
+        case .durable(let call): call.request == .claim ? nil : .refused(.conflict)
         case .fire: .timings([])
         case .removeDead, .resume: .changed(count: 0, hasMore: false)
         case .lease: .leased([])
@@ -420,8 +420,8 @@ extension JobQuery {
         case .search: .found([], next: nil)
         case .queues: .queues([])
         case .filePart: .filePart(JobFilePart())
-        case .group(let call):
-            call.request == .figures ? .group(DurableLogAnswer(DurableLogState())) : .refused(.conflict)
+        case .durable(let call):
+            call.request == .figures ? .durable(DurableLogAnswer(DurableLogState())) : .refused(.conflict)
         }
     }
 }

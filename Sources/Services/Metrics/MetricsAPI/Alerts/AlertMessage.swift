@@ -53,7 +53,7 @@ struct AlertMessage: Equatable, Sendable {
     private static let flags: Set = [
         AlertFigures.memberUnreachable, MetricName.alertTargetFailing, MetricName.backupOverdue, MetricName.breakerOpen,
         MetricName.breakerState, MetricName.clusterMemberState, MetricName.condition, MetricName.diskFull,
-        MetricName.groupDown,
+        MetricName.durableDown,
         MetricName.jobsAutomationStalled, MetricName.jobsFailing, MetricName.jobsPaused, MetricName.pushFailing,
         MetricName.pushWebPage, ApplicationFailures.flagName,
     ]

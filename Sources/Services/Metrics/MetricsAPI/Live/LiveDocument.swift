@@ -94,8 +94,8 @@ struct LiveDocument {
         func value(_ name: String) -> Int {
             Int(MetricFamily.value(name, ("database", number), in: figures.families) ?? 0)
         }
-        let reports = figures.families.samples(of: MetricName.groupPrimary).filter { $0.firstLabel == number }
-        let isDurable = !reports.isEmpty || value(MetricName.groupDown) > 0 || value(MetricName.groupKeys) > 0
+        let reports = figures.families.samples(of: MetricName.durablePrimary).filter { $0.firstLabel == number }
+        let isDurable = !reports.isEmpty || value(MetricName.durableDown) > 0 || value(MetricName.durableKeys) > 0
         guard isDurable || value(MetricName.databaseEntries) > 0 else { return }
         json.object { json in
             json.member("number", database.index)
@@ -105,8 +105,8 @@ struct LiveDocument {
             json.member("primary", orNull: primary)
             guard primary != nil else { return json.member("served", false) }
             json.member("served", true)
-            json.member("keys", value(MetricName.groupKeys))
-            json.member("bytes", value(MetricName.groupBytes))
+            json.member("keys", value(MetricName.durableKeys))
+            json.member("bytes", value(MetricName.durableBytes))
         }
     }
 

@@ -16,7 +16,7 @@ package final class ChannelRestore: RestoreSink {
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) { completion(nil) }
 
     package func finish(completion: @escaping (Problem?) -> Void) {
-        guard node.live.hasDurableGroups else { return completion(nil) }
+        guard node.live.hasDurableDatabases else { return completion(nil) }
         let loop = node.group.loops[0]
         loop.run { [completion = LoopBound(completion, on: loop)] in
             let problem = await ChannelRestore.deleteLog(on: loop)

@@ -84,7 +84,7 @@ package actor ChannelService: NodeService {
         sharedPolicy.withLock {
             $0.historyBytes = min(settings.channelHistory, settings.memory / 8)
             $0.listenersMax = connections * 3 / 4
-            $0.wantsDurableDatabases = settings.wantsDurableGroups
+            $0.wantsDurableDatabases = settings.wantsDurableDatabases
         }
     }
 

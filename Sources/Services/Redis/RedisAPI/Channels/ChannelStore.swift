@@ -67,7 +67,7 @@ struct ChannelStore: Sendable {
     /// nothing, so is exempt.
     private func database() throws(Problem) -> DatabaseID {
         let node = executor.node
-        if node.live.hasDurableGroups || node.settings.isDevelopment { return node.live.database(Self.database) }
+        if node.live.hasDurableDatabases || node.settings.isDevelopment { return node.live.database(Self.database) }
         guard policy.wantsDurableDatabases else {
             throw Problem(.conflict, "Channels need durable databases: set groups.durable on all nodes.")
         }

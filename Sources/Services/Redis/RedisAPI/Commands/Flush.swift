@@ -25,7 +25,7 @@ enum Flush {
             try await (database.map(PartitionSweep.database) ?? .cache).run(node, home: context.loop)
         }
 
-        if database == nil, node.live.hasDurableGroups, !context.isInTransaction {
+        if database == nil, node.live.hasDurableDatabases, !context.isInTransaction {
             let partitions = DatabaseID.allDurable.compactMap(\.partition)
             _ = try await node.askPrimaries(partitions.map { WalkWork(partition: $0, task: .clear) })
         }

@@ -101,5 +101,5 @@ extension BorrowingRun {
 extension CommandError {
     static let tooMuchToCopy = CommandError(
         "CROSSSLOT A command copies at most \(BorrowingRun.keysMax) keys and \(BorrowingRun.bytesMax) bytes between "
-            + "slots: give the keys the same {hash tag}, or " + groupAdvice)
+            + "slots: give the keys the same {hash tag}, or " + databaseAdvice)
 }

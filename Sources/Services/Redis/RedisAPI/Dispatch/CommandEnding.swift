@@ -7,7 +7,7 @@ import Replication
 /// retry on `CLUSTERDOWN` and `TRYAGAIN`, so those are used only for requests that were not executed.
 extension CommandError {
     static let crossSlot = CommandError(
-        "CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or \(groupAdvice)")
+        "CROSSSLOT Keys in request don't hash to the same slot: give them the same {hash tag}, or \(databaseAdvice)")
     static let noPrimary = CommandError("CLUSTERDOWN No node could answer for this key in time. Nothing was done")
     static let stoodStill = CommandError("CLUSTERDOWN This node was stalled. Nothing was done")
     static let outside = CommandError(

@@ -31,7 +31,7 @@ final class SingleNodeCalls: Sendable {
         }
         guard !calls.isEmpty else { return nil }
         return "a cluster would refuse these calls, whose keys are in several partitions: "
-            + "\(calls.joined(separator: ", ")). Give their keys the same {hash tag}, or \(CommandError.groupAdvice)"
+            + "\(calls.joined(separator: ", ")). Give their keys the same {hash tag}, or \(CommandError.databaseAdvice)"
     }
 }
 

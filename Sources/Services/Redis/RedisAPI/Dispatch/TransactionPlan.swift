@@ -155,5 +155,5 @@ extension CommandError {
         "CROSSSLOT After WATCH a transaction cannot have a command on a whole database, such as DBSIZE: send it apart")
     static let watchedApart = CommandError(
         "CROSSSLOT After WATCH all keys of a transaction must share a slot: give them the same {hash tag}, or "
-            + groupAdvice)
+            + databaseAdvice)
 }

@@ -187,8 +187,8 @@ extension InfoPage {
     private var keyspace: [Line] {
         (0..<DatabaseID.count).compactMap { number -> Line? in
             // A node that neither serves a durable database nor is its standby knows only the number of keys.
-            let group = CacheService.of(node).groups[DatabaseID.all[number].durable]
-            let entries = max(sum { $0.databases[number].entries }, group.isServedHere ? 0 : group.size.keys)
+            let report = CacheService.of(node).durableReports[DatabaseID.all[number].durable]
+            let entries = max(sum { $0.databases[number].entries }, report.isServedHere ? 0 : report.size.keys)
             guard entries > 0 else { return nil }
             let expiring = sum { $0.databases[number].expiring }
             let left = sum { Double($0.databases[number].meanTimeLeft) * Double($0.databases[number].expiring) }

@@ -34,7 +34,7 @@ struct RecentRefusals {
     func warning(now: MonotonicTime) -> String? {
         summary(now: now).map {
             "has refused calls in the last hour whose keys may be on several nodes: \($0). Give their keys the same "
-                + "{hash tag}, or \(CommandError.groupAdvice)"
+                + "{hash tag}, or \(CommandError.databaseAdvice)"
         }
     }
 
@@ -62,16 +62,16 @@ struct RecentRefusals {
 }
 
 extension CommandExecutor {
-    /// Counts the error of a client's command if a group would have avoided it. A script that has run has counted its
-    /// own refusals, including those that it caught.
+    /// Counts the error of a client's command if database 8 would have avoided it. A script that has run has counted
+    /// its own refusals, including those that it caught.
     func noteRefusal(_ error: CommandError, of command: Command, in database: DatabaseID) {
-        guard error.hasGroupAdvice, !command.isScript || error == .scriptCrossSlot else { return }
+        guard error.hasDatabaseAdvice, !command.isScript || error == .scriptCrossSlot else { return }
         countRefusal(of: command.name.trimmingPrefix("scoped-").uppercased(), in: database)
     }
 
     /// The same for a transaction that watches keys.
     func noteRefusal(_ error: CommandError, afterWatchIn database: DatabaseID) {
-        if error.hasGroupAdvice { countRefusal(of: "WATCH", in: database) }
+        if error.hasDatabaseAdvice { countRefusal(of: "WATCH", in: database) }
     }
 
     func countRefusal(of name: String, in database: DatabaseID) {

@@ -65,11 +65,11 @@ extension CommandError {
     private static let groupPurpose = "to use one of the databases 8 to 15"
 
     /// Ends every error that a group would avoid.
-    static let groupAdvice =
+    static let databaseAdvice =
         "end the \(groupURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
         + groupPurpose
 
-    var hasGroupAdvice: Bool { text.hasSuffix(Self.groupPurpose) }
+    var hasDatabaseAdvice: Bool { text.hasSuffix(Self.groupPurpose) }
 
     /// The text with the advice that suits the Upstash front. An error may come from another node or from within a
     /// script, neither of which knows the front.

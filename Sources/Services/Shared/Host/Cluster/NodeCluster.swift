@@ -56,7 +56,7 @@ package final class NodeCluster: @unchecked Sendable {
         ) { [unowned shell] in shell.linkInput($0) }
         self.shell = shell
         self.links = links
-        if (dataDirectory?.groupMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithGroups }
+        if (dataDirectory?.durableMode ?? .off) >= .switched { shell.protocolFloor = Hello.versionWithDurableDatabases }
         enforceGates()
         shell.start(links)
     }
@@ -221,7 +221,8 @@ package final class NodeCluster: @unchecked Sendable {
         case .drain: completion([drain(true).rawValue])
         case .undrain: completion([drain(false).rawValue])
         case .registry: completion(registry.answer(Array(payload.dropFirst())))
-        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers, .groups,
+        case .clock, .invalidate, .breakers, .metrics, .jobs, .workers, .scripts, .hotKeys, .subscribers,
+            .durableSwitch,
             .keyCount, .slowCommands, nil:
             completion([])
         }

@@ -11,7 +11,7 @@ package struct PartitionSummary: Equatable, Sendable {
     /// Whether the node is being drained.
     package var isLeaving = false
     /// The primary of the partition of each database from 8 to 15. During a takeover, the last known one.
-    package var groupPrimaries: [DatabaseID: NodeID] = [:]
+    package var databasePrimaries: [DatabaseID: NodeID] = [:]
     /// The number of partitions that would lose data, or a copy that they could otherwise have, if this node stopped
     /// now. Nil if it is not leaving, or has not counted them yet.
     var needing: Int?
@@ -19,7 +19,7 @@ package struct PartitionSummary: Equatable, Sendable {
     var hasDeparted = false
 
     /// The primary of database 8, or nil if there has been none since this node started.
-    package var master: NodeID? { groupPrimaries[DatabaseID.allDurable[0].shown] }
+    package var master: NodeID? { databasePrimaries[DatabaseID.allDurable[0].shown] }
 
     /// A node that has departed no longer learns who has its data, and can hand nothing over: waiting is of no use.
     mutating func note(needing count: Int) { needing = hasDeparted ? 0 : count }

@@ -37,7 +37,7 @@ final class PartitionWatch: @unchecked Sendable {
 
     /// Milliseconds.
     private static let interval = Interval.milliseconds(100)
-    private static let groups = DatabaseID.all.filter(\.hasOnePartition)
+    private static let databases = DatabaseID.all.filter(\.hasOnePartition)
     /// The minimum time between two censuses, as a multiple of the time that one takes.
     private static let restMin: UInt64 = 20
 
@@ -91,9 +91,9 @@ final class PartitionWatch: @unchecked Sendable {
         }
 
         if let states = replication.partitions {
-            for group in Self.groups {
-                if let primary = group.partition.flatMap({ states[$0].primary }) {
-                    summary.groupPrimaries[group] = primary
+            for database in Self.databases {
+                if let primary = database.partition.flatMap({ states[$0].primary }) {
+                    summary.databasePrimaries[database] = primary
                 }
             }
         }

@@ -27,7 +27,7 @@ package enum PeerQuestion: UInt8, CaseIterable {
     /// "How many clients have subscribed to these channels?" See `SubscriberQuestion`.
     case subscribers = 13
     /// Asks how far the node has switched to durable databases. Question and answer each carry a `DurableMode`.
-    case groups = 14
+    case durableSwitch = 14
     /// Asks for the node's `KeyCount` of a database. Needs gate 11.
     case keyCount = 15
     /// Asks for the node's slow log. See `SlowCommands`.

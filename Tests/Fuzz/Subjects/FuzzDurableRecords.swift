@@ -7,7 +7,7 @@ import Reactor
 ///
 /// Records must not depend on where chunks end, and a new epoch must discard an unfinished one. `FuzzEntries` covers
 /// the contents of entries.
-struct FuzzGroups: FuzzSubject {
+struct FuzzDurableRecords: FuzzSubject {
     static let name = "groups"
 
     var seeds: [[UInt8]] {

@@ -1,13 +1,13 @@
 import Cluster
 
 extension CacheTable {
-    func place(of group: DatabaseID) -> Int {
-        guard let partition = group.partition else { preconditionFailure("database \(group.number) is no group") }
+    func place(of database: DatabaseID) -> Int {
+        guard let partition = database.partition else { preconditionFailure("database \(database.number) is spread") }
         return partitions.place(of: partition)
     }
 
-    func size(of group: DatabaseID) -> DurableSize {
-        DurableSize(keys: entries(of: group), bytes: queues.keptBytes[group.index])
+    func size(of database: DatabaseID) -> DurableSize {
+        DurableSize(keys: entries(of: database), bytes: queues.keptBytes[database.index])
     }
 
     mutating func reserve(keys: Int, at place: Int) {

@@ -10,21 +10,21 @@ extension CacheService {
     package var issues: [String] { isSwitching ? ["databases 8 to 15 are not served yet"] : [] }
 
     package var nodeIssues: [String] {
-        let cold = DatabaseID.allDurable.filter { groups[$0].isCold }.map { "\($0.shown.number)" }
+        let cold = DatabaseID.allDurable.filter { durableReports[$0].isCold }.map { "\($0.shown.number)" }
         return texts(about: troubled.filter(\.report.isDown))
             + (cold.isEmpty ? [] : ["is still loading its standby of database \(cold.joined(separator: ", "))"])
     }
 
-    var hasGroupTrouble: Bool { isSwitching || troubled.contains { $0.report.trouble != .loading } }
+    var hasDurableTrouble: Bool { isSwitching || troubled.contains { $0.report.trouble != .loading } }
 
-    var groupWarnings: [String] {
+    var durableWarnings: [String] {
         var warnings = texts(about: troubled.filter { !$0.report.isDown })
-        if let warning = groupSwitch?.warning { warnings.append(warning) }
-        if settings.wantsDurableGroups, begin.dataDirectory == nil, !settings.isDevelopment {
+        if let warning = durableSwitch?.warning { warnings.append(warning) }
+        if settings.wantsDurableDatabases, begin.dataDirectory == nil, !settings.isDevelopment {
             warnings.append("cannot make databases 8 to 15 durable: set dataDir")
         }
-        if !volatileGroups.isEmpty, !settings.wantsDurableGroups, !settings.isDevelopment {
-            let numbers = volatileGroups.map(String.init).joined(separator: ", ")
+        if !volatileDatabases.isEmpty, !settings.wantsDurableDatabases, !settings.isDevelopment {
+            let numbers = volatileDatabases.map(String.init).joined(separator: ", ")
             warnings.append("keeps database \(numbers) in memory only, so a crash can lose keys: set groups.durable")
         }
         return warnings
@@ -32,16 +32,16 @@ extension CacheService {
 
     /// The metrics of the durable databases. Only the node that serves a database counts its keys, so that the sum over
     /// the cluster is right.
-    var groupFigures: [MetricFamily] {
-        guard groupSwitch?.isComplete == true else { return [] }
-        var keys = MetricFamily(MetricName.groupKeys, .gauge, "Keys of a durable database that this node serves.")
-        var bytes = MetricFamily(MetricName.groupBytes, .gauge, "Memory of a durable database that this node serves.")
+    var durableFigures: [MetricFamily] {
+        guard durableSwitch?.isComplete == true else { return [] }
+        var keys = MetricFamily(MetricName.durableKeys, .gauge, "Keys of a durable database that this node serves.")
+        var bytes = MetricFamily(MetricName.durableBytes, .gauge, "Memory of a durable database that this node serves.")
         var loads = MetricFamily("tribe_group_loads_total", .counter, "Loads of a durable database from its log.")
         var appends = MetricFamily("tribe_group_appends_total", .counter, "Synced batches of a durable database.")
-        var down = MetricFamily(MetricName.groupDown, .gauge, "1 while this node fails to serve a durable database.")
+        var down = MetricFamily(MetricName.durableDown, .gauge, "1 while this node fails to serve a durable database.")
         var standbys = MetricFamily("tribe_group_standbys", .gauge, "Standbys of a durable database that keep up.")
         for database in DatabaseID.allDurable {
-            let report = groups[database]
+            let report = durableReports[database]
             let number = "\(database.shown.number)"
             let size = report.isServedHere ? report.size : DurableSize()
             keys.add(size.keys, ("database", number))
@@ -58,11 +58,11 @@ extension CacheService {
     /// that it knows to have keys, so the metric exists even while a database has no primary.
     private var primaries: MetricFamily {
         var family = MetricFamily(
-            MetricName.groupPrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
+            MetricName.durablePrimary, .gauge, "1 if this node serves a durable database that has keys, else 0.",
             merging: .highest)
-        for database in DatabaseID.allDurable where groups[database].size.keys > 0 {
+        for database in DatabaseID.allDurable where durableReports[database].size.keys > 0 {
             family.add(
-                groups[database].isServedHere ? 1 : 0, ("database", "\(database.shown.number)"),
+                durableReports[database].isServedHere ? 1 : 0, ("database", "\(database.shown.number)"),
                 ("member", begin.identity.peer.id.text))
         }
         return family
@@ -77,17 +77,19 @@ extension CacheService {
     private typealias Troubled = [(number: UInt8, report: DurableReport)]
 
     private var troubled: Troubled {
-        guard groupSwitch?.isComplete == true else { return [] }
+        guard durableSwitch?.isComplete == true else { return [] }
         // Durable databases keep their logs in the job store, so no database can take over its log while that store
         // waits for a restore. The job store warns about that itself, so only databases that are down are listed then.
-        return DatabaseID.allDurable.map { (number: $0.shown.number, report: groups[$0]) }.filter {
+        return DatabaseID.allDurable.map { (number: $0.shown.number, report: durableReports[$0]) }.filter {
             $0.report.trouble != nil && ($0.report.isDown || !awaitsRestore)
         }
     }
 
     private var awaitsRestore: Bool { settings.jobs.awaitsRestore && lastRestore == nil }
 
-    private var isSwitching: Bool { groupSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableGroups }
+    private var isSwitching: Bool {
+        durableSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableDatabases
+    }
 
     private func texts(about troubled: Troubled) -> [String] {
         DurableReport.Trouble.allCases.compactMap { trouble in

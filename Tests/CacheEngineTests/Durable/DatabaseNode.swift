@@ -7,12 +7,12 @@ import Testing
 
 @testable import CacheEngine
 
-let testGroup = DatabaseID(exactly: 8)!.durable
-let groupNames = (0..<6).map { Array("key\($0)".utf8) }
+let testDatabase = DatabaseID(exactly: 8)!.durable
+let durableNames = (0..<6).map { Array("key\($0)".utf8) }
 
-func groupKey(_ index: Int) -> [UInt8] {
-    let name = groupNames[index]
-    return testGroup.key(for: name.span)
+func durableKey(_ index: Int) -> [UInt8] {
+    let name = durableNames[index]
+    return testDatabase.key(for: name.span)
 }
 
 /// The log's rules, without a disk.
@@ -50,7 +50,7 @@ final class NaiveLog {
 }
 
 /// A node that takes itself for the primary, or follows the log as a standby.
-final class GroupNode {
+final class DatabaseNode {
     var harness: TableHarness
     var core: DurableCore<() -> Void>
     var time: MonotonicTime = 0
@@ -60,7 +60,7 @@ final class GroupNode {
         var limits = DurableLimits()
         (limits.chunkBytes, limits.tailBytesMin, limits.outcomeTime, limits.restTime) = (chunkBytes, 500, 50, 5)
         (limits.coldBytesMin, limits.dropKeysMax) = (0, 2)
-        core = DurableCore(testGroup, limits)
+        core = DurableCore(testDatabase, limits)
         core.home = .here(isWhole: true)
     }
 
@@ -97,14 +97,14 @@ final class GroupNode {
         while !isStored { step(log) }
     }
 
-    func edit(_ name: [UInt8], in database: DatabaseID = testGroup, _ body: (inout Elements) -> Void) {
+    func edit(_ name: [UInt8], in database: DatabaseID = testDatabase, _ body: (inout Elements) -> Void) {
         let (key, version) = (database.key(for: name.span), harness.stamp())
         _ = try? harness.table.edit(
             harness.table.key(key.span), .list, growth: 0, now: harness.now, version: version, tags: harness.tags, body)
     }
 
-    func change(in database: DatabaseID = testGroup, using random: inout SeededRandom) throws {
-        let (name, count) = (groupNames.randomElement(using: &random)!, Int.random(in: 1...20, using: &random))
+    func change(in database: DatabaseID = testDatabase, using random: inout SeededRandom) throws {
+        let (name, count) = (durableNames.randomElement(using: &random)!, Int.random(in: 1...20, using: &random))
         let element = [UInt8](repeating: .random(in: 0...255, using: &random), count: 60)
         switch Int.random(in: 0..<100, using: &random) {
         case 0: edit(name, in: database) { list in for _ in 0..<1_200 { list.append(element.span) } }
@@ -118,7 +118,7 @@ final class GroupNode {
         }
     }
 
-    func contents(of database: DatabaseID = testGroup) -> [[UInt8]?] {
-        groupNames.map { harness.encoded(database.key(for: $0.span)) }
+    func contents(of database: DatabaseID = testDatabase) -> [[UInt8]?] {
+        durableNames.map { harness.encoded(database.key(for: $0.span)) }
     }
 }
