@@ -99,4 +99,15 @@ struct CopyHealthTests {
         let reported = report.bytes
         #expect(try JobReport(reading: reported.span, hasNotes: true) == report)
     }
+
+    @Test func aCopyThatIsAheadOfItsLogBreaksAnInvariant() throws {
+        let stored = RaftStored(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
+        let raft = RaftCore(own: members[0], logID: 1, stored: stored, seed: 1, at: 0)
+        var status = JobDatabaseStatus()
+        try JobReplica(raft, status, JobStoreSettings()).checkInvariants()
+        status.applied = LogIndex(rawValue: 1)
+        #expect(throws: BrokenInvariant("only committed entries are applied")) {
+            try JobReplica(raft, status, JobStoreSettings()).checkInvariants()
+        }
+    }
 }

@@ -22,9 +22,9 @@ struct WriteStream: Sendable {
     /// The token of the last entry that `awaitPending` added to `pending`.
     var lastAwaited: WriteToken?
     /// The number of pending writes with a `copies` demand.
-    private var demandCount = 0
+    private(set) var demandCount = 0
     /// The number of pending writes with a `second` demand: `demandCount + secondCount <= pending.count`.
-    private var secondCount = 0
+    private(set) var secondCount = 0
     /// The milliseconds between checks of overdue changes of structures.
     private static let overdueInterval = Interval.milliseconds(50)
 

@@ -185,4 +185,17 @@ struct DurableCoreTests {
         try primary.load(try filledLog())
         #expect(primary.report.trouble == nil)
     }
+
+    @Test func aReplyWhoseRecordsWereLostBreaksAnInvariant() throws {
+        let primary = try Primary()
+        try primary.load(NaiveLog())
+        try primary.harness.putPlain(durableKey(0), [1])
+        primary.commit {}
+        try primary.core.checkInvariants()
+        primary.core.state.whileServing { writer, _ in writer = DurableWriter(database, stored: (0, 0), DurableLimits())
+        }
+        #expect(throws: BrokenInvariant("a reply waits only for records that were written")) {
+            try primary.core.checkInvariants()
+        }
+    }
 }

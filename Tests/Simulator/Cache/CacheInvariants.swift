@@ -94,6 +94,7 @@ final class CacheInvariants {
                 takeovers.note(record, at: place(of: partition), by: cache.own)
             case .serves(let partition, let waited):
                 checkTakeover(place(of: partition), waited, machine, cache, world)
+            case .broken(let broken): fail(.soundCores, world, "n\(machine.index + 1): \(broken.rule)")
             case .surrendered: surrenderedAt = world.now
             }
         }

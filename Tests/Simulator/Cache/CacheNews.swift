@@ -18,6 +18,7 @@ enum CacheNews: Sendable {
     case serves(PartitionID, waited: Interval)
     /// It gives up a copy for want of memory.
     case surrendered
+    case broken(BrokenInvariant)
 }
 
 /// How a request ends for its client.

@@ -121,6 +121,11 @@ final class CacheNode {
         for directive in body(&replicas[place], &stores[place]) { perform(directive, at: place) }
         deadlines[place] = replicas[place].nextDeadline
         noteServing(at: place)
+        checkInvariants(at: place)
+    }
+
+    private func checkInvariants(at place: Int) {
+        do { try replicas[place].checkInvariants() } catch { news.append(.broken(error)) }
     }
 
     private func noteServing(at place: Int) {
@@ -163,6 +168,7 @@ final class CacheNode {
             return false
         }
         deadlines[place] = due
+        checkInvariants(at: place)
         return true
     }
 
@@ -183,6 +189,7 @@ final class CacheNode {
             deadlines[place] = due
         case nil: return false
         }
+        checkInvariants(at: place)
         return true
     }
 
@@ -239,6 +246,7 @@ final class CacheNode {
             tellRequests()
         } while isDirty.contains(true)
         let messages = outbox.take() + core.news() + forwarder.takeOutput()
+        do { try forwarder.checkInvariants() } catch { news.append(.broken(error)) }
         notePressure()
         if mutation.leavesNoTombstones { for place in stores.indices { stores[place].forgetTombstones(through: .max) } }
         return messages

@@ -35,6 +35,8 @@ package enum Invariant: String, CaseIterable, Sendable {
     /// Two connections for each pair of nodes, no more.
     case links = "one link of each kind for each pair"
     case cost = "cost is bounded"
+    /// A core's own `checkInvariants()`.
+    case soundCores = "no core contradicts itself"
 
     // Cache invariants.
 

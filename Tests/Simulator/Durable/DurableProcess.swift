@@ -1,3 +1,4 @@
+import CacheEngine
 import Cluster
 import JobEngine
 import Raft
@@ -57,6 +58,7 @@ struct DurableProcess: SimulatedProcess {
                 call = Call(
                     ticket: ticket, request: request, failsAt: moment.monotonic + DurableLogRequest.time, sendAt: 0)
             }
+            checkInvariants()
             sendIfDue(at: moment.monotonic, calls: &calls)
         } while !log.news.isEmpty
         calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .never, call?.failsAt ?? .never)))
@@ -88,6 +90,11 @@ struct DurableProcess: SimulatedProcess {
 
     private mutating func finish(_ answer: DurableLogAnswer?, at moment: Moment) {
         if let call = call.take() { node.answered(call.ticket, call.request, answer, at: moment) }
+        checkInvariants()
+    }
+
+    private mutating func checkInvariants() {
+        do { try node.core.checkInvariants() } catch { news.append(.broken(error)) }
     }
 
     private mutating func sendIfDue(at now: MonotonicTime, calls: inout [SystemCall]) {

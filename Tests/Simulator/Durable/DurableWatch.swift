@@ -96,6 +96,7 @@ final class DurableWatch {
             guard let known = digests.updateValue(digest, forKey: position.index), known != digest else { return }
             fail(.oneHistory, "n\(machine + 1) has other tables at entry \(position.index)", world)
         case .damaged(let reason): fail(.soundRing, "n\(machine + 1): \(reason)", world)
+        case .broken(let broken): fail(.soundCores, "n\(machine + 1): \(broken.rule)", world)
         case .fault, .diverged: fail(.soundDisks, "n\(machine + 1): \(news)", world)
         case .applied, .answered, .heard, .endsLeases, .rewinds: break
         }

@@ -21,6 +21,7 @@ struct JobProcess: SimulatedProcess {
         case rewinds(LogIndex)
         case fault(RaftFault)
         case diverged
+        case broken(BrokenInvariant)
         /// Its ring could not be replayed.
         case damaged(String)
         /// A message for the process that wraps this one.
@@ -357,6 +358,7 @@ struct JobProcess: SimulatedProcess {
     private mutating func work(at moment: Moment, calls: inout [SystemCall]) throws {
         _ = passResults(at: moment)
         while let work = replica?.takeWork(at: moment) {
+            do { try replica?.checkInvariants() } catch { news.append(.broken(error)) }
             watch(work, at: moment.monotonic)
             guard !work.isDiverged else {
                 (replica, snapshots, isDiverged) = (nil, [], true)

@@ -265,6 +265,7 @@ final class JobWatch {
             case .fault(let fault): check(false, .soundDisks, world, "\(name): \(fault)")
             case .heard: preconditionFailure("a message of another kind of run")
             case .damaged(let reason): check(false, .soundRing, world, "\(name): \(reason)")
+            case .broken(let broken): check(false, .soundCores, world, "\(name): \(broken.rule)")
             case .diverged: check(lostTerm != nil, .soundDisks, world, "\(name) sets its copy aside")
             }
         }

@@ -19,7 +19,7 @@ package struct DurableFastPath: Sendable {
     /// The last entry that did not take the fast path, so a request may be waiting for it to be applied.
     private(set) var lastOther = LogIndex.zero
     /// At most one for each durable database.
-    private var uncommitted: Deque<Append> = []
+    private(set) var uncommitted: Deque<Append> = []
     /// The last committed append of each durable database.
     private var latest: [UInt8: Append] = [:]
 
