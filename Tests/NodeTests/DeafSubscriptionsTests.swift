@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import Reactor
 import TestSupport
 import Testing
@@ -13,18 +14,18 @@ struct DeafSubscriptionsTests {
         let name = Array("__keyevent@0__:expired\n".utf8)
         for _ in 0..<2 { deaf.began(name, in: DatabaseID.all[8], now: 0) }
         deaf.ended(name, now: 0)
-        #expect(deaf.warnings(now: .zero + 5 * hour).first?.hasSuffix("database to 8") == true)
+        #expect(deaf.findings(now: .zero + 5 * hour).texts(.warns).first?.hasSuffix("database to 8") == true)
         deaf.ended(name, now: .zero + 5 * hour)
-        #expect(deaf.warnings(now: .zero + 6 * hour - 1).map { $0.contains("\n") } == [false])
-        #expect(deaf.warnings(now: .zero + 6 * hour).isEmpty)
+        #expect(deaf.findings(now: .zero + 6 * hour - 1).texts(.warns).map { $0.contains("\n") } == [false])
+        #expect(deaf.findings(now: .zero + 6 * hour).texts(.warns).isEmpty)
     }
 
     @Test func fewNamesAreKeptAndOldOnesMakeRoom() {
         var deaf = DeafSubscriptions()
         for number in 0..<9 as Range<UInt8> { deaf.began([97 + number], in: DatabaseID.all[8], now: 0) }
-        #expect(deaf.warnings(now: 0).count == 4)
+        #expect(deaf.findings(now: 0).texts(.warns).count == 4)
         for number in 0..<9 as Range<UInt8> { deaf.ended([97 + number], now: 0) }
         deaf.began([122], in: DatabaseID.all[9], now: .zero + hour)
-        #expect(deaf.warnings(now: .zero + hour).map { $0.contains(" z ") } == [true])
+        #expect(deaf.findings(now: .zero + hour).texts(.warns).map { $0.contains(" z ") } == [true])
     }
 }

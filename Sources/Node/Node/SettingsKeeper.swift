@@ -155,7 +155,7 @@ extension SettingsKeeper {
             }
         }
         if former.roster.count <= 1, settings.roster.count > 1 { grownGeneration = settings.generation }
-        let warnings = grownGeneration == settings.generation ? node.services.growthWarnings : []
+        let warnings = grownGeneration == settings.generation ? node.services.findings.texts(.hindersGrowth) : []
         let report = ReloadReport(change, generation: settings.generation, warnings: warnings)
         guard hasFile else { return completion(report) }
         // It is on the disk first. If it cannot be kept, a condition says so, and the file is as good as not reloaded.

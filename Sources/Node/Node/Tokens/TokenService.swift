@@ -61,31 +61,15 @@ actor TokenService: NodeService {
 
     var comparedTexts: [NodeFigures.Compared: String] { [.tokens: book?.valid.map(\.line).sorted().joined() ?? "none"] }
 
-    var warnings: [String] {
-        let listed = (book?.revokedInFile ?? []).map {
-            "still lists the revoked token \($0) in its tokens file: remove it there, or a replaced server accepts it"
-        }
-        let used = revokedUses.persistent(now: loop.monotonicNow).map {
-            "keeps refusing a client that has the revoked token \($0): give it a new one, or see docs/security.md if "
-                + "the token has leaked"
-        }
-        return listed + used
-    }
-
-    func gatherMetrics() -> [MetricFamily] {
-        var conditions = MetricFamily.conditions
+    var findings: [Finding] {
+        var findings = (book?.revokedInFile ?? []).map { Finding(.revokedTokenListed, $0) }
         for name in revokedUses.persistent(now: loop.monotonicNow) {
-            conditions.add(1, ("name", "revoked_token_used"), ("token", name))
+            var finding = Finding(.revokedTokenUsed, name)
+            finding.label = ("token", name)
+            findings.append(finding)
         }
-        return [conditions]
-    }
-
-    var nodeIssues: [String] {
-        guard cluster?.registry.isLost == true else { return [] }
-        return [
-            "could not read its registry, so it may accept revoked tokens and lack alert rules: it fetches them from "
-                + "the other nodes; on a single node, repeat those changes and restart it"
-        ]
+        if cluster?.registry.isLost == true { findings.append(Finding(.registryLost)) }
+        return findings
     }
 
     /// Nil if this node knows that `caller` may still change tokens. A node without tokens has no caller.

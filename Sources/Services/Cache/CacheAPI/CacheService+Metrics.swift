@@ -7,7 +7,7 @@ package import Web
 extension CacheService {
     package func gatherMetrics() async -> [MetricFamily] {
         let shards = await begin.group.gather { [directory] in await directory.shards[$0.index].statistics }
-        let own = Self.snapshots(snapshotStatistics) + durableFigures + [conditions, await databases()]
+        let own = Self.snapshots(snapshotStatistics) + durableFigures + [await databases()]
         return Self.memory(of: shards, directory.account) + Self.work(of: shards) + own
     }
 

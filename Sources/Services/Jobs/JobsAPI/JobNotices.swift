@@ -26,13 +26,6 @@ enum JobNotices {
             + "tribe jobs retry --safe starts one now"
     }
 
-    static func failingRings(_ count: Int, example: String) -> String {
-        "cannot write \(count) of its redo files (\(example)). Writes are safe, but slower: check the disk"
-    }
-
-    static let awaitsRestore =
-        "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)"
-
     static let disputed =
         "copies of a job partition differ, and too few are running to tell which is right: start the missing nodes"
 

@@ -230,29 +230,6 @@ extension JobService {
         return family
     }
 
-    package var issues: [String] {
-        let views = parts?.held.views ?? []
-        let counts = [
-            (views.count { $0.state == .noQuorum }, "has lost its majority", "have lost their majority"),
-            (views.count { $0.state == .atRisk }, "has too few sound copies", "have too few sound copies"),
-            (
-                views.count { $0.state == .ok && $0.isMoving }, "is not yet where it belongs",
-                "are not yet where they belong"
-            ),
-        ]
-        let reports = (parts?.held.reports ?? [:]).sorted { $0.key < $1.key }
-        let outgrown = Set(views.compactMap(\.outgrown?.id)).sorted()
-        let states = counts.filter { $0.0 > 0 }.map { $0 == 1 ? "1 job partition \($1)" : "\($0) job partitions \($2)" }
-        return states + reports.flatMap(Self.issues) + outgrown.map { "\($0): \(JobNotices.outgrown)" }
-    }
-
-    /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.
-    private static func issues(of node: NodeID, _ report: JobReport) -> [String] {
-        let troubles = report.copies.sorted { $0.key < $1.key }.compactMap(\.value.trouble)
-        let more = troubles.count > 1 ? " (\(troubles.count) job partitions; see tribe partitions)" : ""
-        return (troubles.prefix(1).map { $0 + more } + (report.notes?.notices ?? [])).map { "\(node): \($0)" }
-    }
-
     /// Supplies the job partitions to `/v1/cluster/partitions`, which calls this on the first loop.
     package nonisolated func section(_ name: String, on loop: EventLoop) -> [UInt8]? {
         guard name == "jobPartitions", loop === self.loop else { return nil }

@@ -110,16 +110,6 @@ package actor JobService: NodeService {
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
 
-    package var warnings: [String] {
-        guard let held = parts?.held else { return [] }
-        let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
-        return [
-            // Only a warning, not an issue: the operator waits for a healthy cluster before restoring.
-            held.awaitsRestore ? JobNotices.awaitsRestore : nil,
-            rings.first.map { JobNotices.failingRings(rings.count, example: $0) },
-        ].compactMap(\.self)
-    }
-
     /// The number of partitions that still need this node. A stopping node does not wait for handovers that cannot
     /// happen, but a node that an operator drains must wait for them.
     package var needing: Int {

@@ -108,21 +108,14 @@ package actor RedisService: NodeService {
         announceTimer.take()?.close()
     }
 
-    package var warnings: [String] {
+    package var findings: [Finding] {
         let now = loop.monotonicNow
-        return [recentRefusals.warning(now: now), endedScripts.scriptWarning(now: now)].compactMap(\.self)
-            + deafSubscriptions.warnings(now: now)
+        let scripts = endedScripts.summary(now: now).map { Finding(.scriptsEnded, $0) }
+        return [recentRefusals.finding(now: now), scripts, singleNodeCalls.finding].compactMap(\.self)
+            + deafSubscriptions.findings(now: now)
     }
 
-    package func gatherMetrics() -> [MetricFamily] {
-        let now = loop.monotonicNow
-        let isRefusing = recentRefusals.areRepeated(now: now) || endedScripts.scriptWarning(now: now) != nil
-        var conditions = MetricFamily.conditions
-        conditions.add(isRefusing ? 1 : 0, ("name", "commands_refused"))
-        return [conditions] + traffic.families(member: cluster.node.identity.id)
-    }
-
-    package var growthWarnings: [String] { singleNodeCalls.warning.map { [$0] } ?? [] }
+    package func gatherMetrics() -> [MetricFamily] { traffic.families(member: cluster.node.identity.id) }
 
     package func answer(
         _ question: PeerQuestion, _ payload: [UInt8], from peer: PeerIdentity,

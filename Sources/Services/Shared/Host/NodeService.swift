@@ -35,20 +35,11 @@ package protocol NodeService: LoopActor {
     /// Whether it holds data that has no other copy, and that a drain does not move.
     var holdsOnlyCopies: Bool { get }
 
-    /// The service's cluster-wide health problems, for `tribe status`.
-    var issues: [String] { get }
-
-    /// Data of this node that is missing or at risk, for `tribe status`. Each text follows the node's id.
-    var warnings: [String] { get }
-
-    /// Like `warnings`, but they make the cluster degraded.
-    var nodeIssues: [String] { get }
+    /// Its present problems, for `tribe status` and `tribe_condition`.
+    var findings: [Finding] { get }
 
     /// Texts that should be the same on all nodes. Only a short hash of each leaves this one.
     var comparedTexts: [NodeFigures.Compared: String] { get }
-
-    /// Uses of this node, while it was alone, that stop working once there is a second one.
-    var growthWarnings: [String] { get }
 
     /// Members, links or the roster have changed.
     func clusterChanged(_ view: ClusterView)
@@ -99,11 +90,8 @@ extension NodeService {
     package func adopt(_ settings: NodeSettings) {}
     package var needing: Int { 0 }
     package var holdsOnlyCopies: Bool { false }
-    package var issues: [String] { [] }
-    package var warnings: [String] { [] }
-    package var nodeIssues: [String] { [] }
+    package var findings: [Finding] { [] }
     package var comparedTexts: [NodeFigures.Compared: String] { [:] }
-    package var growthWarnings: [String] { [] }
     package func clusterChanged(_ view: ClusterView) {}
     package func registryChanged(_ view: RegistryView) {}
 
@@ -167,10 +155,12 @@ package struct ServiceStart: Sendable {
 /// The services of a node.
 package struct NodeServices: Sendable {
     package private(set) var all: [any NodeService] = []
+    private var hasDataDirectory = false
 
     init() {}
 
     package init(_ types: [any NodeService.Type], _ start: ServiceStart) throws {
+        hasDataDirectory = start.dataDirectory != nil
         var start = start
         for type in types {
             all.append(try type.init(start))
@@ -209,15 +199,17 @@ package struct NodeServices: Sendable {
         return all.map { enter($0) }
     }
 
-    package var growthWarnings: [String] { enterEach { $0.growthWarnings }.flatMap(\.self) }
+    package var findings: [Finding] { enterEach { $0.findings }.flatMap(\.self) }
 
     var needing: Int { enterEach { $0.needing }.reduce(0, +) }
 
     /// Stops all at once.
     package func stop(on loop: EventLoop) async { _ = await loop.gather(all) { await $0.stop() } }
 
-    /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services.
+    /// Asks the services for their figures on `loop`, all at once. The result is in the order of the services, and ends
+    /// with their conditions.
     package func gather(on loop: EventLoop, except asker: (any NodeService)? = nil) async -> [MetricFamily] {
-        await loop.gather(all.filter { $0 !== asker }) { await $0.gatherMetrics() }.flatMap(\.self)
+        let parts = await loop.gather(all.filter { $0 !== asker }) { (await $0.gatherMetrics(), await $0.findings) }
+        return parts.flatMap(\.0) + [parts.flatMap(\.1).gauges(hasDataDirectory: hasDataDirectory)]
     }
 }

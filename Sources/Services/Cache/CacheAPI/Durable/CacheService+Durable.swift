@@ -7,27 +7,21 @@ import Web
 
 // Reports the durable databases in the node's status and metrics.
 extension CacheService {
-    package var issues: [String] { isSwitching ? ["databases 8 to 15 are not served yet"] : [] }
+    var durableFindings: [Finding] {
+        var findings = troubleFindings(areDown: true) + troubleFindings(areDown: false)
+        let cold = DatabaseID.allDurable.filter { durableReports[$0].isCold }.map(\.shown.number)
+        if !cold.isEmpty { findings.append(Finding(.standbyLoading, Self.list(cold))) }
+        if isSwitching { findings.append(Finding(.databasesSwitching)) }
+        if let finding = durableSwitch?.finding { findings.append(finding) }
+        guard !settings.isDevelopment else { return findings }
 
-    package var nodeIssues: [String] {
-        let cold = DatabaseID.allDurable.filter { durableReports[$0].isCold }.map { "\($0.shown.number)" }
-        return texts(about: troubled.filter(\.report.isDown))
-            + (cold.isEmpty ? [] : ["is still loading its standby of database \(cold.joined(separator: ", "))"])
-    }
-
-    var hasDurableTrouble: Bool { isSwitching || troubled.contains { $0.report.trouble != .loading } }
-
-    var durableWarnings: [String] {
-        var warnings = texts(about: troubled.filter { !$0.report.isDown })
-        if let warning = durableSwitch?.warning { warnings.append(warning) }
-        if settings.wantsDurableDatabases, begin.dataDirectory == nil, !settings.isDevelopment {
-            warnings.append("cannot make databases 8 to 15 durable: set dataDir")
+        if settings.wantsDurableDatabases, begin.dataDirectory == nil {
+            findings.append(Finding(.databasesLackDirectory))
         }
-        if !volatileDatabases.isEmpty, !settings.wantsDurableDatabases, !settings.isDevelopment {
-            let numbers = volatileDatabases.map(String.init).joined(separator: ", ")
-            warnings.append("keeps database \(numbers) in memory only, so a crash can lose keys: set groups.durable")
+        if !volatileDatabases.isEmpty, !settings.wantsDurableDatabases {
+            findings.append(Finding(.databasesVolatile, Self.list(volatileDatabases)))
         }
-        return warnings
+        return findings
     }
 
     /// The metrics of the durable databases. Only the node that serves a database counts its keys, so that the sum over
@@ -71,7 +65,7 @@ extension CacheService {
     /// Logs a database's problem only if it won't clear up by itself. Safe to call on any loop.
     nonisolated func log(_ trouble: DurableReport.Trouble, of database: DatabaseID) {
         guard trouble.isUnloadable else { return }
-        begin.logger.error("this node \(Self.text(of: trouble, "database \(database.shown.number)"))")
+        begin.logger.error("this node \(Self.finding(of: trouble, in: [database.shown.number]).text)")
     }
 
     private typealias Troubled = [(number: UInt8, report: DurableReport)]
@@ -91,28 +85,33 @@ extension CacheService {
         durableSwitch?.isComplete == false && LoopParts.of(loop).node.live.hasDurableDatabases
     }
 
-    private func texts(about troubled: Troubled) -> [String] {
-        DurableReport.Trouble.allCases.compactMap { trouble in
-            let numbers = troubled.filter { $0.report.trouble == trouble }.map { "\($0.number)" }
+    /// A database that is down makes the cluster degraded, whatever the cause.
+    private func troubleFindings(areDown: Bool) -> [Finding] {
+        let troubled = troubled.filter { $0.report.isDown == areDown }
+        return DurableReport.Trouble.allCases.compactMap { trouble in
+            let numbers = troubled.filter { $0.report.trouble == trouble }.map(\.number)
             guard !numbers.isEmpty else { return nil }
-            let text = Self.text(of: trouble, "database \(numbers.joined(separator: ", "))")
-            return trouble == .noLog && awaitsRestore ? text + ", or waits for a restore (jobs.awaitRestore)" : text
+            var finding = Self.finding(of: trouble, in: numbers, awaitsRestore: awaitsRestore)
+            if areDown { finding.effect = .degradesNode }
+            return finding
         }
     }
 
-    private static func text(of trouble: DurableReport.Trouble, _ databases: String) -> String {
-        switch trouble {
-        case .noLog: "cannot serve \(databases): the job partition with its log does not answer"
-        case .loading: "is still loading \(databases)"
-        case .cannotMoveIn: "cannot serve \(databases) until the nodes that may have its newest keys are back"
-        case .tooLarge: "cannot load \(databases), which does not fit: raise cache.memory and restart the node"
-        case .memoryShort: "has too little memory to take over \(databases): raise cache.memory"
-        case .unreadable:
-            "cannot load \(databases), whose log has a record that this release cannot read: run the release that "
-                + "wrote it, or restore a backup into empty data directories"
-        case .diskShort:
-            "refuses additions to \(databases): the disks of its log have less free space than jobs.diskReserve plus "
-                + "twice the size of all durable databases"
+    private static func finding(of trouble: DurableReport.Trouble, in numbers: [UInt8], awaitsRestore: Bool = false)
+        -> Finding
+    {
+        let databases = list(numbers)
+        return switch trouble {
+        case .noLog:
+            Finding(.databaseLogless, databases, awaitsRestore ? ", or waits for a restore (jobs.awaitRestore)" : "")
+        case .loading: Finding(.databaseLoading, databases)
+        case .cannotMoveIn: Finding(.databaseCannotMoveIn, databases)
+        case .tooLarge: Finding(.databaseTooLarge, databases)
+        case .memoryShort: Finding(.databaseMemoryShort, databases)
+        case .unreadable: Finding(.databaseUnreadable, databases)
+        case .diskShort: Finding(.databaseDiskShort, databases)
         }
     }
+
+    private static func list(_ numbers: [UInt8]) -> String { numbers.map(String.init).joined(separator: ", ") }
 }

@@ -48,14 +48,15 @@ final class DurableSwitchKeeper {
 
     var isComplete: Bool { whenComplete == nil }
 
-    /// Why databases 8 to 15 are not durable yet, although they should be. The text is shown after the node's id.
-    var warning: String? {
+    /// Why databases 8 to 15 are not durable yet, although they should be.
+    var finding: Finding? {
         guard !isComplete, core.reported(at: now) != .off else { return nil }
-        let state = core.meansDurable ? "does not serve databases 8 to 15" : "keeps databases 8 to 15 only in memory"
-        if let saveFailure { return "\(state): \(saveFailure)" }
+        let trouble: Trouble = core.meansDurable ? .databasesAwaitSwitch : .databasesNotSwitched
+        if let saveFailure { return Finding(trouble, ": \(saveFailure)") }
         let awaited = core.awaited(of: others).map(\.text).joined(separator: ", ")
         let step = core.goal >= .switched ? "have finished the switch to" : "run with"
-        return "\(state) until all nodes \(step) groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)")
+        return Finding(
+            trouble, " until all nodes \(step) groups.durable" + (awaited.isEmpty ? "" : ": waiting for \(awaited)"))
     }
 
     func adopt(_ settings: NodeSettings) {

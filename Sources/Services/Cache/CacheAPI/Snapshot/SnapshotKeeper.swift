@@ -153,7 +153,7 @@ extension SnapshotKeeper {
         var isDamaged = false
         var isOfCleanStop = false
         /// The warning to show if some or all of the snapshot could not be loaded.
-        var loss: String?
+        var loss: Finding?
     }
 
     /// Loads the last snapshot into a cache that has not served yet. A bad snapshot never keeps the node from starting.
@@ -193,13 +193,13 @@ extension SnapshotKeeper {
             logger.warning("the snapshot of the cache cannot be read", metadata: ["reason": "\(error)"])
             setAside(path, "damaged", logger)
         }
-        return Kept(loss: "started without its snapshot, which it could not use: its log names the file")
+        return Kept(loss: Finding(.snapshotUnusable))
     }
 
-    private static func loss(in loading: SnapshotLoading) -> String? {
-        guard loading.isWhole else { return "started from a damaged snapshot, so entries may be missing" }
+    private static func loss(in loading: SnapshotLoading) -> Finding? {
+        guard loading.isWhole else { return Finding(.snapshotDamaged) }
         let count = loading.tally.keptUnfitting
-        return count > 0 ? "had no room for \(count) never-evicted entries of its snapshot: raise cache.memory" : nil
+        return count > 0 ? Finding(.snapshotTooLarge, "\(count)") : nil
     }
 
     private static func log(_ loading: SnapshotLoading, milliseconds: UInt64, _ logger: Logger) {

@@ -177,12 +177,9 @@ extension ChannelService {
 extension ChannelService {
     func noteFull() { fullAt = loop.monotonicNow }
 
-    package var warnings: [String] {
+    package var findings: [Finding] {
         guard let fullAt, loop.monotonicNow < fullAt + Self.fullWarningTime else { return [] }
-        return [
-            "has turned listeners of channels away in the last hour: it holds \(policy.listenersMax), which is three "
-                + "quarters of limits.connections"
-        ]
+        return [Finding(.listenersFull, "\(policy.listenersMax)")]
     }
 
     package func gatherMetrics() async -> [MetricFamily] {

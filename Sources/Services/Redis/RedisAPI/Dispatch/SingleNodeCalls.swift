@@ -1,6 +1,7 @@
 import CacheAPI
 import CacheEngine
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 import Synchronization
@@ -24,14 +25,13 @@ final class SingleNodeCalls: Sendable {
     }
 
     /// Nil if no such command was counted.
-    var warning: String? {
+    var finding: Finding? {
         let calls = zip(CommandTable.shared.rows, counts).compactMap { command, count -> String? in
             let number = count.value.load(ordering: .relaxed)
             return number == 0 ? nil : "\(command.name.uppercased()) (\(number))"
         }
         guard !calls.isEmpty else { return nil }
-        return "a cluster would refuse these calls, whose keys are in several partitions: "
-            + "\(calls.joined(separator: ", ")). Give their keys the same {hash tag}, or \(CommandError.databaseAdvice)"
+        return Finding(.singleNodeCalls, calls.joined(separator: ", "), CommandError.databaseAdvice)
     }
 }
 

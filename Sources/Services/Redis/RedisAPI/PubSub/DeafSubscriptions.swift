@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import Reactor
 
 /// Subscriptions to the key events of database 0 by clients that their token has put into another database. Such a
@@ -33,13 +34,11 @@ struct DeafSubscriptions {
         entries[name]?.endedAt = now
     }
 
-    func warnings(now: MonotonicTime) -> [String] {
+    func findings(now: MonotonicTime) -> [Finding] {
         recent(now: now).map { name, entry in
             let shown = ForeignText.line(String(decoding: name.prefix(Self.shownBytesMax), as: UTF8.self))
-            return
-                "has had a subscriber to \(shown) in the last hour whose token starts in database \(entry.database), "
-                + "so it may hear nothing of its keys: set the program's database to \(entry.database)"
-        }.sorted()
+            return Finding(.subscriberDeaf, shown, "\(entry.database)", "\(entry.database)")
+        }.sorted { $0.text < $1.text }
     }
 
     private func recent(now: MonotonicTime) -> [[UInt8]: Entry] {

@@ -1,4 +1,5 @@
 import Cluster
+import Host
 import Reactor
 import RedisCommands
 
@@ -31,22 +32,15 @@ struct RecentRefusals {
     }
 
     /// The warning about calls that one of the databases 8 to 15 would have run, if there were any.
-    func warning(now: MonotonicTime) -> String? {
-        summary(now: now).map {
-            "has refused calls in the last hour whose keys may be on several nodes: \($0). Give their keys the same "
-                + "{hash tag}, or \(CommandError.databaseAdvice)"
-        }
+    func finding(now: MonotonicTime) -> Finding? {
+        guard let calls = summary(now: now) else { return nil }
+        var finding = Finding(.callsRefused, calls, CommandError.databaseAdvice)
+        if !areRepeated(now: now) { finding.conditions = [] }
+        return finding
     }
 
-    /// The warning about scripts that met their own limits, if there were any.
-    func scriptWarning(now: MonotonicTime) -> String? {
-        summary(now: now).map {
-            "has ended and undone scripts in the last hour that met their time or memory limit: \($0). Give each call "
-                + "less work; a queue library may be deleting too many old jobs at once"
-        }
-    }
-
-    private func summary(now: MonotonicTime) -> String? {
+    /// The most frequent calls and their counts, if there were any.
+    func summary(now: MonotonicTime) -> String? {
         let totals = recent(now: now).values.reduce(into: [Call: Int]()) { $0.merge($1, uniquingKeysWith: +) }
         guard !totals.isEmpty else { return nil }
         let calls = totals.sorted {

@@ -7,13 +7,13 @@ package struct ClusterStatus {
     let view: ClusterView
     /// The figures of the nodes that answered.
     package let figures: [NodeID: NodeFigures]
-    var serviceIssues: [String] = []
-    var growthWarnings: [String] = []
+    /// Those of the node that was asked.
+    var findings: [Finding] = []
 
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] {
         figures.sorted { $0.key < $1.key }.flatMap { id, figures in figures.warnings.map { "\(id) \($0)" } }
-            + growthWarnings + differences
+            + (view.snapshot.members.count == 1 ? findings.texts(.hindersGrowth) : []) + differences
     }
 
     /// Describes where the nodes' hashes and versions differ, which is normal during an upgrade or a rotation.
@@ -76,7 +76,7 @@ package struct ClusterStatus {
         if moving == 1 { issues.append("1 partition is not yet where it belongs") }
         if moving > 1 { issues.append("\(moving) partitions are not yet where they belong") }
         // Each node's figures have its missing links.
-        return issues + serviceIssues + snapshot.conditions.filter { $0.0 != .unlinked }.map(\.1)
+        return issues + findings.texts(.degradesCluster) + snapshot.conditions.filter { $0.0 != .unlinked }.map(\.1)
     }
 
     package func write(to json: inout JSONWriter) {

@@ -186,8 +186,7 @@ package final class NodeCluster: @unchecked Sendable {
         var figures = Dictionary(uniqueKeysWithValues: others.answers)
         figures[view.snapshot.own.id] = await NodeFigures.gather(node, on: loop)
         return ClusterStatus(
-            view: view, figures: figures, serviceIssues: node.services.enterEach { $0.issues }.flatMap(\.self),
-            growthWarnings: view.snapshot.members.count == 1 ? node.services.growthWarnings : [])
+            view: view, figures: figures, findings: node.services.findings)
     }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The

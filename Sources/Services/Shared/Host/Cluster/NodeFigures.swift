@@ -15,9 +15,9 @@ package struct NodeFigures: Equatable, Sendable {
     var isReady = true
     /// Why it is not ready.
     var reasons: [String] = []
-    /// See `NodeService.warnings`.
+    /// See `Trouble.Effect.warns`.
     package var warnings: [String] = []
-    /// See `NodeService.nodeIssues`.
+    /// See `Trouble.Effect.degradesNode`.
     var issues: [String] = []
     /// Optional on the wire.
     var hashes: [Compared: String] = [:]
@@ -120,8 +120,9 @@ extension NodeFigures {
         var figures = NodeFigures()
         figures.isReady = readiness.isReady
         figures.reasons = readiness.reasons
-        figures.warnings = node.services.enterEach { $0.warnings }.flatMap(\.self)
-        figures.issues = node.services.enterEach { $0.nodeIssues }.flatMap(\.self)
+        let findings = node.services.findings
+        figures.warnings = findings.texts(.warns)
+        figures.issues = findings.texts(.degradesNode)
         for case (.unlinked, let text) in view.snapshot.conditions {
             figures.issues.append(String(text.trimmingPrefix("\(view.snapshot.own.id) ")))
         }

@@ -1,0 +1,43 @@
+import CacheEngine
+package import Host
+import Reactor
+import Settings
+
+// Warnings about data that is missing or at risk while the node keeps serving.
+extension CacheService {
+    /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
+    private static let lossNoticeTime = 3_600
+    /// Versions that are this many milliseconds ahead of the wall clock cause a warning.
+    private static let versionLeadMax = Interval.minutes(1)
+
+    package var findings: [Finding] {
+        var findings: [Finding] = []
+        if directory.account.hasUnloggedEntries, settings.snapshotInterval == nil, !settings.isDevelopment {
+            findings.append(Finding(.keptUnsaved))
+        }
+        if snapshotStatistics?.isFailing == true { findings.append(Finding(.snapshotFailed)) }
+        if let recentLoss { findings.append(recentLoss) }
+        if case let count = replication.orphanCount, count > 0 { findings.append(Finding(.copiesAway, "\(count)")) }
+        if isKeptNearlyFull { findings.append(Finding(.keptMemoryFull, "\(MemoryLimits.keptWarningPercent)")) }
+        if let versionsAheadUntil { findings.append(Finding(.versionsAhead, versionsAheadUntil.rfc3339.text)) }
+        return findings + durableFindings
+    }
+
+    private var isKeptNearlyFull: Bool {
+        directory.account.kept > directory.account.limits.keptWarning
+    }
+
+    /// The time of the newest version, if it is far ahead. A restarted node's writes would lose against such versions.
+    /// A node without peers compares no versions with others.
+    private var versionsAheadUntil: Timestamp? {
+        let newest = directory.shards.map(\.newestVersionTime).max() ?? 0
+        guard newest > (loop.now + Self.versionLeadMax).milliseconds, !LoopCache.of(loop).replicas.isAlone else {
+            return nil
+        }
+        return Timestamp(milliseconds: min(Int64(newest), Timestamp.range.upperBound))
+    }
+
+    private var recentLoss: Finding? {
+        Int(LoopParts.of(loop).node.uptimeSeconds) < Self.lossNoticeTime ? kept.loss : nil
+    }
+}

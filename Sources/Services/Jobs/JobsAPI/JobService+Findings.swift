@@ -1,0 +1,49 @@
+import Cluster
+package import Host
+import JobEngine
+import Raft
+
+// The job partitions in `tribe status`.
+extension JobService {
+    package var findings: [Finding] {
+        guard let held = parts?.held else { return [] }
+        var findings = Self.findings(in: held.views)
+        for (node, report) in held.reports.sorted(by: { $0.key < $1.key }) {
+            findings += Self.notices(in: report).map { Finding(.jobNotice, node.text, $0) }
+        }
+        for node in Set(held.views.compactMap(\.outgrown?.id)).sorted() {
+            findings.append(Finding(.jobNotice, node.text, JobNotices.outgrown))
+        }
+
+        if held.awaitsRestore { findings.append(Finding(.restoreAwaited)) }
+        let rings = held.statuses.compactMap { $0.copy?.ringTrouble }
+        if let example = rings.first { findings.append(Finding(.redoFilesFailing, "\(rings.count)", example)) }
+        return findings
+    }
+
+    private static func findings(in views: [JobPartitionView]) -> [Finding] {
+        func subject(_ count: Int, _ one: String, _ many: String) -> String {
+            count == 1 ? "1 job partition \(one)" : "\(count) job partitions \(many)"
+        }
+
+        var findings: [Finding] = []
+        if case let count = views.count(where: { $0.state == .noQuorum }), count > 0 {
+            findings.append(Finding(.jobsWithoutMajority, subject(count, "has", "have"), count == 1 ? "its" : "their"))
+        }
+        if case let count = views.count(where: { $0.state == .atRisk }), count > 0 {
+            findings.append(Finding(.jobsAtRisk, subject(count, "has", "have")))
+        }
+        if case let count = views.count(where: { $0.state == .ok && $0.isMoving }), count > 0 {
+            findings.append(
+                Finding(.jobsMoving, subject(count, "is", "are"), count == 1 ? "it belongs" : "they belong"))
+        }
+        return findings
+    }
+
+    /// Lists one node's problems. Its copies usually share the same problem, so only the first copy's is shown.
+    private static func notices(in report: JobReport) -> [String] {
+        let troubles = report.copies.sorted { $0.key < $1.key }.compactMap(\.value.trouble)
+        let more = troubles.count > 1 ? " (\(troubles.count) job partitions; see tribe partitions)" : ""
+        return troubles.prefix(1).map { $0 + more } + (report.notes?.notices ?? [])
+    }
+}

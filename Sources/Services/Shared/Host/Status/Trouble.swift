@@ -1,0 +1,43 @@
+/// A kind of problem that a service can report. `TroubleCatalogue.swift` states each one once, and `tribe status`,
+/// the gauge `tribe_condition` and the tables of docs/troubleshooting.md all come from there.
+package struct Trouble: Sendable {
+    package enum Effect: Sendable {
+        /// Data of this node is missing or at risk. The text follows the node's id.
+        case warns
+        /// Like `warns`, but it makes the cluster degraded.
+        case degradesNode
+        /// Every node sees it, so only the node that was asked reports it, and without its id.
+        case degradesCluster
+        /// A use of a single node that stops working once there is a second one.
+        case hindersGrowth
+    }
+
+    /// The names in `tribe_condition`, beside those of `ClusterCondition`. Each fires the alert `needs-attention`.
+    package enum Condition: String, CaseIterable, Sendable {
+        case copiesAway = "copies_away"
+        case keptMemoryFull = "kept_memory_full"
+        case databaseRefuses = "group_refuses"
+        case versionsAhead = "versions_ahead"
+        case snapshotFailed = "snapshot_failed"
+        case snapshotIncomplete = "snapshot_incomplete"
+        case commandsRefused = "commands_refused"
+        case revokedTokenUsed = "revoked_token_used"
+        case settingsRejected = "settings_rejected"
+        case certificateExpired = "certificate_expired"
+        case certificateEnding = "certificate_ending"
+    }
+
+    let effect: Effect
+    /// The text in `tribe status`. Each `…` stands for one detail of a `Finding`.
+    let text: String
+    let conditions: [Condition]
+    /// Markdown for the manual, where the text alone says too little.
+    let note: String
+
+    init(_ effect: Effect, _ text: String, sets conditions: Condition..., note: String = "") {
+        self.effect = effect
+        self.text = text
+        self.conditions = conditions
+        self.note = note
+    }
+}

@@ -1,0 +1,64 @@
+import Foundation
+import Testing
+import Web
+
+@testable import Host
+
+struct FindingTests {
+    private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+        .appending(path: "../../..").standardized
+
+    private static func lines(_ findings: [Finding], hasDataDirectory: Bool = true) -> [String] {
+        findings.gauges(hasDataDirectory: hasDataDirectory).samples.map { sample in
+            sample.labels.map(\.1).joined(separator: " ") + " \(Int(sample.value.number))"
+        }
+    }
+
+    /// Leaves out the advice after a text's colon, which `tribe status` prints.
+    private static func table(of effects: [Trouble.Effect]) -> String {
+        let rows = Trouble.all.filter { effects.contains($0.effect) }.map { trouble in
+            let start = trouble.text.hasPrefix("…") ? trouble.text[...] : trouble.text.prefix { $0 != ":" }
+            let conditions = trouble.conditions.map { "`\($0.rawValue)`" }.joined(separator: ", ")
+            return "| \(start) | \(conditions) | \(trouble.note) |\n"
+        }
+        return "| it says | condition | notes |\n|---|---|---|\n" + rows.joined()
+    }
+
+    @Test func aDetailStaysTextEvenIfItLooksLikeAGap() {
+        #expect(Finding(.jobNotice, "n…", "a … b").text == "n…: a … b")
+    }
+
+    @Test func aConditionIsOneHoweverManyFindingsSetIt() {
+        let findings = [Finding(.databaseTooLarge, "8"), Finding(.databasesSwitching), Finding(.keptUnsaved)]
+        #expect(Self.lines(findings).filter { !$0.hasSuffix(" 0") } == ["group_refuses 1"])
+        #expect(findings.texts(.degradesCluster) == ["databases 8 to 15 are not served yet"])
+    }
+
+    @Test func onlyConditionsThatCanOccurWithoutLabelsAreShownAsZero() {
+        #expect(Self.lines([]).contains("snapshot_failed 0"))
+        #expect(
+            !Self.lines([], hasDataDirectory: false).contains { $0.hasPrefix("snapshot") || $0.hasPrefix("revoked") })
+        var used = Finding(.revokedTokenUsed, "shop")
+        used.label = ("token", "shop")
+        #expect(Self.lines([used]).contains("revoked_token_used shop 1"))
+    }
+
+    @Test func theListHasEveryTroubleAndEveryCondition() throws {
+        let file = Self.root.appending(path: "Sources/Services/Shared/Host/Status/TroubleCatalogue.swift")
+        let count = try String(contentsOf: file, encoding: .utf8).ranges(of: "= Trouble(").count
+        #expect(Set(Trouble.all.map(\.text)).count == count)
+        #expect(Set(Trouble.all.flatMap(\.conditions)) == Set(Trouble.Condition.allCases))
+    }
+
+    @Test func theManualsTablesAreThoseOfTheCatalogue() throws {
+        let file = Self.root.appending(path: "docs/troubleshooting.md")
+        let mark = "<!-- TroubleCatalogue.swift -->\n"
+        var parts = try String(contentsOf: file, encoding: .utf8).components(separatedBy: mark)
+        try #require(parts.count == 5)
+        parts[1] = "\n" + Self.table(of: [.degradesNode, .degradesCluster]) + "\n"
+        parts[3] = "\n" + Self.table(of: [.warns, .hindersGrowth]) + "\n"
+        let text = parts.joined(separator: mark)
+        if ProcessInfo.processInfo.environment["TRIBE_WRITE_MANUAL"] != nil { try Data(text.utf8).write(to: file) }
+        #expect(try String(contentsOf: file, encoding: .utf8) == text)
+    }
+}
