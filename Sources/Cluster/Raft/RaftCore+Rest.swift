@@ -8,7 +8,7 @@ package import Reactor
 
 /// A sign of life from one member of a group.
 package struct RaftPulse: Hashable, Sendable {
-    /// Milliseconds between two calls of `RaftCore.pulse`.
+    /// The time between two calls of `RaftCore.pulse`.
     package static let interval = Interval.milliseconds(250)
 
     package let logID: UInt64
@@ -31,9 +31,9 @@ struct RaftCalm: Hashable, Sendable {
 
 extension RaftCore {
     private static var calmPulsesMin: Int { 4 }
-    /// Milliseconds for which a pulse counts: one may be late.
+    /// How long a pulse counts: one may be late.
     private static var pulseTime: Interval { 2 * RaftPulse.interval }
-    /// Milliseconds by which pulses are further apart than heartbeats.
+    /// How much further apart pulses are than heartbeats.
     private static var pulseSlack: Interval { .milliseconds(150) }
 
     package var isResting: Bool { leadership.calm?.isResting == true }

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Times in milliseconds, sizes in bytes. All members of a group should have the same.
+/// Sizes are in bytes. All members of a group should have the same.
 package struct RaftSettings: Hashable, Sendable {
     /// A follower that has heard no leader for a time drawn between the two asks to be elected. A leader that has
     /// heard no majority for the longer one steps down.

@@ -44,8 +44,8 @@ extension PartitionReplica {
         }
     }
 
-    /// The milliseconds that a partition waits after a node has begun to leave. If all were handed over at once, each
-    /// would be paused for the work of all.
+    /// How long a partition waits after a node has begun to leave. If all were handed over at once, each would be
+    /// paused for the work of all.
     package static func turnDelay(of partition: PartitionID) -> Interval {
         .milliseconds(50 + 6 * UInt64(partition.rawValue % 64))
     }

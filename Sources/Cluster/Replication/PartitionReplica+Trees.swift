@@ -19,7 +19,7 @@ struct Backlog: Sendable {
     var namedVersion = Version.zero
     /// The parts of the current pull that have arrived so far.
     var draft: (any ReplicaTree)?
-    /// When the current pull began or last received a part, in monotonic milliseconds.
+    /// When the current pull began or last received a part.
     var heardAt: MonotonicTime
 
     struct Pulled: Sendable {
@@ -39,7 +39,7 @@ struct LentTree: Sendable {
     let pullNumber: UInt64
     let version: Version
     let tree: any ReplicaTree
-    /// When the node last asked for a part, in monotonic milliseconds. The tree is dropped `partTime` later.
+    /// When the node last asked for a part. The tree is dropped `partTime` later.
     var askedAt: MonotonicTime
 }
 

@@ -13,7 +13,7 @@ package import Reactor
 ///
 /// One lease covers all partitions between two loops, so its cost does not depend on their number.
 package struct ReadLeases: Sendable {
-    /// Until when each peer may answer reads under this loop's grants, in monotonic milliseconds.
+    /// Until when each peer may answer reads under this loop's grants.
     package private(set) var granted: [NodeID: MonotonicTime] = [:]
     private let loop: UInt16
     private let loopCount: UInt16
@@ -21,7 +21,7 @@ package struct ReadLeases: Sendable {
     private let wait: Interval
     /// In the order of `ReplicationView.peers`.
     private var held: [Held] = []
-    /// Grants for earlier asks are void, because the view has changed since. Monotonic milliseconds.
+    /// Grants for earlier asks are void, because the view has changed since.
     private var validFrom = MonotonicTime.zero
 
     private struct Held {
@@ -31,7 +31,7 @@ package struct ReadLeases: Sendable {
         var askedAt: [Moment?] = []
     }
 
-    /// A loop asks each peer at most once in this many milliseconds, and only while it has reads.
+    /// A loop asks each peer at most once in this interval, and only while it has reads.
     package static let askInterval = Interval.milliseconds(50)
 
     package init(loop: Int, loopCount: Int, settings: ReplicationSettings) {

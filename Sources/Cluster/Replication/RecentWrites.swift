@@ -20,9 +20,9 @@ package struct RecentWrites: Sendable {
 
     private struct Head: Sendable {
         let id: WriteID
-        /// Milliseconds since 1970, by the clock of the primary that ran the write.
+        /// By the clock of the primary that ran the write.
         let executedAt: WallTime
-        /// When the receipt was inserted here, in monotonic milliseconds.
+        /// When the receipt was inserted here.
         let arrivedAt: MonotonicTime
         /// The end offset of its outcome among all outcome bytes ever stored. It starts at the previous head's `end`.
         let end: UInt64
@@ -65,8 +65,8 @@ package struct RecentWrites: Sendable {
 
     /// Looks up a request that may have run before.
     ///
-    /// - Parameter issuedAt: when a node first took the request from its client, in milliseconds since 1970. That
-    ///   node's clock is at most `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
+    /// - Parameter issuedAt: when a node first took the request from its client. That node's clock is at most
+    ///   `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
     package func answer(to id: WriteID, issuedAt: WallTime) -> Answer {
         if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: place(slots[slot]))) }
         return mayHaveForgotten(issuedAt) ? .forgotten : .unknown
@@ -87,7 +87,7 @@ package struct RecentWrites: Sendable {
         return heads[place(slots[slot])].touched
     }
 
-    /// Remembers a receipt, unless its id is already known. `now` is in monotonic milliseconds.
+    /// Remembers a receipt, unless its id is already known.
     package mutating func insert(_ receipt: WriteReceipt, now: MonotonicTime) {
         if let slot = slot(of: receipt.id), slots[slot] != 0 { return }
         while heads.count == countMax
@@ -121,7 +121,7 @@ package struct RecentWrites: Sendable {
         slots[slot] = number(heads.count - 1)
     }
 
-    /// Drops the receipts that arrived before `time`, in monotonic milliseconds.
+    /// Drops the receipts that arrived before `time`.
     package mutating func forget(before time: MonotonicTime) {
         guard let first = heads.first, first.arrivedAt < time else { return }
         while let oldest = heads.first, oldest.arrivedAt < time { removeFirst() }

@@ -14,7 +14,7 @@ package struct WriteToken: Hashable, Sendable {
 package enum AckDemand: Hashable, Sendable {
     /// One, if another node is alive. The write succeeds with fewer copies rather than fail.
     case usual
-    /// At least this many. The write is refused if it does not have them by `deadline` (monotonic milliseconds).
+    /// At least this many. The write is refused if it does not have them by `deadline`.
     case copies(Int, deadline: MonotonicTime)
     /// One, by `deadline`, for a change of a structure (Cache rule 31). Treated as `usual` if the roster has fewer than
     /// three nodes, or the partition is to have only one copy.

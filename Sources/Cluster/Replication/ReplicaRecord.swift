@@ -26,7 +26,7 @@ package struct TouchedKey: RawRepresentable, Hashable, Sendable {
 /// The remembered outcome of a write, with which a retry is answered (Cache rule 16).
 package struct WriteReceipt: Hashable, Sendable {
     package let id: WriteID
-    /// Milliseconds since 1970 by the clock of the primary that executed it.
+    /// By the clock of the primary that executed it.
     package let executedAt: WallTime
     /// The answer, as the layer above encodes it.
     package let outcome: [UInt8]

@@ -42,7 +42,7 @@ package protocol ReplicaStore: ~Copyable {
     /// Returns false if nothing was stored, for example because the entry is not newer.
     mutating func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool
 
-    /// Removes the entries that have expired by `wall`, in milliseconds since 1970, and returns their number.
+    /// Removes the entries that have expired by `wall`, and returns their number.
     /// `leavesTombstones` asks for tombstones, because another node may hold older values (Cache rule 19).
     mutating func expire(through wall: WallTime, leavesTombstones: Bool) -> Int
 

@@ -66,7 +66,7 @@ package struct ReplicationMessage: Hashable, Sendable {
     package struct Vote: Hashable, Sendable {
         /// The number of the poll that this answers.
         package var number: UInt64
-        /// The end of the lease, in milliseconds since 1970. It is no later than the poll asked for.
+        /// The end of the lease. It is no later than the poll asked for.
         package var until: WallTime
         /// Changes whenever the voter recognises a different primary.
         package var tenure: UInt64
@@ -86,7 +86,7 @@ package struct ReplicationMessage: Hashable, Sendable {
 
     /// Maintenance that the primary runs on the whole partition. Followers repeat it to keep the same tombstones.
     package enum Upkeep: Hashable, Sendable {
-        /// Removes the entries that have expired by `through`, in milliseconds since 1970, with or without tombstones.
+        /// Removes the entries that have expired by `through`, with or without tombstones.
         case expire(through: WallTime, leavesTombstones: Bool)
         /// Drops the tombstones whose version has a time at or before `through`.
         case forget(through: UInt64)

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// The timeouts and intervals of replication, in milliseconds.
+/// The timeouts and intervals of replication.
 package struct ReplicationSettings: Hashable, Sendable {
     /// The longest that a new primary waits to fetch data from other nodes (Cache rule 5).
     package var fetchTime = Interval.milliseconds(250)
@@ -64,8 +64,8 @@ package enum ReplicationLimits {
     /// Outcomes that a partition usually remembers. Beyond this the oldest are dropped, and a retry of a write from
     /// that time is refused.
     package static let receiptsUsual = 1 << 16
-    /// The minimum time that an outcome is kept, in milliseconds, unless `receiptsMax` is reached. A peer's first try
-    /// looks like a retry and clocks may differ by half a second, so less would refuse first tries on a hot key.
+    /// The minimum time that an outcome is kept, unless `receiptsMax` is reached. A peer's first try looks like a retry
+    /// and clocks may differ by half a second, so less would refuse first tries on a hot key.
     package static let receiptTimeMin = Interval.milliseconds(1_500)
     package static let receiptsMax = 1 << 20
     package static let receiptsPerMessage = 1 << 10

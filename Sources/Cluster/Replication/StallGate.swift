@@ -11,11 +11,11 @@ package import Reactor
 /// A node without open links does not assume that it is alone. Links that broke during the stall are being redialled,
 /// so it waits for them or for the timeout.
 package struct StallGate: Sendable {
-    /// A loop that does not run for longer than this has stalled, in milliseconds.
+    /// A loop that does not run for longer than this has stalled.
     package static let stallMax = Interval.milliseconds(500)
 
-    /// The most that the time between two calls of `opens` counts towards the timeout, in milliseconds. A loop that
-    /// rarely gets to run has heard little in a second, and its dials have made no progress.
+    /// The most that the time between two calls of `opens` counts towards the timeout. A loop that rarely gets to run
+    /// has heard little in a second, and its dials have made no progress.
     private static let lookMax = Interval.milliseconds(100)
 
     private let mistrustTime: Interval
@@ -29,10 +29,10 @@ package struct StallGate: Sendable {
     private var hasSoundAnswer = false
 
     private struct Wait {
-        /// When the round began, in monotonic milliseconds. `since <= lookedAt`.
+        /// When the round began. `since <= lookedAt`.
         let since: MonotonicTime
         var lookedAt: MonotonicTime
-        /// Milliseconds of the timeout that remain: `left <= mistrustTime`.
+        /// The remainder of the timeout: `left <= mistrustTime`.
         var left: Interval
     }
 
@@ -43,8 +43,7 @@ package struct StallGate: Sendable {
         /// The clocks differ by at most `HybridClock.aheadMax`.
         case none
 
-        /// Takes the time of the question, the time in the peer's answer, and the time at which the answer arrived, all
-        /// in milliseconds since 1970.
+        /// Takes the time of the question, the time in the peer's answer, and the time at which the answer arrived.
         package init(askedAt: WallTime, answer: WallTime, now: WallTime) {
             if answer > now + HybridClock.aheadMax {
                 self = .ahead
@@ -119,7 +118,7 @@ package struct StallWatch: Sendable {
         last = moment
     }
 
-    /// Milliseconds since the last call or `init`, by the clock that moved more, even backwards for the wall clock.
+    /// The time since the last call or `init`, by the clock that moved more, even backwards for the wall clock.
     package mutating func idle(at moment: Moment) -> Interval {
         defer { last = moment }
         return max(
@@ -133,16 +132,16 @@ package enum ForwardDeadline {
     /// A forwarded request is dropped this long before its deadline: the most that clocks may differ (Cache rule 15).
     package static let margin = HybridClock.aheadMax
 
-    /// The longest time from the first try of a change to its last, in milliseconds. Its outcome is remembered for only
-    /// a second longer (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
+    /// The longest time from the first try of a change to its last. Its outcome is remembered for only a second longer
+    /// (`ReplicationSettings.memoryTime`), so a later try could run it twice (Cache rule 16).
     package static let changeTimeMax = Interval.seconds(5)
 
     /// Whether a request may still start.
     ///
     /// - Parameters:
-    ///   - deadline: milliseconds since 1970, by the coordinator's clock.
-    ///   - now: milliseconds since 1970, by the clock of the node that would run it. The coordinator needs no margin,
-    ///     but must still check, because its monotonic clock stops while the machine is suspended.
+    ///   - deadline: by the coordinator's clock.
+    ///   - now: by the clock of the node that would run it. The coordinator needs no margin, but must still check,
+    ///     because its monotonic clock stops while the machine is suspended.
     ///   - hops: how many times the request has been forwarded.
     package static func allows(_ deadline: WallTime, now: WallTime, hops: UInt8) -> Bool {
         now + (hops > 0 ? margin : .zero) < deadline

@@ -11,7 +11,7 @@ package import Reactor
 package enum StateMessage: Hashable, Sendable {
     /// "I have stalled; these are the hashes of my records." `round` numbers the sender's stalls.
     case ask(round: UInt64, hashes: [UInt64])
-    /// `isSound` says that the sender trusts its own state. `time` is its clock, in milliseconds since 1970.
+    /// `isSound` says that the sender trusts its own state. `time` is its clock.
     case answer(round: UInt64, isSound: Bool, time: WallTime)
     /// Whether the sender is draining: it wants to own no partition, and keeps data only until others have it.
     case leaving(Bool)

@@ -25,7 +25,7 @@ struct WriteStream: Sendable {
     private(set) var demandCount = 0
     /// The number of pending writes with a `second` demand: `demandCount + secondCount <= pending.count`.
     private(set) var secondCount = 0
-    /// The milliseconds between checks of overdue changes of structures.
+    /// The time between checks of overdue changes of structures.
     private static let overdueInterval = Interval.milliseconds(50)
 
     var hasSecond: Bool { secondCount > 0 }
@@ -159,8 +159,7 @@ struct WriteStream: Sendable {
     }
 }
 
-/// The primary's state for a node that receives every write after some sequence number. Times are monotonic
-/// milliseconds.
+/// The primary's state for a node that receives every write after some sequence number.
 struct Follower: Hashable, Sendable {
     let copy: CopyID
     let link: UInt64

@@ -36,7 +36,7 @@ final class SettingsKeeper: @unchecked Sendable {
     private var watch: LoopFileWatch?
     private var settling: LoopTimer?
 
-    /// How often files are looked at, and how long one must have been quiet (ms), so that none is read half written.
+    /// How often files are looked at, and how long one must have been quiet, so that none is read half written.
     private static let watchInterval = Interval.milliseconds(250)
     private static let quietTime = Interval.milliseconds(100)
 

@@ -80,7 +80,7 @@ package struct HTTPTransfer {
         return unsafe String(cString: version).split(separator: " ").first.map(String.init) ?? "unknown"
     }
 
-    /// Parses an HTTP date into milliseconds since 1970.
+    /// Parses an HTTP date.
     package static func time(ofDate text: String) -> WallTime? {
         UInt64(exactly: unsafe curl_getdate(text, nil)).map { WallTime(milliseconds: $0 * 1_000) }
     }

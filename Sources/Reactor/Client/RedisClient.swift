@@ -8,7 +8,7 @@ package final class RedisClient: @unchecked Sendable {
     }
 
     private let loop: EventLoop
-    /// How long the server may go without reading or answering, in milliseconds.
+    /// How long the server may go without reading or answering.
     private let silenceMax: Interval
     private var connection: TCPConnection?
     private var timer: LoopTimer?

@@ -7,7 +7,7 @@ import DequeModule
 /// that is unsafe or has a body waits until all earlier ones are answered (RFC 9112 §9.3.2), so pipelining never
 /// reorders effects.
 final class HTTPConnection: ConnectionHandler {
-    /// The progress of the current request. Times are monotonic milliseconds.
+    /// The progress of the current request.
     enum Phase {
         /// Waiting for the first byte of a request. The first request has a shorter timeout.
         case idle(since: MonotonicTime, isFirst: Bool)

@@ -39,7 +39,7 @@ package final class HTTPExchange: @unchecked Sendable {
     private var isLastKnown = false
     /// The answer is the last of its connection.
     var closesConnection = false
-    /// The end of a long poll, in monotonic milliseconds, or 0 if not set.
+    /// The end of a long poll, or `.zero` if not set.
     package var waitsUntil = MonotonicTime.zero
     /// Receives the next answer instead of the client (see `capture`).
     var answerReceiver: (any AnswerReceiver)?
@@ -66,7 +66,7 @@ package final class HTTPExchange: @unchecked Sendable {
     var heldBytes = 0
     /// Called once when the client half-closes or disconnects.
     private var onClientLeaving: (() -> Void)?
-    /// Monotonic milliseconds after which a kept request is answered with `deadline`.
+    /// After this time, a kept request is answered with `deadline`.
     package internal(set) var deadline = MonotonicTime.never
 
     init(loop: EventLoop, head: HTTPRequestHead, drainFlag: DrainFlag) {
@@ -154,7 +154,7 @@ extension HTTPExchange {
         return HTTPResponse(exchange: self, status: status)
     }
 
-    /// Moves the deadline of a kept request to `milliseconds` from now. On the home loop.
+    /// Moves the deadline of a kept request to `interval` from now. On the home loop.
     package func expire(after interval: Interval) {
         deadline = loop.monotonicNow + interval
     }

@@ -15,7 +15,7 @@ final class HTTPFieldMemo {
     static let headMax = 1 << 10
     /// After this many misses in a row, a connection stops remembering.
     static let missesMax: UInt8 = 4
-    /// A connection that has been idle for this many milliseconds frees its memo.
+    /// A connection that has been idle for this long frees its memo.
     static let idleTime = Interval.seconds(2)
 
     init(

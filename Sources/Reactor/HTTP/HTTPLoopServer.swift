@@ -19,7 +19,7 @@ final class HTTPLoopServer: @unchecked Sendable {
     private var drainTimer: LoopTimer?
     /// The number of connections closed because the drain timed out.
     private var cutCount = 0
-    /// How long a drain keeps accepting, in milliseconds: a few turns of the loop.
+    /// How long a drain keeps accepting: a few turns of the loop.
     private static let acceptTime = Interval.milliseconds(50)
 
     /// Connections that count against the limit, and those that were only told that there are too many.

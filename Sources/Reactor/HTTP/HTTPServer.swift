@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The limits of an HTTP server (`limits` in docs/settings.md). Times are milliseconds.
+/// The limits of an HTTP server (`limits` in docs/settings.md).
 package struct HTTPServerLimits: Sendable {
     /// Limits on a head's size in bytes, its number of fields, and its target's size in bytes.
     package var headerMax = 16 << 10

@@ -33,7 +33,7 @@ package final class ChildProcess {
     /// Ends the wait for output that a background process holds open.
     private var lastWords: LoopTimer?
 
-    /// Milliseconds for which output is awaited after the program has ended.
+    /// How long output is awaited after the program has ended.
     private static let lastWordsTime = Interval.milliseconds(100)
 
     /// Starts `program`, or throws if it cannot. `onLine` gets each line of output. `onEnd` is called once, after the

@@ -1,4 +1,4 @@
-/// Measures how fast a client sends a request, to catch clients that trickle. Times are monotonic milliseconds.
+/// Measures how fast a client sends a request, to catch clients that trickle.
 ///
 /// The rate is averaged over whole windows, so shorter pauses are tolerated.
 package struct ArrivalWindow {

@@ -2,7 +2,7 @@
 package struct OutputLimits: Sendable {
     /// Bytes per second.
     package let rateMin: Int
-    /// A peer that reads nothing for this many milliseconds is disconnected.
+    /// A peer that reads nothing for this long is disconnected.
     package let stillTime: Interval
 
     package init(rateMin: Int, stillTime: Interval) {
@@ -20,7 +20,7 @@ package struct OutputLimits: Sendable {
 /// minimum rate can appear stalled for a minute. Bytes above the minimum are therefore credited to later windows, up to
 /// the largest such jump.
 struct OutputPace {
-    /// Nil if no output was pending at the last check. Times are monotonic milliseconds.
+    /// Nil if no output was pending at the last check.
     private var windowStart: MonotonicTime?
     /// The total bytes that the peer had taken when the window began.
     private var takenAtStart: UInt64 = 0
@@ -34,7 +34,7 @@ struct OutputPace {
     static let slowWindowsMax = 2
     /// The most bytes of credit that carry over to later windows.
     static let aheadMax = 512 << 10
-    /// Caps the length of a window whose check came late, in milliseconds.
+    /// Caps the length of a window whose check came late.
     private static let elapsedMax = Interval.minutes(1)
 
     /// Records a check at which no output is pending.

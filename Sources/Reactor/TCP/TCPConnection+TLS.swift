@@ -2,8 +2,8 @@ import CLibuv
 
 extension TCPConnection {
     /// Starts TLS. Call it before reading any bytes. Output is held until the handshake is done. `protocol` is the ALPN
-    /// protocol, if any, and `time` is the handshake timeout in milliseconds. For a client, `secret` selects the peer
-    /// secret to offer (0 is the newest), and `serverName` is the name expected in the server's certificate.
+    /// protocol, if any, and `time` is the handshake timeout. For a client, `secret` selects the peer secret to offer
+    /// (0 is the newest), and `serverName` is the name expected in the server's certificate.
     package func secure(
         _ context: TLSContext, protocol: TLSApplicationProtocol? = nil, time: Interval, secret: Int = 0,
         serverName: String? = nil

@@ -17,7 +17,7 @@ package protocol ConnectionHandler: AnyObject {
     /// The TLS handshake is complete: output is encrypted, and `peerProof` identifies the peer. Called before the first
     /// `received`.
     func secured()
-    /// Called a few times a second. `now` is the loop's monotonic time in milliseconds.
+    /// Called a few times a second. `now` is the loop's monotonic time.
     func checkDeadlines(now: MonotonicTime)
     /// The connection has closed. This is the last call.
     func closed()
@@ -45,7 +45,7 @@ package final class TCPConnection: @unchecked Sendable {
         case open
         /// No more requests: write out, then shut our end.
         case finishing
-        /// Our end is shut; the peer has until `deadline` (monotonic ms) to shut its own.
+        /// Our end is shut; the peer has until `deadline` to shut its own.
         case lingering(deadline: MonotonicTime)
         case closing
     }

@@ -11,8 +11,8 @@ package final class TCPDial {
     private var failure: UVError?
 
     /// Connects to the first of `addresses` that accepts, giving each an equal share of the time that is left.
-    /// `completion` gets the connection, which is not reading yet, or an error within `time` milliseconds. It is never
-    /// called before this returns.
+    /// `completion` gets the connection, which is not reading yet, or an error within `time`. It is never called before
+    /// this returns.
     package init(
         loop: EventLoop, to addresses: [SocketAddress], time: Interval,
         completion: @escaping (Result<TCPConnection, UVError>) -> Void

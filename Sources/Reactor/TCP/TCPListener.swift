@@ -17,7 +17,7 @@ package final class TCPListener {
     private var others: [TCPListener] = []
 
     private static let backlog: Int32 = 4_096
-    /// How long to stop listening when the process runs out of descriptors, in milliseconds.
+    /// How long to stop listening when the process runs out of descriptors.
     private static let restTime = Interval.milliseconds(100)
 
     /// Listens on the addresses of `claim` and gives each new connection, not yet reading, to `accepted`.

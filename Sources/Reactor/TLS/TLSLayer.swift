@@ -6,7 +6,7 @@
 final class TLSLayer {
     let engine: TLSEngine
     private let loop: EventLoop
-    /// When the handshake has to be done, on the loop's monotonic clock (ms).
+    /// When the handshake has to be done, on the loop's monotonic clock.
     private let deadline: MonotonicTime
     /// Plaintext that is partly encrypted. Never empty.
     private var sealing: OutputBuffer?

@@ -14,8 +14,8 @@ package struct TLSTicketKeys: Sendable {
     private static let keyCount = 80
     /// How long a ticket is valid, in seconds.
     static let lifetime = 24 * 3_600
-    /// The key rotation interval, in milliseconds. With three keys, a key is kept for two intervals after it stops
-    /// sealing, so no ticket outlives its key.
+    /// The key rotation interval. With three keys, a key is kept for two intervals after it stops sealing, so no ticket
+    /// outlives its key.
     package static let rotationTime = Interval.hours(12)
     private static let keysMax = 3
 

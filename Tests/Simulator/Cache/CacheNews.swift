@@ -14,7 +14,7 @@ enum CacheNews: Sendable {
     /// The answer sent to a client.
     case answered(UInt64, CacheAnswer)
     case published(PartitionID, PartitionRecord)
-    /// Requests are executed here from now on. `waited`: milliseconds since this could first be asked of the others.
+    /// Requests are executed here from now on. `waited` is the time since this could first be asked of the others.
     case serves(PartitionID, waited: Interval)
     /// It gives up a copy for want of memory.
     case surrendered

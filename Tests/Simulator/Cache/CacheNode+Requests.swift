@@ -8,7 +8,7 @@ private final class OperationWork: Work {
     private let operation: CacheOperation
     private unowned let node: CacheNode
     private let isOwn: Bool
-    /// Milliseconds since 1970 by the clock of the node that has the client.
+    /// By the clock of the node that has the client.
     private let givenUpAt: WallTime
 
     init(_ operation: CacheOperation, on node: CacheNode, isOwn: Bool, givenUpAt: WallTime) {

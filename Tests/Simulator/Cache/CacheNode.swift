@@ -227,7 +227,6 @@ final class CacheNode {
         note(dirty: place)
     }
 
-    /// Monotonic milliseconds.
     var nextWake: MonotonicTime {
         min(nextPulseAt, Self.deadline(of: &core), nextTickAt ?? .never, deadlines.min() ?? .never)
     }

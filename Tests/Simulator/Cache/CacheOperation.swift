@@ -21,11 +21,11 @@ struct CacheOperation: Hashable, Sendable {
     let key: UInt64
     let kind: Kind
     var expected: UInt64 = 0
-    /// Milliseconds that a value lives; 0: for ever.
+    /// How long a value lives; 0: for ever.
     var time: Interval = 0
     /// Copies beyond the primary; nil: as many as usual.
     var acks: UInt8?
-    /// Milliseconds that the client waits.
+    /// How long the client waits.
     var patience: Interval = 5_000
 
     var isChange: Bool { kind != .get }

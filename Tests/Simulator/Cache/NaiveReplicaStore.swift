@@ -38,7 +38,7 @@ package struct NaiveReplicaStore: ReplicaStore {
         return Self.number(bytes.prefix(8))
     }
 
-    /// Milliseconds since 1970; 0: it does not end.
+    /// Zero if it does not end.
     package static func end(of entry: ReplicaEntry) -> WallTime {
         guard case .put(let bytes) = entry.content else { return 0 }
         return WallTime(milliseconds: number(bytes.suffix(8)))

@@ -68,9 +68,9 @@ package struct ClusterProcess: SimulatedProcess {
     /// Something has changed that the replicas are to know.
     var hasNewSnapshot = false
 
-    /// A node that was told to stop waits so long for its goodbyes to leave. Milliseconds.
+    /// A node that was told to stop waits so long for its goodbyes to leave.
     static let farewell: Interval = 200
-    /// `limits.drainTimeout`, milliseconds.
+    /// `limits.drainTimeout`.
     static let drainTime: Interval = 10_000
     static let identityWrite: UInt64 = 1
 

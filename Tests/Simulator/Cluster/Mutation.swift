@@ -14,7 +14,7 @@ struct Mutation {
     private var echoOrder: [ConnectionID] = []
     /// The round of the last heartbeat that was let through.
     private var lastRound: UInt64 = 0
-    /// Monotonic milliseconds of the last input, and until when nothing is said.
+    /// The time of the last input, and until when nothing is said.
     private var lastInput: MonotonicTime?
     private var quietUntil: MonotonicTime = 0
 

@@ -12,7 +12,7 @@ final class DurableNode {
     var requests: [DurableRequest] = []
     /// Replies that have left the node.
     var replies: [DurableReply] = []
-    /// When to call `nextCall` at the latest, in monotonic milliseconds.
+    /// When to call `nextCall` at the latest.
     private(set) var tickAt: MonotonicTime = 0
     private let mutant: Mutant?
     /// For `Mutant.hideNewStart`: the state in the first page of this load.

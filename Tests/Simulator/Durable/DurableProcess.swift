@@ -24,7 +24,6 @@ struct DurableProcess: SimulatedProcess {
     /// For `Mutant.rewriteStaleEpoch`: the highest epoch in any answer of this copy.
     private var latestEpoch: UInt64 = 0
 
-    /// Times are monotonic milliseconds.
     private struct Call {
         let ticket: UInt64
         let request: DurableLogRequest
@@ -33,7 +32,7 @@ struct DurableProcess: SimulatedProcess {
         var attempt: (number: UInt64, member: RaftMember)?
     }
 
-    /// Milliseconds before a call is sent again: after "ask the leader", and without any answer.
+    /// The delay before a call is sent again: after "ask the leader", and without any answer.
     private static let retryTime: Interval = 50
     private static let silenceMax: Interval = 2_500
     /// A real page ends at 512 KiB, which no log here reaches.

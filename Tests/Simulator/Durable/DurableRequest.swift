@@ -8,7 +8,7 @@ struct DurableRequest {
         case read
         /// As `EXISTS`, which leaves an expired key in place.
         case peek
-        /// Makes the request's id the key's value. Deadlines are milliseconds since 1970, or zero for none.
+        /// Makes the request's id the key's value. A deadline of zero means none.
         case put(bytes: Int, deadline: WallTime)
         case expire(deadline: WallTime)
         case delete
@@ -18,7 +18,6 @@ struct DurableRequest {
     let id: UInt64
     let key: Int
     let action: Action
-    /// Milliseconds since 1970.
     let issuedAt: WallTime
 
     /// Even keys are strings. Odd keys are lists that are long enough to be logged as edits.
@@ -34,7 +33,7 @@ struct DurableReply: Equatable {
     let position: Int
     /// The key's value before the request ran, or zero if it was absent.
     let found: UInt64
-    /// Milliseconds since 1970, by the primary's clock.
+    /// By the primary's clock.
     let ranAt: WallTime
 
     var bytes: [UInt8] { [id, UInt64(position), found, ranAt.milliseconds].flatMap(\.littleEndianBytes) }

@@ -18,7 +18,7 @@ struct JobDisks {
 
     var redo: RedoCore
     let copy: JobDatabase
-    /// When the commit under way reaches the disk, in monotonic milliseconds. Meanwhile batches overtake it.
+    /// When the commit under way reaches the disk. Meanwhile batches overtake it.
     private(set) var commitAt = MonotonicTime.never
     private let file: UInt64
     var configuration: RaftProcess.Configuration

@@ -15,7 +15,7 @@ struct JobProcess: SimulatedProcess {
         case applied(LogPosition, JobAnswer)
         case reached(LogPosition, time: WallTime, digest: UInt64)
         case answered(UInt64, JobAnswer?)
-        /// It has let leases end so many milliseconds after its election.
+        /// It has let leases end this long after its election.
         case endsLeases(after: Interval)
         /// It has put an entry into the log that sets the time back.
         case rewinds(LogIndex)
@@ -32,7 +32,7 @@ struct JobProcess: SimulatedProcess {
     /// Nil: it has no file, or is replacing it.
     private(set) var replica: JobReplica?
     var news: [News] = [.reset]
-    /// When its timer is due, in monotonic milliseconds.
+    /// When its timer is due.
     private(set) var wakeAt: MonotonicTime = 0
     private var configuration: Configuration
     private var links: RaftLinks

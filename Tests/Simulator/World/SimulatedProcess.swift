@@ -62,7 +62,7 @@ package enum SystemCall: Sendable {
     case persist(UInt64, name: String, [UInt8])
     /// Adds a record to a journal, and confirms as `persist` does. Records get there in order.
     case append(UInt64, name: String, [UInt8])
-    /// Replaces the wish before it. Milliseconds of the monotonic clock.
+    /// Replaces the wish before it.
     case wake(at: MonotonicTime)
     case exit
 }

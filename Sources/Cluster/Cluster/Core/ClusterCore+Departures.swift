@@ -10,7 +10,6 @@ import Reactor
 extension ClusterCore {
     struct Departure: Sendable {
         let node: RosterNode
-        /// Monotonic milliseconds.
         let endsAt: MonotonicTime
     }
 

@@ -5,16 +5,16 @@ package import Reactor
 ///
 /// So does a node that hears of a member only through others. The cluster then works, but not without those others.
 extension ClusterCore {
-    /// Milliseconds from startup, or from the first roster with peers, to the first warning. Long enough for a dial to
-    /// time out.
+    /// The time from startup, or from the first roster with peers, to the first warning. Long enough for a dial to time
+    /// out.
     package static let isolationPatience = Interval.seconds(5)
-    /// Milliseconds between updates of the warning, whose cause may change.
+    /// The time between updates of the warning, whose cause may change.
     private static let isolationInterval = Interval.minutes(1)
     /// The most nodes that the warning names.
     private static let obstaclesMax = 3
-    /// Milliseconds for which a present member may be without a link.
+    /// How long a present member may be without a link.
     package static let unlinkedPatience = Interval.seconds(10)
-    /// The least milliseconds between two checks of all links. Membership's rounds wake the core often enough.
+    /// The minimum time between two checks of all links. Membership's rounds wake the core often enough.
     private static let linkCheckInterval = Interval.seconds(1)
 
     mutating func watchIsolation(at now: MonotonicTime) {

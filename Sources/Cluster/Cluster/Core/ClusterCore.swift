@@ -31,8 +31,8 @@ package struct ClusterCore: Sendable {
     /// The wall clock of each other member that is present, minus this node's monotonic clock.
     package private(set) var clockOrigins: [NodeID: Int64] = [:]
 
-    /// The longest that a removed node stays linked to hand off its data, in milliseconds. With 0, it stays only until
-    /// it has been sent the new roster.
+    /// The longest that a removed node stays linked to hand off its data. With 0, it stays only until it has been sent
+    /// the new roster.
     package var departureTime = Interval.zero
     /// Set before the start: the nodes of the kept roster, and those that were departing when this node stopped.
     package var formerCompany: [RosterNode] = []
@@ -74,15 +74,15 @@ package struct ClusterCore: Sendable {
         let endsAt: MonotonicTime?
     }
 
-    /// A clock that was too far ahead is accepted again once it leads by at most this many milliseconds. The hysteresis
-    /// keeps its node from flapping.
+    /// A clock that was too far ahead is accepted again once it leads by at most this much. The hysteresis keeps its
+    /// node from flapping.
     private static let clockReturnMax = HybridClock.aheadMax - .milliseconds(100)
     /// Milliseconds by which `clockOrigins` may be off, so that not every late heartbeat makes a new snapshot.
     private static let clockOriginSlack: Int64 = 250
     private static let startAgainTime = Interval.seconds(1)
-    /// Minimum milliseconds between placements, so that a thousand members coming up one by one cause only a few.
+    /// The minimum time between placements, so that a thousand members coming up one by one cause only a few.
     package static let placementGap = Interval.milliseconds(20)
-    /// Milliseconds that an intermittent condition lasts after it was last seen.
+    /// How long an intermittent condition lasts after it was last seen.
     static let conditionTime = Interval.seconds(30)
 
     package init(

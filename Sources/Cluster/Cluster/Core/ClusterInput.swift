@@ -68,6 +68,6 @@ package enum ClusterDirective: Sendable {
     case departuresEnded
     /// A condition was raised or changed, or has ended if `text` is nil.
     case condition(ClusterCondition, text: String?)
-    /// Nothing is due before this monotonic time, in milliseconds. Replaces any earlier `wake`.
+    /// Nothing is due before this time. Replaces any earlier `wake`.
     case wake(at: MonotonicTime)
 }

@@ -4,10 +4,10 @@ package import Reactor
 /// then, the rest of the cluster wrongly looks down. The gate never closes again. A pure core.
 package struct JoinGate: Sendable {
     package private(set) var isOpen = false
-    /// When the gate opens even if members are missing, in monotonic milliseconds.
+    /// When the gate opens even if members are missing.
     package let opensAt: MonotonicTime
 
-    /// `patience` is in milliseconds. The node waits for an unheard member as long as it takes to suspect a silent one.
+    /// The node waits for an unheard member as long as it takes to suspect a silent one.
     package init(startingAt now: MonotonicTime, patience: Interval) {
         opensAt = now + patience
     }

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// Decides when the services get the next `ClusterSnapshot`. A pure core; times are monotonic milliseconds.
+/// Decides when the services get the next `ClusterSnapshot`. A pure core.
 ///
 /// Each snapshot keeps the loop busy with all partitions. A death would bring two, the first of which would delay the
 /// verdict. So a snapshot whose only news is "the link broke, and the member is suspect" is held back briefly, which to

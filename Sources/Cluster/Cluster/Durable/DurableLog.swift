@@ -23,7 +23,7 @@ package enum DurableLogRequest: Hashable, Sendable {
     /// Reads the state, for any node.
     case figures
 
-    /// The request timeout, in milliseconds.
+    /// The request timeout.
     package static let time = Interval.seconds(5)
 
     package var isChange: Bool {

@@ -13,7 +13,7 @@ package enum DurableMode: UInt8, CaseIterable, Comparable, Sendable {
     package static func < (left: DurableMode, right: DurableMode) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// Decides one node's `DurableMode` from those of its peers (Durable rule 8). A pure core. Times are milliseconds.
+/// Decides one node's `DurableMode` from those of its peers (Durable rule 8). A pure core.
 package struct DurableSwitch: Sendable {
     /// The setting.
     package var isWanted: Bool

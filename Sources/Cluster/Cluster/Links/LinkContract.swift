@@ -120,7 +120,7 @@ package enum LinkDirective: Sendable {
     case rejected(NodeID?, LinkRejection)
 }
 
-/// Link timeouts and delays, in milliseconds.
+/// Link timeouts and delays.
 package struct LinkSettings: Hashable, Sendable {
     /// Reconnect backoff: doubles each time, with jitter of 50 to 100 %.
     package var redialMin = Interval.milliseconds(100)

@@ -16,7 +16,7 @@ final class PeerConnection: ConnectionHandler {
 
     let id: ConnectionID
     let connection: TCPConnection
-    /// When the current stage times out, in monotonic milliseconds. Nil if it has no timeout.
+    /// When the current stage times out. Nil if it has no timeout.
     var deadline: MonotonicTime?
     private(set) var stage: Stage
     private unowned let links: PeerLinks

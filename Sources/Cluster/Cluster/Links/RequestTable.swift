@@ -71,7 +71,7 @@ package struct RequestTable: Sendable {
     /// The size limit of a request or an answer, in bytes.
     package static let payloadMax = LinkKind.control.payloadMax - timeSize
     private static let timeSize = 4
-    /// The longest timeout that a peer may ask for, in milliseconds.
+    /// The longest timeout that a peer may ask for.
     package static let timeMax = Interval.minutes(10)
     /// The flags of a response that refuses the request.
     private static let refusal: UInt8 = 1
@@ -88,7 +88,7 @@ package struct RequestTable: Sendable {
 // MARK: - Asking
 
 extension RequestTable {
-    /// The caller's `token` must be unique among requests in flight. `deadline` is in monotonic milliseconds.
+    /// The caller's `token` must be unique among requests in flight.
     package mutating func ask(
         _ token: UInt64, of peer: NodeID, payload: [UInt8], deadline: MonotonicTime, at moment: Moment
     ) -> [RequestDirective] {

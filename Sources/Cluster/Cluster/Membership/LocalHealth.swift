@@ -8,7 +8,7 @@ package import Reactor
 package struct LocalHealth: Sendable {
     /// 0 means healthy.
     package private(set) var score = 0
-    /// The worst lag of the last round, in milliseconds. Heartbeats report it.
+    /// The worst lag of the last round. Heartbeats report it.
     package private(set) var lag = Interval.zero
     private var worst = Interval.zero
 

@@ -43,9 +43,9 @@ package struct Member: Hashable, Sendable {
     package let identity: PeerIdentity?
     package let incarnation: Incarnation
     package let state: MemberState
-    /// The member's last reported loop lag, in milliseconds.
+    /// The member's last reported loop lag.
     package let lag: Interval
-    /// Milliseconds since the member's last sign of life, or nil if there was none. 0 for this node.
+    /// The time since the member's last sign of life, or nil if there was none. 0 for this node.
     package let heardAgo: Interval?
 
     package init(

@@ -11,10 +11,10 @@ struct MemberRecord: Sendable {
     var state = MemberState.unreachable
     /// The nodes that suspect the member. Empty unless it is suspect.
     var accusers: [Accuser] = []
-    /// The member's last reported lag, in milliseconds.
+    /// The member's last reported lag.
     var lag = Interval.zero
 
-    // The rest is local knowledge and is not gossiped. Times are monotonic milliseconds.
+    // The rest is local knowledge and is not gossiped.
 
     /// The process at the other end of the control link.
     var linked: PeerIdentity?

@@ -34,7 +34,7 @@ package struct Membership: Sendable {
     var places: [NodeID: Int] = [:]
     var rumours = Rumours()
 
-    /// The time of the current input, in monotonic milliseconds.
+    /// The time of the current input.
     var now: MonotonicTime
     /// The latest time for the next `tick`. An input that arrives long after it reveals a stall.
     package internal(set) var nextDeadline: MonotonicTime
@@ -53,7 +53,7 @@ package struct Membership: Sendable {
 
     /// The size limit for all claims in one heartbeat.
     package static let rumourBytesMax = 1_024
-    /// Minimum milliseconds between the two refused dials that suffice as evidence without a third member.
+    /// The minimum time between the two refused dials that suffice as evidence without a third member.
     package static let refusalGap = Interval.milliseconds(50)
 
     package init(
@@ -137,7 +137,7 @@ package struct Membership: Sendable {
         return take()
     }
 
-    /// The worst lag of this node's loops since the last call, milliseconds.
+    /// The worst lag of this node's loops since the last call.
     package mutating func lagged(_ lag: Interval, at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
         health.observe(lag: lag)

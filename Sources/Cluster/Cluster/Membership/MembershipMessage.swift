@@ -17,7 +17,7 @@ package enum MembershipMessage: Hashable, Sendable {
         package var incarnation: Incarnation
         /// `left` if the sender is leaving, otherwise `alive`.
         package var state: MemberState
-        /// The sender's loop lag, in milliseconds.
+        /// The sender's loop lag.
         package var lag: Interval
         package var payload: HeartbeatPayload
         /// The sender's or a third node's view of the receiver, which the receiver may have to refute.
@@ -104,7 +104,7 @@ package enum MembershipMessage: Hashable, Sendable {
     /// Announces a node that was removed from the roster but is still present, for peers that never had the old roster.
     package struct Departure: Hashable, Sendable {
         package let node: RosterNode
-        /// The most milliseconds that the node may stay.
+        /// The longest that the node may stay.
         package let timeLeft: Interval
         package let claim: MemberClaim
 
@@ -134,7 +134,7 @@ package struct HeartbeatPayload: Hashable, Sendable {
     package var roster: RosterVersion
     /// The sender's placement epoch.
     package var epoch: UInt64
-    /// The sender's wall clock, in milliseconds since 1970. Unlike `clock`, it is not affected by other nodes.
+    /// The sender's wall clock. Unlike `clock`, it is not affected by other nodes.
     package var wall: WallTime
     /// Members whose clocks are ahead of the sender's by more than `HybridClock.aheadMax`.
     package var ahead: [NodeID]

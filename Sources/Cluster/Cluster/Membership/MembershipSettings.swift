@@ -24,7 +24,7 @@ package struct MembershipSettings: Equatable, Sendable {
         }
     }
 
-    /// The values that were set explicitly, in milliseconds.
+    /// The values that were set explicitly.
     private struct Given: Equatable, Sendable {
         var heartbeat: Interval?
         var suspectAfter: Interval?
@@ -37,7 +37,7 @@ package struct MembershipSettings: Equatable, Sendable {
     package var allPairsMax = 64
     /// The number of peers asked to probe a silent member.
     package var indirectProbes = 3
-    /// Milliseconds between full state exchanges.
+    /// The time between full state exchanges.
     package var exchangeInterval = Interval.seconds(10)
 
     package var heartbeat: Interval {

@@ -29,7 +29,7 @@ package struct Registry: Sendable {
         case full
     }
 
-    /// Sets a key on behalf of `author`, or deletes it if `value` is nil. `now` is in milliseconds since 1970.
+    /// Sets a key on behalf of `author`, or deletes it if `value` is nil.
     package mutating func change(
         _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: WallTime? = nil,
         at node: NodeID,

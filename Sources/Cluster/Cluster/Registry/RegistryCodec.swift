@@ -68,7 +68,6 @@ package enum RegistryFile {
         return writer.bytes
     }
 
-    /// `now`: milliseconds since 1970.
     package static func read(_ bytes: [UInt8], now: WallTime) throws(WireFault) -> (Registry, ChangeLog) {
         guard bytes.count >= 8 else { throw .truncated }
         let end = bytes.count - 8

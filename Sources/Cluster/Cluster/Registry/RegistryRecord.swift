@@ -10,7 +10,7 @@ package struct RegistryRecord: Hashable, Sendable {
     /// The name of the token that made the change.
     package let author: String
     package let reason: String
-    /// When the value expires, in milliseconds since 1970. Nil if it never does.
+    /// When the value expires. Nil if it never does.
     package let until: WallTime?
 
     package init(
@@ -30,7 +30,7 @@ package struct RegistryRecord: Hashable, Sendable {
         return until <= now
     }
 
-    /// When the key of a tombstone lost its value, in milliseconds since 1970.
+    /// When the key of a tombstone lost its value.
     var endedAt: WallTime { max(version.wall, until ?? .zero) }
 
     func isOldTombstone(at now: WallTime) -> Bool { value == nil && endedAt + RegistryLimits.tombstoneAge <= now }
@@ -60,7 +60,7 @@ package struct RegistryVersion: Hashable, Comparable, Sendable {
 }
 
 package enum RegistryLimits {
-    /// Milliseconds since 1970. A later time is refused: the next version and a tombstone's expiry must fit in 64 bits.
+    /// A later time is refused: the next version and a tombstone's expiry must fit in 64 bits.
     package static let timeMax = WallTime(milliseconds: 1 << 47)
     /// The most keys that have a value.
     package static let keys = 10_000
@@ -70,7 +70,7 @@ package enum RegistryLimits {
     package static let valueBytes = 16 << 10
     /// The limit for the author's name, and separately for the reason.
     package static let textBytes = 1_024
-    /// Every tombstone is kept this long, in milliseconds. Older ones under `state/` are dropped.
+    /// Every tombstone is kept this long. Older ones under `state/` are dropped.
     package static let tombstoneAge = Interval.days(30)
     /// The total size of the other tombstones beyond that age.
     package static let oldTombstoneBytes = 1 << 20

@@ -34,11 +34,11 @@ package struct RosterKeeper: Sendable {
     private var text: [UInt8]
     private var outbox: [Directive] = []
 
-    /// The timeout for one part, in milliseconds. After it, the next peer to announce a better roster is asked.
+    /// The timeout for one part. After it, the next peer to announce a better roster is asked.
     package static let partTimeout = Interval.seconds(1)
-    /// The timeout for a whole fetch, in milliseconds.
+    /// The timeout for a whole fetch.
     package static let fetchTimeout = Interval.seconds(5)
-    /// Milliseconds before a node that failed to deliver is asked again.
+    /// The delay before a node that failed to deliver is asked again.
     package static let doubtTime = Interval.seconds(2)
     /// How far above the current roster an announced generation still counts. Without a bound, one false announcement
     /// could use up all generations and block every future roster.

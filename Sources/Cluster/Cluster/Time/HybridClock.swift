@@ -47,7 +47,7 @@ package struct HybridClock: Sendable {
         self.node = node
     }
 
-    /// The stamp of an event that happens now. `now`: milliseconds since 1970 by this node's clock.
+    /// The stamp of an event that happens now. `now` is this node's own time.
     package mutating func stamp(now: WallTime) -> Version {
         precondition(now < .hybridEnd, "\(now) ms do not fit 48 bits")
         latest = max(latest + 1, now.hybrid)

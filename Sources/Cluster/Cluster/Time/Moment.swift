@@ -2,9 +2,9 @@ package import Reactor
 
 /// The clock readings that a shell passes with an input. Cores have no other source of time.
 package struct Moment: Hashable, Sendable {
-    /// Milliseconds on this process's monotonic clock, which never jumps.
+    /// This process's monotonic clock, which never jumps.
     package var monotonic: MonotonicTime
-    /// Milliseconds since 1970 by this machine's clock, which may step.
+    /// This machine's wall clock, which may step.
     package var wall: WallTime
 
     package init(monotonic: MonotonicTime, wall: WallTime) {

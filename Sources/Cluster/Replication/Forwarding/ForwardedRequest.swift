@@ -34,9 +34,9 @@ package struct RequestHead: Hashable, Sendable {
     package let partition: PartitionID
     /// Assigned by the node that took the request from its client. Retries keep the same id (Cache rule 16).
     package let id: WriteID
-    /// When that node took the request, in milliseconds since 1970.
+    /// When that node took the request.
     package let issuedAt: WallTime
-    /// When that node stops waiting, in milliseconds since 1970 by its clock (Cache rule 10).
+    /// When that node stops waiting, by its clock (Cache rule 10).
     package var deadline: WallTime
     /// The request changes nothing, so a complete copy may answer it while the primary is suspect (Cache rule 12).
     package let isRead: Bool

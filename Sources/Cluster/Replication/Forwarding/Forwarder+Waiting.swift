@@ -7,7 +7,7 @@ extension Forwarder {
     struct Queue {
         /// Sorted by request number.
         var requests: Deque<Request> = []
-        /// When to dispatch the first request again, in monotonic milliseconds. `.max` if no retry is scheduled.
+        /// When to dispatch the first request again. `.never` if no retry is scheduled.
         var retryAt = MonotonicTime.never
 
         /// Uses a binary search, since thousands may come back in front of thousands.

@@ -123,7 +123,7 @@ package protocol ReplicaService: AnyObject {
     /// Whether clients' requests may have waited in their sockets during a long stall (Cache rule 11).
     var isStale: Bool { get }
 
-    /// The same for a request that arrived earlier, at this monotonic time in milliseconds.
+    /// The same for a request that arrived earlier, at `arrival`.
     func isStale(since arrival: MonotonicTime) -> Bool
 
     /// Whether the other nodes have excluded this one, or its clock is astray.

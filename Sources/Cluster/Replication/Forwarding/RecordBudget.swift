@@ -10,7 +10,7 @@ struct RecordBudget {
     /// The budget of all loops together. Each follower multiplies it, and twice as much could overflow a link.
     private static let nodeBytesMax = 8 << 20
     private static let loopBytesMin = 1 << 20
-    /// A record counts for at most this long (ms), or writes that await a missing copy would block the loop.
+    /// A record counts for at most this long, or writes that await a missing copy would block the loop.
     static let timeMax = Interval.seconds(1)
 
     let bytesMax: Int

@@ -4,11 +4,11 @@ import Reactor
 enum JobHold: Hashable, Sendable {
     case limit
     /// An ordered queue is idle and has a free slot, but its first ready job is of a type that this worker does not
-    /// take. The queue's rate may keep that job from its own worker for `rateTime` milliseconds.
+    /// take. The queue's rate may keep that job from its own worker for `rateTime`.
     case blocked(queue: String, id: String, type: String, rateTime: Interval)
 }
 
-/// Decides how long a worker with `--until-empty` waits for held jobs. A pure core; times are monotonic milliseconds.
+/// Decides how long a worker with `--until-empty` waits for held jobs. A pure core.
 struct HoldWatch {
     private var blockedSince: [JobHold: MonotonicTime] = [:]
 

@@ -17,7 +17,7 @@ final class JobWorker: @unchecked Sendable {
     /// A limit kept jobs from the latest request.
     private var wasHeldBack = false
     private var holdWatch = HoldWatch()
-    /// Milliseconds until the next attempt to reach a node.
+    /// The delay before the next attempt to reach a node.
     private var pause = pauseMin
     /// Why it ends before it was told to.
     private var failure: CommandFailure?
@@ -241,7 +241,7 @@ private final class JobRun {
     /// Extends the lease.
     var heartbeat: LoopTimer?
     var timeout: LoopTimer?
-    /// When a node last granted or extended the lease: monotonic milliseconds.
+    /// When a node last granted or extended the lease.
     var extendedAt: MonotonicTime
     /// Another worker has the job, or nobody is to do it.
     var isLost = false

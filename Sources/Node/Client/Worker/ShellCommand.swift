@@ -14,7 +14,7 @@ final class ShellCommand {
     private var end: ChildProcess.End?
     private var onEnd: ((ChildProcess.End) -> Void)?
 
-    /// Milliseconds from SIGTERM to SIGKILL, and between two looks at whether all have ended.
+    /// The time from SIGTERM to SIGKILL, and between two looks at whether all have ended.
     private static let graceTime = Interval.seconds(5)
     private static let lookTime = Interval.milliseconds(50)
 

@@ -100,9 +100,8 @@ package struct WorkerCommand: ParsableCommand {
 struct WorkerPlan: Sendable {
     let command: String
     let client: NodeClient
-    /// Milliseconds.
     let lease: Interval
-    /// Milliseconds for one attempt; nil: no limit.
+    /// The time limit for one attempt, if there is one.
     var timeout: Interval?
     var queues: [String] = []
     var types: [String] = []

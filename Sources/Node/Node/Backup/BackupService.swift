@@ -19,7 +19,7 @@ actor BackupService: NodeService {
         APIRoute(Route(.post, "/v1/restore", .restoreBackup, .anywhere(takePiece))) { _ in APIRoute.batchBodyMax },
     ]
 
-    /// Milliseconds for one piece of a restore: the last one of a partition has its whole file checked.
+    /// The timeout for one piece of a restore: the last one of a partition has its whole file checked.
     private static let pieceTime = Interval.hours(1)
     private static let flags = [("true", true), ("false", false)]
 

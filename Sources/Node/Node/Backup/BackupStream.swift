@@ -8,7 +8,7 @@ struct BackupStream {
     let node: NodeContext
     let exchange: HTTPExchange
 
-    /// Milliseconds between two looks at a client that has not read what it was sent. The connection ends one that has
+    /// The time between two looks at a client that has not read what it was sent. The connection ends one that has
     /// stopped reading.
     private static let pause = Interval.milliseconds(2)
 

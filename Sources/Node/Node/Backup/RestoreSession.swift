@@ -16,7 +16,7 @@ final class RestoreSession {
 
     private typealias Step = (_ completion: @escaping (Problem?) -> Void) -> Void
 
-    /// Milliseconds between two pieces, after which the client counts as gone.
+    /// The time between two pieces, after which the client counts as gone.
     private static let pauseMax = Interval.minutes(1)
 
     /// - Parameter first: it may refuse the header before the others see it, and gets the end after them. So a restore

@@ -1,7 +1,7 @@
 import Reactor
 
 /// Finds the revoked tokens that clients keep presenting to this node. Such a client cannot report its own failures. A
-/// pure core; times are monotonic milliseconds.
+/// pure core.
 ///
 /// Uses count only if they are some seconds apart, so the requests that were under way at a revocation raise nothing.
 struct RevokedTokenUses {

@@ -13,7 +13,7 @@ package struct Breaker: Sendable {
     private var streak = FailureStreak()
     /// While half open.
     private var probes = ProbeBook(count: 0)
-    /// The service has asked to be left alone until then (monotonic milliseconds).
+    /// The service has asked to be left alone until then.
     private var retryAt = MonotonicTime.zero
     /// The latest error that a caller named.
     private var errorClass = ""
@@ -183,7 +183,7 @@ package struct Breaker: Sendable {
 
     // MARK: Probes
 
-    /// Milliseconds for which callers may lack probes before each node that asks gets one of its own.
+    /// How long callers may lack probes before each node that asks gets one of its own.
     private static let shortageMax = Interval.seconds(10)
 
     /// Probes for `peer`, which has some already, if there are any. `isUrgent`: callers are waiting for them there.

@@ -51,11 +51,10 @@ package struct BreakerCore: Sendable {
         case verdicts([String], to: NodeID)
     }
 
-    /// Milliseconds.
     package static let tickTime = Interval.milliseconds(100)
-    /// How often (ms) members hear of counts that have changed.
+    /// How often members hear of counts that have changed.
     static let countsTime = Interval.seconds(1)
-    /// A node asks for probes of its own accord if callers came within this time (ms).
+    /// A node asks for probes of its own accord if callers came within this time.
     static let interestTime = Interval.minutes(5)
 
     package init(own: PeerIdentity, order: PlacementOrder, seed: PlacementSeed, countMax: Int) {

@@ -30,7 +30,7 @@ struct BreakerEntry: Sendable {
     var held = BreakerVerdict()
     var settings: BreakerSettings
     var override: BreakerOverride?
-    /// When it was last used, as far as this node knows: monotonic milliseconds.
+    /// When it was last used, as far as this node knows.
     var usedAt: MonotonicTime
     /// When callers of this node last used it; 0: never.
     var calledAt = MonotonicTime.zero
@@ -66,7 +66,7 @@ struct BreakerEntry: Sendable {
     var retryAt = MonotonicTime.zero
     var errorClass = ""
 
-    /// A probe whose end is not reported within this time (ms) has failed.
+    /// A probe whose end is not reported within this time has failed.
     static let probeTime = Interval.seconds(30)
     /// A report counts its probes in one byte. The owner takes back those that it leaves out.
     private static let listedMax = Int(UInt8.max)

@@ -1,6 +1,6 @@
 package import Reactor
 
-/// When a circuit breaker opens, and how it recovers. Durations are in milliseconds.
+/// When a circuit breaker opens, and how it recovers.
 package struct BreakerSettings: Hashable, Sendable {
     /// Only calls that ended within this time count.
     package var window = Interval.seconds(30)
@@ -71,7 +71,7 @@ package struct BreakerOverride: Hashable, Sendable {
     package let state: BreakerState
     /// When it was made, on the clock that epochs are taken from.
     package let version: UInt64
-    /// Milliseconds since 1970; nil: it has no end.
+    /// Nil if it has no end.
     package let until: WallTime?
     package let author: String
     package let reason: String

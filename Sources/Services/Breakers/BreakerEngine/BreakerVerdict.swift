@@ -35,7 +35,7 @@ package struct BreakerVerdict: Hashable, Sendable {
     /// Raised with every change of `state`: a time of the hybrid clock (see `Version`). Of two verdicts the one with
     /// the higher epoch counts. 0: nothing has been decided yet.
     package var epoch: UInt64 = 0
-    /// While open: when probes are let through, in milliseconds of this machine's monotonic clock.
+    /// While open: when probes are let through.
     package var until = MonotonicTime.zero
     /// How many times in a row it has opened without recovering.
     package var openings: UInt8 = 0

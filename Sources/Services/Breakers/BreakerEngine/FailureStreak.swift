@@ -24,7 +24,7 @@ struct FailureStreak: Sendable {
 
     /// Calls that have failed or still hang.
     var count: Int { steps.reduce(0) { $0 + $1.calls } }
-    /// Milliseconds from the first of them to the last.
+    /// The time from the first of them to the last.
     var span: Interval { steps.first.map { .milliseconds(UInt64(steps[steps.count - 1].time - $0.time)) } ?? .zero }
 
     /// `lead`: by how many milliseconds the clock of `node` is ahead of the owner's.

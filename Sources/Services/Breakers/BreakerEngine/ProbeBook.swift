@@ -19,7 +19,7 @@ struct ProbeBook: Hashable, Sendable {
     private(set) var successes = 0
     private(set) var failures = 0
     private var latest: UInt32 = 0
-    /// When a node with refused callers first found no probe, in monotonic milliseconds.
+    /// When a node with refused callers first found no probe.
     var shortSince: MonotonicTime?
 
     init(count: Int) { free = count }

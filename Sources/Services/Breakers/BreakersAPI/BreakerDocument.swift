@@ -4,7 +4,7 @@ import Reactor
 /// A breaker as JSON.
 struct BreakerDocument {
     private let status: BreakerStatus
-    /// Milliseconds until calls go through again. A breaker that was forced open makes no probe.
+    /// The time until calls go through again. A breaker that was forced open makes no probe.
     private let timeLeft: Interval?
 
     init(_ breaker: LoopBreaker, _ loop: EventLoop) {

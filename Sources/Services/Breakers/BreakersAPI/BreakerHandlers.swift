@@ -90,7 +90,7 @@ extension CallerID {
 }
 
 extension CallReport {
-    /// Longest duration of a call, in milliseconds.
+    /// Longest duration of a call.
     private static let durationMax = Interval.days(1)
     private static let errorClassMax = 256
 

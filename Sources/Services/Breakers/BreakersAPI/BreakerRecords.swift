@@ -9,7 +9,7 @@ enum BreakerRecords {
     private static let statePrefix = "breaker-state/"
     /// Stands for all breakers.
     static let all = "*"
-    /// How long (ms) a reset is kept: nodes that are away for longer learn of it from the owner.
+    /// How long a reset is kept: nodes that are away for longer learn of it from the owner.
     private static let resetTime = Interval.minutes(10)
 
     static func settingsKey(_ name: String) -> String { settingsPrefix + name }
@@ -19,7 +19,7 @@ enum BreakerRecords {
         Array(view.entries(prefix: settingsPrefix)) + Array(view.entries(prefix: statePrefix))
     }
 
-    /// The value and expiry of an override's record. `now` is in milliseconds since 1970.
+    /// The value and expiry of an override's record.
     static func change(to state: BreakerState, for time: Interval?, now: WallTime) -> (value: [UInt8], until: WallTime?)
     {
         let until = state == .closed ? now + resetTime : time.map { now + $0 }

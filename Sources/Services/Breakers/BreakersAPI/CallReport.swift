@@ -10,13 +10,12 @@ struct CallReport: Sendable {
     var isRunning = false
     /// The call was reported before, while it ran.
     var wasRunning = false
-    /// Milliseconds.
     var duration = Interval.zero
     var status: Int?
     var errorClass: String?
     /// The caller let it through by itself, by a verdict that it held.
     var isLocal = false
-    /// How long (ms) the service has asked to be left alone.
+    /// How long the service has asked to be left alone.
     var retryAfter: Interval?
 }
 

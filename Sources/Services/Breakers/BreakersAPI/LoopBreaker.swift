@@ -141,11 +141,11 @@ final class LoopBreaker {
 }
 
 extension BreakerStatus {
-    /// A caller that is refused comes back this much (ms) after the breaker is due to let calls through, when the nodes
-    /// have the probes.
+    /// A caller that is refused comes back this long after the breaker is due to let calls through, when the nodes have
+    /// the probes.
     private static let probingTime = Interval.milliseconds(250)
 
-    /// Milliseconds until it is worth asking again; nil: calls go through.
+    /// The time until it is worth asking again; nil: calls go through.
     func timeLeft(monotonic: MonotonicTime, wall: WallTime) -> Interval? {
         switch state {
         case .closed, .disabled, .observe: nil

@@ -14,7 +14,6 @@ final class LoopBreakers: LoopPart {
     private var timer: LoopTimer?
     private let registry: BreakerRegistry
 
-    /// Milliseconds.
     private static let tellTime = Interval.milliseconds(50)
     /// New breakers beyond `countMax`. The core has to hear of one before it can evict another for it.
     private static let surplusMax = 64

@@ -7,7 +7,7 @@ import Settings
 extension CacheService {
     /// How long after startup, in seconds, the node warns that it could not load its whole snapshot.
     private static let lossNoticeTime = 3_600
-    /// Versions that are this many milliseconds ahead of the wall clock cause a warning.
+    /// Versions that are this far ahead of the wall clock cause a warning.
     private static let versionLeadMax = Interval.minutes(1)
 
     package var findings: [Finding] {

@@ -31,7 +31,6 @@ package struct ClusterClock: Hashable, Sendable {
 
     package static let machine = ClusterClock(.sole, startedAt: .zero)
 
-    /// - Parameter now: monotonic milliseconds.
     package init(startingAt now: MonotonicTime) { self.init(.unknown, startedAt: now) }
 
     private init(_ trust: Trust, startedAt: MonotonicTime) {
@@ -42,7 +41,6 @@ package struct ClusterClock: Hashable, Sendable {
     /// Most nodes agree, and this one is among them. Late messages alone cannot bring that about.
     var isCertain: Bool { trust == .agreed && wasOwnRight == true }
 
-    /// Milliseconds since 1970.
     package func wall(at moment: Moment) -> WallTime {
         origin.map { WallTime(milliseconds: UInt64(max(0, $0 + Int64(moment.monotonic.milliseconds)))) } ?? moment.wall
     }

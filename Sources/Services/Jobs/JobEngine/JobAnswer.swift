@@ -115,7 +115,6 @@ package struct LeasedJob: Hashable, Sendable {
     package var attempt: UInt32
     package var attemptsMax: UInt32
     package var token: JobToken
-    /// Milliseconds since 1970.
     package var expiresAt: WallTime
     package var enqueuedAt: WallTime
     package var priority: UInt8
@@ -142,7 +141,7 @@ package struct LeasedJob: Hashable, Sendable {
 }
 
 package enum Settled: Hashable, Sendable {
-    /// `expiresAt` is the new end of an extended lease, in milliseconds since 1970.
+    /// `expiresAt` is the new end of an extended lease.
     case done(JobState, expiresAt: WallTime?)
     /// The job has been leased again, or was already settled in a different way.
     case leaseLost
@@ -158,10 +157,9 @@ package struct JobSummary: Hashable, Sendable {
     package var priority: UInt8
     package var attempt: UInt32
     package var attemptsMax: UInt32
-    /// Milliseconds since 1970.
     package var enqueuedAt: WallTime
-    /// Depending on the state: when the job is due, loses its lease, became ready or settled, in milliseconds since
-    /// 1970. It is 0 for a job that keeps its place between two runs.
+    /// Depending on the state: when the job is due, loses its lease, became ready or settled. It is 0 for a job that
+    /// keeps its place between two runs.
     package var stateAt: WallTime
     package var tags: [String]
 
@@ -219,7 +217,6 @@ package struct JobAttempt: Hashable, Sendable {
 
     package var number: UInt32
     package var worker: String
-    /// Milliseconds since 1970.
     package var startedAt: WallTime
     package var endedAt: WallTime?
     package var ending: Ending
@@ -244,7 +241,7 @@ package struct QueueFigures: Hashable, Sendable {
     package var retention: JobRetention
     /// By `JobState.rawValue`.
     package var counts: [Int]
-    /// When the oldest ready job became ready, in milliseconds since 1970. Nil if no job is ready.
+    /// When the oldest ready job became ready. Nil if no job is ready.
     package var oldestReadyAt: WallTime?
     /// Jobs that died in the last 5 minutes; at most 1,000 are counted.
     package var deadRecently = 0

@@ -5,16 +5,16 @@ package import Reactor
 package struct JobClock: Sendable {
     /// Microseconds since 1970. In milliseconds, the correction of a short step would round to zero.
     private var time: UInt64
-    /// Milliseconds on a clock that never steps, at `time`.
+    /// The reading at `time` of a clock that never steps.
     private var monotonic: MonotonicTime
 
-    /// All times are milliseconds. `wall` is that of the machine's clock, and `last` that of the last entry.
+    /// `wall` is that of the machine's clock, and `last` that of the last entry.
     package init(wall: WallTime, monotonic: MonotonicTime, last: WallTime) {
         time = max(wall, last).milliseconds * 1_000
         self.monotonic = monotonic
     }
 
-    /// Returns milliseconds since 1970. Pass nil for `wall` if the wall clock cannot be trusted.
+    /// Pass nil for `wall` if the wall clock cannot be trusted.
     package mutating func now(wall: WallTime?, monotonic: MonotonicTime) -> WallTime {
         let elapsed = monotonic.since(self.monotonic).milliseconds * 1_000
         self.monotonic = max(self.monotonic, monotonic)

@@ -47,12 +47,12 @@ package enum JobLimits {
     package static let leaseBytesMax = 4 << 20
     /// A job dies after this many expired leases in a row (Job rule 23).
     package static let lostLeasesMax = 3
-    /// Milliseconds for which the outcome of a request is known (Job rule 5): longer than any request lives.
+    /// How long the outcome of a request is known (Job rule 5): longer than any request lives.
     package static let requestMemory = Interval.minutes(2)
-    /// Milliseconds for which dead jobs are kept (Job rule 25).
+    /// How long dead jobs are kept (Job rule 25).
     package static let deadKeptFor = Interval.days(30)
-    /// A death counts as recent for this many milliseconds. At most `rowsPerPageMax` are counted.
+    /// A death counts as recent for this long. At most `rowsPerPageMax` are counted.
     package static let recentTime = Interval.minutes(5)
-    /// The longest delay of a job: ten years, in milliseconds.
+    /// The longest delay of a job: ten years.
     package static let waitMax = Interval.days(3_650)
 }

@@ -7,7 +7,7 @@
 import DequeModule
 package import Reactor
 
-/// Wakes workers for jobs that became ready. A pure core; times are monotonic milliseconds.
+/// Wakes workers for jobs that became ready. A pure core.
 package struct LeaseWaiters: Sendable {
     package struct Waiter: Hashable, Sendable {
         package var queues: [String]

@@ -117,7 +117,6 @@ extension JobAttempt {
 }
 
 extension QueueFigures {
-    /// `now` is in milliseconds since 1970.
     func write(to json: inout JSONWriter, now: WallTime) {
         json.member("name", name)
         json.member("paused", isPaused)

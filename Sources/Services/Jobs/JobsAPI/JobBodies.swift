@@ -128,7 +128,7 @@ struct JobBody: Sendable {
 /// The body of a worker's lease request.
 struct LeaseBody: Sendable {
     var request: LeaseRequest
-    /// How long to wait for a job, in milliseconds.
+    /// How long to wait for a job.
     var wait: Interval
 
     /// `queue` is the queue named in the path. If it is nil, the body must list `queues`.
@@ -148,7 +148,7 @@ struct LeaseBody: Sendable {
     }
 }
 
-/// The values that the job plane accepts. All but `attemptsMax` are in milliseconds.
+/// The values that the job plane accepts.
 enum JobRanges {
     static let attemptsMax: UInt32 = 1_000
     static let delay = .zero...JobLimits.waitMax

@@ -11,13 +11,13 @@ struct JobExchange: Sendable {
     let exchange: HTTPExchange
     let node: NodeContext
     let jobs: JobService
-    /// The request's timeout, in milliseconds.
+    /// The request's timeout.
     let time: Interval
     /// The caller's token, if it is restricted to some queues.
     private let bound: Token?
 
-    /// The connection's deadline is this many milliseconds after `time`. The job service must time out first, because
-    /// its reply explains why the request is late.
+    /// The connection's deadline is this long after `time`. The job service must time out first, because its reply
+    /// explains why the request is late.
     private static let graceTime = Interval.milliseconds(500)
 
     init(_ service: APIService, _ exchange: HTTPExchange) {
@@ -29,7 +29,7 @@ struct JobExchange: Sendable {
         exchange.expireLater(by: Self.graceTime)
     }
 
-    /// Lets the request last `wait` milliseconds longer than usual.
+    /// Extends the request's usual deadline by `wait`.
     func allow(wait: Interval) { exchange.expire(after: time + wait + Self.graceTime) }
 
     private static func bound(_ exchange: HTTPExchange) -> Token? {

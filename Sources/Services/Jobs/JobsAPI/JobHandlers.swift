@@ -50,11 +50,11 @@ enum JobHandlers {
 }
 
 extension JobExchange {
-    /// The shortest and longest pause between polls, in milliseconds.
+    /// The shortest and longest pause between polls.
     private static let watchPauses: ClosedRange<Interval> = .milliseconds(20) ... .milliseconds(500)
 
-    /// Responds with the job once it has finished, or with its current state after `wait` milliseconds. Polling with
-    /// backoff is enough: clients wait for few jobs, and most jobs take longer than a pause.
+    /// Responds with the job once it has finished, or with its current state after `wait`. Polling with backoff is
+    /// enough: clients wait for few jobs, and most jobs take longer than a pause.
     fileprivate func watch(_ id: JobID, for wait: Interval) async throws {
         let end = exchange.loop.monotonicNow + wait
         var pause = Self.watchPauses.lowerBound

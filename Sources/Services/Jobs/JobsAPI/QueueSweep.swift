@@ -26,7 +26,7 @@ extension JobExchange {
     /// Retries each job once, even if it dies again meanwhile: only jobs that had died by `diedBy` count, and they are
     /// the oldest, which the command takes first.
     ///
-    /// - Parameter diedBy: milliseconds since 1970. Nil stands for the newest dead job's time.
+    /// - Parameter diedBy: nil stands for the newest dead job's time.
     func redrive(_ queue: String, _ asked: RedriveBody, diedBy: WallTime?) {
         perform {
             let end = exchange.loop.monotonicNow + time / 2

@@ -56,7 +56,7 @@ enum RecoveryHandlers {
     }
 
     private static let nodesMax = 100
-    /// Extra milliseconds for the response, on top of the time that the nodes get to agree.
+    /// Extra time for the response, on top of the time that the nodes get to agree.
     private static let answerTime = Interval.seconds(5)
     /// The extra time for a salvage, which first copies whole files.
     private static let salvageTime = Interval.hours(1)

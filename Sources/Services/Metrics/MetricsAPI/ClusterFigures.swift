@@ -29,7 +29,7 @@ struct ClusterFigures: Sendable {
     /// Descriptions of the cluster problems that this node sees.
     let conditions: [String]
 
-    /// How long (ms) members have to answer.
+    /// How long members have to answer.
     static let answerTime = Interval.milliseconds(300)
 
     /// Only the leader of a job partition reports its queues. Without one, sums over queues are too low.

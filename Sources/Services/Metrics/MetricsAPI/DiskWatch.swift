@@ -8,10 +8,9 @@ final class DiskWatch {
     private let loop: EventLoop
     private let path: String?
     private var isAsking = false
-    /// Monotonic milliseconds.
     private var dueAt = MonotonicTime.zero
 
-    /// Milliseconds between two measurements.
+    /// The time between two measurements.
     private static let interval = Interval.seconds(5)
 
     init(loop: EventLoop, path: String?) {

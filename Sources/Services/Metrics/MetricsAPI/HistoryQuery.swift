@@ -16,7 +16,7 @@ struct HistoryQuery {
     private(set) var series = [UInt8]()
     /// Milliseconds.
     private(set) var step = HistoryPoint.step
-    /// Milliseconds since 1970; a point counts if it begins within.
+    /// A point counts if it begins within this range.
     private(set) var times: ClosedRange<WallTime> = .zero...WallTime.never
     private(set) var faults: [Problem.Fault] = []
 

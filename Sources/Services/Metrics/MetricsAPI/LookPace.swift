@@ -1,7 +1,7 @@
 import Reactor
 
 /// Decides when a node looks at the whole cluster. Each look asks all members, so it is rare while nobody watches. A
-/// pure core; times are monotonic milliseconds unless they are called `wall`.
+/// pure core.
 struct LookPace {
     /// Between two looks without viewers. The timeline has a point for every two.
     static let idleInterval: UInt64 = 5_000

@@ -18,12 +18,12 @@ package struct ApplicationMetrics: Sendable {
     private var errors = MetricSeries(SeriesKey(.counter, ""))
     private var users = ActiveUsers()
     private var groups = ErrorGroups()
-    /// Monotonic milliseconds before which nothing can be old enough to make room.
+    /// Before this time, nothing can be old enough to make room.
     private var sweepAt = MonotonicTime.zero
 
     /// Microseconds of a query that counts as slow.
     package static let slowQuery: UInt64 = 1_000_000
-    /// Milliseconds after which a series without events makes room for a new one.
+    /// The time after which a series without events makes room for a new one.
     private static let idleMax = Interval.hours(1)
     private static let sweepInterval = Interval.minutes(1)
 

@@ -7,7 +7,6 @@ package struct ErrorGroup: Hashable, Sendable {
     /// Empty: it is not known.
     package let route: String
     package var count: UInt64
-    /// Milliseconds since 1970.
     package var first: WallTime
     package var last: WallTime
     /// The message of the last one.

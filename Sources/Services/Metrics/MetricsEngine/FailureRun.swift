@@ -1,7 +1,7 @@
 package import Cluster
 package import Reactor
 
-/// The failures of a route or an operation since its last success. A pure core; times are milliseconds since 1970.
+/// The failures of a route or an operation since its last success. A pure core.
 ///
 /// A rate of errors says nothing on a quiet site, but a run does. Failures count only if they are some seconds apart,
 /// so that one burst is no run.

@@ -10,7 +10,7 @@ package enum HistorySelection: Hashable, Sendable {
 
 /// The values of ten seconds, or of several such spans.
 package struct HistoryPoint: Hashable, Sendable {
-    /// When it begins, in milliseconds since 1970.
+    /// When it begins.
     package var time: WallTime
     package var tally: Tally
 

@@ -6,11 +6,10 @@ package struct MetricSeries: Sendable {
     let key: SeriesKey
     /// Since the series began.
     private(set) var total = Tally()
-    /// The value reported last, and when (milliseconds since 1970).
+    /// The value reported last, and when.
     private(set) var latest: (value: Double, time: WallTime) = (0, .zero)
     /// The later of `latest` and the newest value seen at another node, which may restart and forget it.
     private(set) var newest: (value: Double, time: WallTime) = (0, .zero)
-    /// Monotonic milliseconds.
     private(set) var usedAt = MonotonicTime.zero
     /// Empty unless `key.hasRuns`.
     var run = FailureRun()

@@ -47,7 +47,6 @@ package struct Timeline: Sendable {
     }
 
     package static let linesMax = 125
-    /// Milliseconds.
     package static let step = Interval.seconds(10)
     package static let slotCount = 360
     private static let slotsPerMinute: UInt64 = 6
@@ -68,8 +67,8 @@ package struct Timeline: Sendable {
 
     package init() {}
 
-    /// Returns the last complete minute when a new one begins. `time`: milliseconds since 1970. If the clock goes back,
-    /// readings are ignored until it has caught up.
+    /// Returns the last complete minute when a new one begins. If the clock goes back, readings are ignored until it
+    /// has caught up.
     package mutating func record(_ readings: [Reading], at time: WallTime) -> Minute? {
         let finished = advance(to: time.milliseconds / Self.step.milliseconds)
         guard time.milliseconds / Self.step.milliseconds == slot else { return finished }

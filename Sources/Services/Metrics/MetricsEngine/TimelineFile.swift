@@ -59,7 +59,6 @@ package final class TimelineFile: Sendable {
         thread.send(.read(span, reply: reply))
     }
 
-    /// `time`: milliseconds since 1970.
     package func keepAlert(_ json: [UInt8], endedAt time: WallTime) { thread.send(.keepAlert(json, endedAt: time)) }
 
     /// Calls `reply` on the thread of the file.

@@ -102,7 +102,7 @@ extension LiveSettings {
         set { slowLength.store(newValue, ordering: .relaxed) }
     }
 
-    /// How long (ms) a Redis client may be idle before its connection is closed. 0 means no limit.
+    /// How long a Redis client may be idle before its connection is closed. 0 means no limit.
     package var silenceMax: Interval {
         get { .milliseconds(silentMilliseconds.load(ordering: .relaxed)) }
         set { silentMilliseconds.store(newValue.milliseconds, ordering: .relaxed) }
@@ -139,11 +139,11 @@ extension LiveSettings {
     /// `limits.bodyRateMin`, bytes a second.
     package var bodyRateMin: Int { bodyRate.load(ordering: .relaxed) }
     package var pipelineMax: Int { pipeline.load(ordering: .relaxed) }
-    /// `limits.requestTimeout`, milliseconds.
+    /// `limits.requestTimeout`.
     package var requestTime: Interval { .milliseconds(requestMilliseconds.load(ordering: .relaxed)) }
-    /// `limits.drainTimeout`, milliseconds.
+    /// `limits.drainTimeout`.
     package var drainTime: Interval { .milliseconds(drainMilliseconds.load(ordering: .relaxed)) }
-    /// `limits.drainDelay`, milliseconds.
+    /// `limits.drainDelay`.
     package var drainDelay: Interval { .milliseconds(drainDelayMilliseconds.load(ordering: .relaxed)) }
     package var replicas: Int { copies.load(ordering: .relaxed) }
     /// The generation of the settings file.

@@ -13,10 +13,10 @@ package protocol LoopPart: AnyObject {
     func tokensChanged()
     /// `LiveSettings.hasDurableDatabases` has changed.
     func databasesSwitched()
-    /// Called every 100 ms with the milliseconds by which the loop's timer was late.
+    /// Called every 100 ms with the lateness of the loop's timer.
     func look(lateness: Interval)
     func add(to reading: inout LoopReading)
-    /// Closes the service's port and ends its connections, cutting those that take over `time` milliseconds.
+    /// Closes the service's port and ends its connections, cutting those that take over `time`.
     func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void)
 }
 

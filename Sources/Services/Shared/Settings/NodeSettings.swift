@@ -3,7 +3,7 @@ package import Reactor
 
 /// A node's configuration: a value for each key of the settings table, plus the command-line options.
 ///
-/// Sizes are bytes and times milliseconds. A new one has the defaults.
+/// Sizes are in bytes. A new one has the defaults.
 package struct NodeSettings: Sendable {
     // MARK: Identity and location
 
@@ -154,7 +154,7 @@ package struct AlertSettings: Equatable, Sendable {
     package var heartbeatURL: String?
     /// The interval at which an alert that is still firing is sent again.
     package var repeatInterval = Interval.hours(4)
-    /// Milliseconds. Nil if no backups are expected.
+    /// Nil if no backups are expected.
     package var backupInterval: Interval?
 }
 

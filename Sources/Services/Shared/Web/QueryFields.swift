@@ -75,7 +75,6 @@ package struct QueryFields {
         return nil
     }
 
-    /// In milliseconds.
     package mutating func duration(_ name: String, in range: ClosedRange<Interval>) -> Interval? {
         guard let bytes = bytes(name) else { return nil }
         if let time = RequestTimes.duration(bytes.span), range.contains(time) { return time }
@@ -83,7 +82,7 @@ package struct QueryFields {
         return nil
     }
 
-    /// An RFC 3339 time, as milliseconds since 1970.
+    /// An RFC 3339 time.
     package mutating func time(_ name: String) -> WallTime? {
         guard let bytes = bytes(name) else { return nil }
         do throws(Timestamp.Fault) {

@@ -18,7 +18,7 @@ enum RequestTimes {
         return number
     }
 
-    /// Converts seconds to milliseconds. Rounds up, but ignores floating-point noise: 0.045 is 45 ms.
+    /// Converts seconds to an interval. Rounds up, but ignores floating-point noise: 0.045 is 45 ms.
     static func seconds(_ count: Double) -> Interval? {
         guard count >= 0, count <= Double(DurationText.longest.milliseconds / 1_000) else { return nil }
         return .milliseconds((UInt64((count * 1e6).rounded()) + 999) / 1_000)

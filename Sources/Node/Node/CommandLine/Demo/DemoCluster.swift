@@ -24,7 +24,7 @@ final class DemoCluster: @unchecked Sendable {
         case starting, serving, stopping
     }
 
-    /// Milliseconds: between two looks at a node that starts, for one answer, and until it is given up.
+    /// The time between two checks of a starting node, the timeout for one answer, and the overall timeout.
     private static let pollInterval = Interval.milliseconds(25)
     private static let answerTime = 1_000
     private static let startTime = Interval.seconds(30)

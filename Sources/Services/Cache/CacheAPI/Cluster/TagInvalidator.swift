@@ -23,7 +23,6 @@ final class TagInvalidator: @unchecked Sendable {
     }
 
     private struct Caller {
-        /// In monotonic milliseconds.
         let deadline: MonotonicTime
         let completion: @Sendable (Outcome) -> Void
     }
@@ -35,9 +34,9 @@ final class TagInvalidator: @unchecked Sendable {
     private var callers: [UInt64: Caller] = [:]
     private var latest: UInt64 = 0
 
-    /// How long to wait for a member's answer in each round, in milliseconds.
+    /// How long to wait for a member's answer in each round.
     private static let answerTime = Interval.seconds(1)
-    /// How often a waiting round checks whether the node trusts its clock again, in milliseconds.
+    /// How often a waiting round checks whether the node trusts its clock again.
     private static let trustInterval = Interval.milliseconds(20)
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -52,7 +51,7 @@ final class TagInvalidator: @unchecked Sendable {
     /// Voids all entries with this tag that were written before this call. Returns false if too many invalidations are
     /// already waiting.
     ///
-    /// - Parameter time: how long to wait for the node to trust its clock, in milliseconds.
+    /// - Parameter time: how long to wait for the node to trust its clock.
     func invalidate(_ tag: UInt64, time: Interval, completion: @escaping @Sendable (Outcome) -> Void) -> Bool {
         loop.assertInLoop()
         latest += 1

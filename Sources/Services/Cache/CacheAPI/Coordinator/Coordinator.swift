@@ -66,8 +66,7 @@ package final class Coordinator: @unchecked Sendable {
         mayRunAtOnce(partition) ? !keyspace.isReserved(partition) : isRead && mayRead(partition, isLocal: isLocal)
     }
 
-    /// Submits `work`, and calls `completion` once on this loop, now or later. `time` is the client's timeout in
-    /// milliseconds.
+    /// Submits `work`, and calls `completion` once on this loop, now or later. `time` is the client's timeout.
     ///
     /// - Parameter usesLease: the work is a read that a copy may run under a read lease.
     package func submit(

@@ -5,11 +5,11 @@ import Replication
 /// Queues answers to forwarded requests that did not fit in the link to their peer. They are retried a few at a time,
 /// until they are sent or time out. This type does no I/O: `ForwardPort` sends the answers.
 struct LateAnswers {
-    /// Milliseconds between retries.
+    /// The time between retries.
     static let interval = Interval.milliseconds(5)
     /// The most bytes for one peer per retry, unless a single answer is longer. This is half of a link's capacity.
     static let bytesPerTry = OutboundQueue.bytesMax(.request) / 2
-    /// An answer is dropped once its link has been full or down for this many milliseconds.
+    /// An answer is dropped once its link has been full or down for this long.
     static let timeMax = Interval.seconds(10)
     /// The most bytes queued for all peers. Further answers are dropped, and their requests time out.
     static let bytesMax = 256 << 20
@@ -38,7 +38,7 @@ struct LateAnswers {
     var isEmpty: Bool { queues.isEmpty }
     var crowded: Set<NodeID> { Set(queues.lazy.filter { $0.value.bytes > Self.crowdedMin }.map(\.key)) }
 
-    /// Queues an answer, unless its peer is gone or a limit is reached. `now` is in monotonic milliseconds.
+    /// Queues an answer, unless its peer is gone or a limit is reached.
     mutating func append(_ message: [UInt8], _ number: ForwardNumber, to peer: NodeID, now: MonotonicTime) {
         guard !gone.contains(peer) else { return }
         let since = tried[peer]?[number] ?? now

@@ -20,7 +20,7 @@ final class DurableSwitchKeeper {
     private var isSaving = false
     private var saveFailure: String?
 
-    /// Milliseconds between checks of whether the cluster can switch to durable databases.
+    /// The time between checks of whether the cluster can switch to durable databases.
     private static let interval = Interval.seconds(1)
 
     init(_ start: ServiceStart, _ cluster: NodeCluster, whenComplete: @escaping () -> Void) {

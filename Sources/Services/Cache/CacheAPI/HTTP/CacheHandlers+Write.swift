@@ -261,7 +261,6 @@ extension Deadlines {
 }
 
 extension JSONShape where Output == UInt64 {
-    /// A duration in milliseconds.
     static var ttl: JSONShape {
         JSONShape { value, faults in
             // A bare number means seconds.

@@ -93,7 +93,7 @@ struct CacheQuery {
         }
     }
 
-    /// The longest ttl: a hundred years, in milliseconds. A ttl is a duration, not a date.
+    /// The longest ttl: a hundred years. A ttl is a duration, not a date.
     static let ttlMax = Interval.days(36_500)
 
     private mutating func duration(_ name: Name, _ value: [UInt8], min: Interval = .milliseconds(1), max: Interval)

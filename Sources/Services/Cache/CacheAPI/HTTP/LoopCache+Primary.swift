@@ -100,7 +100,7 @@ struct PrimaryRequest: Sendable {
     /// Whether this is a `?refresh=` request that is tried as a plain read first, because a fresh value needs no lease.
     /// If there is no fresh value, the full request goes to the primary, which alone grants leases and counts the miss.
     var isProbe = false
-    /// The request's timeout in milliseconds.
+    /// The request's timeout.
     let time: Interval
 
     /// The full `?refresh=` request, which goes to the primary if the plain read found no fresh value.

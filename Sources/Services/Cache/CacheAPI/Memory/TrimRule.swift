@@ -5,7 +5,6 @@ import Reactor
 /// The allocator keeps the memory of evicted values for others of a similar size, so a cache whose values change their
 /// size would grow far past its budget. The rule watches the *excess*: resident bytes minus the bytes that the cache
 /// uses. A trim stops each loop while it visits every free block, so none runs while the process is within its budget.
-/// Times are monotonic milliseconds.
 struct TrimRule {
     /// A trim is due once the excess is this many bytes above its lowest value since the last trim.
     static let growthMax = 32 << 20

@@ -76,8 +76,7 @@ package final class CacheRestore: RestoreSink {
 
     private typealias Shares = [PartitionID: [[UInt8]]]
 
-    /// An entry that expires within this many milliseconds may do so on its way to the primary, so it does not count as
-    /// lost.
+    /// An entry that expires within this time may do so on its way to the primary, so it does not count as lost.
     private static let travelTime = Interval.seconds(15)
 
     package init(_ node: NodeContext) { self.node = node }

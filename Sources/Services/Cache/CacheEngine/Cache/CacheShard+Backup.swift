@@ -9,11 +9,11 @@ struct BackupTrees {
     /// change the copies.
     var outgoing: [UInt64: TreeEntry] = [:]
     var incoming: [PartitionID: TreeEntry] = [:]
-    /// When a part was last transferred, in monotonic milliseconds.
+    /// When a part was last transferred.
     var usedAt = MonotonicTime.zero
 
     static let outgoingMax = 16
-    /// Unfinished transfers are dropped once no part has been read or written for this many milliseconds.
+    /// Unfinished transfers are dropped once no part has been read or written for this long.
     static let idleMax = Interval.minutes(1)
 }
 

@@ -50,7 +50,7 @@ extension CacheShard {
     static let leasesFraction = 16
 
     /// Asks for a lease on `key`, which has no fresh value. `waiter` is answered exactly once, now or later. `lease` is
-    /// how long the lease lasts and `wait` how long the caller may wait, both in milliseconds.
+    /// how long the lease lasts and `wait` how long the caller may wait.
     package func requestLease(
         _ key: Span<UInt8>, lease: Interval, wait: Interval, loadName: Span<UInt8> = Span(), waiter: any RefreshWaiter
     ) {

@@ -38,8 +38,8 @@ package actor CacheShard: LoopActor {
     var backupTrees = BackupTrees()
     var latestTicket: PartitionReservations.Ticket = 0
 
-    /// Milliseconds between bounded steps of upkeep (expiry, eviction and compaction). `upkeepSoonInterval` applies
-    /// after a step that suggests more work is waiting.
+    /// The time between bounded steps of upkeep (expiry, eviction and compaction). `upkeepSoonInterval` applies after a
+    /// step that suggests more work is waiting.
     private static let upkeepInterval = Interval.milliseconds(100)
     private static let upkeepSoonInterval = Interval.milliseconds(2)
     /// The number of entries that one step of upkeep checks for expiry. It checks as many again for invalidated tags.

@@ -44,7 +44,6 @@ struct SlotList<Element: Sendable>: Sendable {
 /// A min-heap of deadlines, at most one per numbered item. Equal deadlines keep the order in which they were scheduled.
 struct DeadlineHeap: Sendable {
     struct Entry: Sendable {
-        /// In milliseconds of the loop's clock.
         let deadline: MonotonicTime
         let item: Int
         fileprivate let sequence: UInt64

@@ -46,8 +46,7 @@ package struct RefreshLeases: Sendable {
         package let waiter: WaiterID
         /// How long the caller may load if it gets the lease. Must be above zero.
         package let lease: Duration
-        /// When to stop waiting, in milliseconds of the loop's clock. If that is not in the future, the caller does not
-        /// wait.
+        /// When to stop waiting. If that is not in the future, the caller does not wait.
         package let waitUntil: MonotonicTime
         /// Whether the table has a stale value for the key.
         package let hasStale: Bool
@@ -67,7 +66,7 @@ package struct RefreshLeases: Sendable {
 
     /// The time at which a request or event is handled, on both of the shard's clocks.
     package struct Moment: Sendable {
-        /// In milliseconds of the loop's clock, which never goes back.
+        /// The loop's time, which never goes back.
         package let now: MonotonicTime
         /// A new version from the shard's hybrid clock. A lease granted now keeps it, so that invalidations after the
         /// grant can be detected.

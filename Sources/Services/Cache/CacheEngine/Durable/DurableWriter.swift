@@ -77,7 +77,7 @@ struct DurableWriter {
     }
 }
 
-/// The limits of a durable database. Times are in milliseconds.
+/// The limits of a durable database.
 package struct DurableLimits {
     package var chunkBytes = DurableChunk.bytesMax
     /// The log's tail must exceed this many bytes before its length triggers a compaction.

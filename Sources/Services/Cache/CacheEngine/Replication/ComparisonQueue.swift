@@ -10,7 +10,7 @@ package import Replication
 package struct ComparisonQueue: Sendable {
     /// The most partitions compared with one node at a time. Each has at most one 256 KiB message of entries in flight.
     package static let perPeerMax = 4
-    /// The pause in milliseconds between finding that a node lacks data and starting the next comparison with it. It
+    /// The pause between finding that a node lacks data and starting the next comparison with it. It
     /// applies while all copies exist and another node is only being added. No data is at risk then, so clients come
     /// first. Without the pause, clients of four nodes on two cores wait 40 ms while the fourth node is filled.
     package static let rest = Interval.milliseconds(80)
@@ -36,7 +36,7 @@ package struct ComparisonQueue: Sendable {
     /// The nodes with which no further comparison may begin, because they are in a pause or have `perPeerMax` running.
     package private(set) var busy: Set<NodeID> = []
 
-    /// When the next `wake` is due, in monotonic milliseconds.
+    /// When the next `wake` is due.
     package var nextDeadline: MonotonicTime { restsUntil.isEmpty ? .never : restsUntil.values.min()! }
 
     /// Ends the pauses that are over. Call it before the other methods.

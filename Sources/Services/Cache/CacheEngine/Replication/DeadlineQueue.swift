@@ -14,9 +14,9 @@ package struct DeadlineQueue: Sendable {
     }
 
     private var heap: Heap<Entry> = []
-    /// Each place's deadline, or `max` for none.
+    /// Each place's deadline, or `.never` for none.
     private var times: [MonotonicTime]
-    /// The time of each place's valid heap entry, or `max` for none.
+    /// The time of each place's valid heap entry, or `.never` for none.
     private var queued: [MonotonicTime]
 
     package init(count: Int) {

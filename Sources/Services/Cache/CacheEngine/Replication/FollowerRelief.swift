@@ -7,7 +7,7 @@ import Reactor
 /// triggers one round of evictions. The follower acknowledges those evictions too, so the rounds go on until it is
 /// within its budget.
 struct FollowerRelief {
-    /// Milliseconds between two rounds for one follower.
+    /// The time between two rounds for one follower.
     static let interval = Interval.milliseconds(10)
     /// The most entries that one round visits. A turn of the loop has at most one round.
     static let visitsMax = 4_096
@@ -15,7 +15,7 @@ struct FollowerRelief {
     private struct Follower {
         let node: NodeID
         var isDue = false
-        /// The earliest time of the next round of evictions for this follower, in monotonic milliseconds.
+        /// The earliest time of the next round of evictions for this follower.
         var nextAt = MonotonicTime.zero
     }
 
@@ -23,10 +23,10 @@ struct FollowerRelief {
     /// reported memory use is out of date, so a slow follower would otherwise trigger a round every `interval`.
     var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
-    /// The earliest time of the next round for any follower, in monotonic milliseconds.
+    /// The earliest time of the next round for any follower.
     private var nextAt = MonotonicTime.zero
 
-    /// When `takeRound` next has work, in monotonic milliseconds.
+    /// When `takeRound` next has work.
     var nextDeadline: MonotonicTime { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .never) }
 
     /// Records the memory use that a follower has reported, and returns whether it calls for a round of evictions.
@@ -40,7 +40,7 @@ struct FollowerRelief {
         return isPressed
     }
 
-    /// Returns the follower to evict for. `now` is the loop's time, in monotonic milliseconds.
+    /// Returns the follower to evict for. `now` is the loop's time.
     mutating func takeRound(now: MonotonicTime) -> NodeID? {
         guard now >= nextDeadline, let index = firstDue else { return nil }
         nextAt = now + .milliseconds(1)

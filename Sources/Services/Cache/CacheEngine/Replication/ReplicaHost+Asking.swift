@@ -27,7 +27,7 @@ extension ReplicaHost {
 
     /// Looks up the outcome of a request that may have run before.
     ///
-    /// - Parameter issuedAt: when the request first reached a node, in milliseconds since 1970 on that node's clock.
+    /// - Parameter issuedAt: when the request first reached a node, on that node's clock.
     package func answer(to id: WriteID, issuedAt: WallTime, _ partition: PartitionID) -> RecentWrites.Answer {
         guard !partition.isDurable else { return durableHost(of: partition).answer(to: id, issuedAt: issuedAt) }
         guard !replicas.isEmpty else { return .unknown }

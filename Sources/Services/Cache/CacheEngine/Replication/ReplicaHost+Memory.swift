@@ -5,7 +5,7 @@ import Replication
 /// Responds to memory pressure. A primary evicts for followers that are over budget, and a node that is far over its
 /// own budget gives up copies (Cache rule 22).
 extension ReplicaHost {
-    /// Milliseconds between checks for too many tombstones or copies.
+    /// The time between checks for too many tombstones or copies.
     private static let excessInterval = Interval.seconds(1)
     /// The number of partitions whose primaries one check tells that this node is over its budget.
     private static let reportsMax = 32

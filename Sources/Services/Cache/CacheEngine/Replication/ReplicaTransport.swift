@@ -38,7 +38,6 @@ package final class LoopPulse: Sendable {
         last = Atomic(now.milliseconds)
     }
 
-    /// Monotonic milliseconds.
     package var time: MonotonicTime { MonotonicTime(milliseconds: last.load(ordering: .relaxed)) }
 
     package func beat(now: MonotonicTime) { last.store(now.milliseconds, ordering: .relaxed) }

@@ -139,7 +139,7 @@ private final class SnapshotPart: @unchecked Sendable {
     private let isHurried: Bool
     private var pause: LoopTimer?
 
-    /// Milliseconds between steps. A step takes a fraction of a millisecond.
+    /// The time between steps. A step takes a fraction of a millisecond.
     private static let pauseTime = Interval.milliseconds(1)
 
     init(_ shard: CacheShard, _ savedState: @escaping SnapshotRun.SavedStateLookup, _ run: SnapshotRun, isHurried: Bool)

@@ -20,8 +20,6 @@ package struct WaitTarget: Hashable, Sendable {
 /// line, ordered by the time at which their clients blocked, so a renewed wait keeps its place. A change wakes one
 /// client per available element, because waking all of them would send every worker after one job. A woken client may
 /// have left, though, so the line is checked again after `followUpTime`.
-///
-/// Times are monotonic milliseconds unless stated otherwise.
 struct WaitTable {
     typealias ID = UInt64
 

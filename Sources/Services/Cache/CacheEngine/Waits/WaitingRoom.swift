@@ -19,7 +19,7 @@ package final class WaitingRoom {
     private var willWake = false
     private var reignsLost: Set<PartitionID> = []
 
-    /// The longest that a wait lasts, in milliseconds.
+    /// The longest that a wait lasts.
     package static let waitTime = WaitTable.waitTime
 
     /// - Parameter supply: returns how many clients a target could serve now. It must not change anything.

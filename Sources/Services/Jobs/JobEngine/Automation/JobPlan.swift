@@ -22,7 +22,7 @@ package struct JobLimit: Hashable, Sendable {
     }
 }
 
-/// At most `count` leases begin within any `per` milliseconds.
+/// At most `count` leases begin within any interval of length `per`.
 package struct JobRate: Hashable, Sendable {
     package var count: Int
     package var per: Interval
@@ -133,10 +133,9 @@ package struct PushOrder: Hashable, Sendable {
     }
 
     package var destination: Destination
-    /// Milliseconds that the job waits if this attempt fails.
+    /// How long the job waits if this attempt fails.
     package var backoff: Interval
     /// Whether a follow-up receives the result.
     package var passesResultOn: Bool
-    /// Milliseconds.
     package var timeout: Interval
 }

@@ -54,7 +54,7 @@ package struct RulesChange: Hashable, Sendable {
     }
 }
 
-/// A queue's rules with their times, in milliseconds since 1970.
+/// A queue's rules with their times.
 package struct QueueSetup: Hashable, Sendable {
     package var rules: QueueRules
     package var createdAt: WallTime

@@ -68,7 +68,7 @@ package struct JobBootstrap: Sendable {
     private var logs: [JobPartitionID: UInt64] = [:]
     /// The manifests in force at linked nodes.
     private var manifests: [NodeID: JobManifest] = [:]
-    /// Since when this node's manifest has been outranked and without jobs, in monotonic milliseconds.
+    /// Since when this node's manifest has been outranked and without jobs.
     private var worthlessSince: MonotonicTime?
     /// The nodes with a manifest that outranks this node's. While there are any, this node must refuse jobs.
     package private(set) var outrankedBy: [NodeID] = []
@@ -80,7 +80,7 @@ package struct JobBootstrap: Sendable {
     /// The node's data is from a cluster of another name, as on a server that was tried out before it joined.
     private var isRenamed: Bool
 
-    /// Milliseconds to wait before yielding, so that requests accepted before the two manifests met can take effect.
+    /// How long to wait before yielding, so that requests accepted before the two manifests met can take effect.
     private static let yieldTime = Interval.seconds(2)
 
     package init(

@@ -24,7 +24,7 @@ package enum JobRequestDirective: Hashable, Sendable {
     case end(UInt64, JobRequestEnd)
 }
 
-/// A pure core. Times are monotonic milliseconds.
+/// A pure core.
 package struct JobRequestTable: Sendable {
     private struct Request: Sendable {
         let partition: JobPartitionID
@@ -48,7 +48,7 @@ package struct JobRequestTable: Sendable {
     /// The limit on the total size of unanswered requests.
     package static let bytesMax = 64 << 20
     package static let countMax = 100_000
-    /// Milliseconds before an unsent request is retried.
+    /// The delay before an unsent request is retried.
     package static let retryTime = Interval.milliseconds(20)
 
     package init() {}

@@ -6,7 +6,7 @@ package struct QueueLeftovers: Hashable, Sendable {
     /// By `JobState.rawValue`.
     package var jobs = [Int](repeating: 0, count: JobState.allCases.count)
     package var schedules = 0
-    /// When its last idempotency key or unique window ends, in milliseconds since 1970. Nil if all have ended.
+    /// When its last idempotency key or unique window ends. Nil if all have ended.
     package var keysUntil: WallTime?
 
     package var isEmpty: Bool { self == QueueLeftovers() }

@@ -27,8 +27,8 @@ final class JobOutcomeTable {
     /// An upper bound on each sender's stored ids, in SQLite's order. Most requests are above it and need no lookup.
     private var highest: [UInt64: Int] = [:]
     private static let sendersMax = 1 << 10
-    /// Milliseconds that do not count towards the age of outcomes. A new leader's clock may be hours ahead, and a
-    /// change of leader is exactly when requests are resent.
+    /// Time that does not count towards the age of outcomes. A new leader's clock may be hours ahead, and a change of
+    /// leader is exactly when requests are resent.
     var skipped = Interval.zero
 
     /// The most that outcomes age from one entry to the next.

@@ -47,7 +47,7 @@ package struct JobResults: Sendable {
     var isAwaited: Bool { !answers.isEmpty || !reads.isEmpty || !fetched.isEmpty || !ready.isEmpty }
 }
 
-/// A copy's progress. Times are milliseconds since 1970.
+/// A copy's progress.
 package struct JobDatabaseStatus: Sendable {
     package var applied = LogIndex.zero
     /// Entries up to this one are deleted.

@@ -23,7 +23,7 @@ struct JobTimekeeper: Sendable {
     /// The partition's time is far from the cluster's.
     private struct Gap {
         let isAhead: Bool
-        /// When the gap was noticed, in monotonic milliseconds.
+        /// When the gap was noticed.
         let since: MonotonicTime
         /// The partition's time then.
         let time: WallTime
@@ -34,11 +34,11 @@ struct JobTimekeeper: Sendable {
     }
 
     let term: Term
-    /// When the next entry is due, in monotonic milliseconds.
+    /// When the next entry is due.
     private(set) var deadline = MonotonicTime.never
     /// A rewind is in the log and not applied. A later entry would bring the wrong time back.
     private(set) var isRewinding = false
-    /// Milliseconds by which the partition's time is ahead of the cluster's. Nil if small or unknown.
+    /// How far the partition's time is ahead of the cluster's. Nil if small or unknown.
     private(set) var lead: Interval?
 
     private var clock: JobClock
@@ -55,9 +55,9 @@ struct JobTimekeeper: Sendable {
     private var pending: LogIndex?
     private var pauseUntil = MonotonicTime.zero
 
-    /// Milliseconds before retrying an entry that the log or the disk had no room for.
+    /// The delay before retrying an entry that the log or the disk had no room for.
     private static let retryTime = Interval.milliseconds(250)
-    /// Milliseconds: the least gap that counts, and how long it has to last.
+    /// The smallest gap that counts, and how long it has to last.
     private static let gapMin = Interval.seconds(5)
     private static let gapTime = Interval.seconds(10)
 
@@ -72,7 +72,6 @@ struct JobTimekeeper: Sendable {
         leasesFrom = moment.monotonic + settings.leaseGrace
     }
 
-    /// Milliseconds since 1970.
     mutating func time(at moment: Moment, _ status: JobDatabaseStatus, _ cluster: ClusterClock) -> WallTime {
         let wall = isUnchecked ? nil : cluster.wall(at: moment)
         let time = clock.now(wall: wall, monotonic: moment.monotonic)

@@ -2,8 +2,7 @@ import Cluster
 import Raft
 import Reactor
 
-/// The snapshots that a leader is sending, one part at a time to each member. A pure core; times are monotonic
-/// milliseconds.
+/// The snapshots that a leader is sending, one part at a time to each member. A pure core.
 struct SnapshotTransfers: Sendable {
     struct Transfer: Sendable {
         let member: RaftMember

@@ -35,10 +35,9 @@ struct StateComparison: Sendable {
     private var values: [RaftMember: UInt64] = [:]
     private var dueAt = MonotonicTime.zero
 
-    /// Milliseconds.
     private static let interval = Interval.seconds(10)
 
-    /// Begins a round if one is due. `now`: monotonic milliseconds.
+    /// Begins a round if one is due.
     mutating func begin(_ raft: RaftCore, at now: MonotonicTime) -> StateProbe? {
         guard dueAt <= now else { return nil }
         if values.count > 1 { isDisputed = Set(values.values).count > 1 && majority(of: raft.members) == nil }

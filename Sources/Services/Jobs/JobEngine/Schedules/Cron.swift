@@ -11,7 +11,7 @@ package struct Cron: Hashable, Sendable {
     }
 
     private enum Form: Hashable, Sendable {
-        /// Milliseconds, counted from 1970.
+        /// Counted from 1970.
         case interval(Interval)
         case calendar(CronFields)
     }
@@ -50,7 +50,7 @@ package struct Cron: Hashable, Sendable {
         self = try Cron(fields)
     }
 
-    /// The first tick after `time`, in milliseconds since 1970.
+    /// The first tick after `time`.
     package func next(after time: WallTime, in zone: ZoneRules) -> WallTime? {
         guard time.milliseconds < UInt64(Timestamp.range.upperBound) else { return nil }
         switch form {

@@ -53,7 +53,6 @@ package struct ScheduleRequest: Hashable, Sendable {
     }
 }
 
-/// Times are milliseconds since 1970.
 package struct ScheduleDetails: Hashable, Sendable {
     package var name: ScheduleName
     package var schedule: Schedule

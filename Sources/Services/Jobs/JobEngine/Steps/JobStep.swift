@@ -12,7 +12,7 @@ package struct JobStep: Hashable, Sendable {
 
     package let name: String
     package var state: State
-    /// When it entered its state, in milliseconds since 1970.
+    /// When it entered its state.
     package var at: WallTime
     /// The deadline of a wait. Nil if the notification came first.
     package var until: WallTime?

@@ -11,7 +11,7 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var bytesMax: Int?
     /// The maximum size of an in-memory store, unless `bytesMax` is set.
     package static let bytesInMemoryMax = 64 << 20
-    /// Milliseconds after an election in which no lease ends (Job rule 22).
+    /// No lease ends for this long after an election (Job rule 22).
     package var leaseGrace = Interval.seconds(10)
     /// `jobs.payloadMax`.
     package var payloadMax = 1 << 20

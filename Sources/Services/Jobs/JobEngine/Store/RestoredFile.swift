@@ -40,8 +40,8 @@ package final class RestoredFile: @unchecked Sendable {
     /// Checks every page, and makes the file the beginning of a new log, without the votes, terms and members of the
     /// old one.
     ///
-    /// - Parameter now: milliseconds since 1970. Lease tokens continue from this time in microseconds, which is higher
-    ///   than any token that the old cluster issued, even after the backup.
+    /// Lease tokens continue from `now` in microseconds, which is higher than any token that the old cluster
+    /// issued, even after the backup.
     package func finish(logID: UInt64, as own: RaftMember, pausesQueues: Bool, now: WallTime) throws(JobStoreFault) {
         try JobStoreFault.catching {
             try draft?.commit()

@@ -8,7 +8,7 @@ package import Reactor
 /// A kind never changes: another layout is another kind. Tests/Corpus/jobs has one of each kind, which every release
 /// must read.
 package struct JobEntry: Hashable, Sendable {
-    /// Milliseconds since 1970 by the leader's clock (Job rule 19); 0 until it has arrived there.
+    /// By the leader's clock (Job rule 19); 0 until it has arrived there.
     package var time: WallTime
     /// Nil if the request is safe to repeat.
     package var id: WriteID?

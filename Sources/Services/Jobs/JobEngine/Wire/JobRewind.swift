@@ -6,7 +6,6 @@ import Reactor
 ///
 ///     rewind  format 1 | kind 1 | time 8 | relative since 8
 package struct JobRewind: Hashable, Sendable {
-    /// Milliseconds since 1970.
     var time: WallTime
     /// Jobs that were enqueued after this time of the partition wait for a duration, not for a date.
     var relativeSince: WallTime

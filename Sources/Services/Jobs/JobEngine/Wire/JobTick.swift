@@ -6,7 +6,6 @@ package import Reactor
 ///
 ///     tick  format 1 | kind 1 | time 8 | leases may end 1 | retention | first queue to clear
 package struct JobTick: Hashable, Sendable {
-    /// Milliseconds since 1970.
     package var time: WallTime
     package var leasesMayEnd: Bool
     /// The default for queues that have no retention of their own, from this entry on.

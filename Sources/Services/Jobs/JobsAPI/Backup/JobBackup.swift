@@ -12,10 +12,10 @@ package final class JobBackup: BackupSource {
     private var random = LoopRandom()
     private var transfer: UInt64 = 0
     private var offset: UInt64 = 0
-    /// When the current partition first failed, in monotonic milliseconds.
+    /// When the current partition first failed.
     private var troubleSince: MonotonicTime?
 
-    /// In milliseconds: the timeout for one piece, the pause between attempts, and how long to retry a partition.
+    /// The timeout for one piece, the pause between attempts, and how long to retry a partition.
     private static let pieceTime = Interval.seconds(15)
     private static let pause = Interval.milliseconds(250)
     private static let patience = Interval.minutes(1)

@@ -20,7 +20,7 @@ package final class JobRestore: RestoreSink {
     /// The files have to be removed if the restore ends now.
     private var isStaging = false
 
-    /// Milliseconds for the other nodes to answer.
+    /// How long the other nodes have to answer.
     private static let answerTime = Interval.seconds(15)
 
     package init(_ node: NodeContext, pausesQueues: Bool) throws(Problem) {

@@ -63,7 +63,7 @@ final class JobForwarder {
 
     /// If a recalled request is forgotten, its jobs become available again when their leases expire.
     private static let recalledMax = 100_000
-    /// Milliseconds between deadline checks.
+    /// The time between deadline checks.
     private static let tickTime = Interval.milliseconds(25)
     /// Longer messages use the bulk link, where they cannot delay heartbeats.
     private static let controlMax = 32 << 10
@@ -98,7 +98,7 @@ final class JobForwarder {
 // MARK: - Calls
 
 extension JobForwarder {
-    /// `completion` is called on this loop within `time` milliseconds.
+    /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
         let place = Int(partition.rawValue)
         if case .command(let command, let id) = work, place < gathered.count {

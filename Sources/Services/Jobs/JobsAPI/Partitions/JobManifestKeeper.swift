@@ -23,7 +23,7 @@ final class JobManifestKeeper {
     /// Called after each attempt to save the manifest, and when a peer may have confirmed it.
     private let onChange: () -> Void
 
-    /// Milliseconds between two attempts to begin, or to learn that jobs have begun.
+    /// The time between two attempts to begin, or to learn that jobs have begun.
     private static let retryTime = Interval.seconds(1)
     /// Ticks before warning about missing nodes. Nodes that were started together are all up by then.
     private static let ticksUntilMissed = 10
@@ -103,8 +103,8 @@ final class JobManifestKeeper {
     }
 
     /// Gives up on nodes at an operator's request; see `JobBootstrap.giveUp`. Calls `completion` once a new manifest is
-    /// in force and all nodes have been told, or with false if none is in force after `time` milliseconds. Only one
-    /// such change can run at a time.
+    /// in force and all nodes have been told, or with false if none is in force after `time`. Only one such change can
+    /// run at a time.
     func giveUp(
         _ nodes: Set<NodeID>, founders: [JobPartitionID: NodeID], logs: [JobPartitionID: UInt64] = [:], time: Interval,
         completion: @escaping (Bool) -> Void

@@ -23,7 +23,7 @@ final class LeaseSearch {
     /// True once any node has turned out to have no jobs.
     private var isAnswered = false
 
-    /// `wait` is how long to wait for jobs, and `time` is the timeout for a node's answer. Both are in milliseconds.
+    /// `wait` is how long to wait for jobs, and `time` is the timeout for a node's answer.
     init(
         _ request: LeaseRequest, wait: Interval, time: Interval, _ calls: JobForwarder, loop: EventLoop,
         partition: (String) -> JobPartitionID, completion: @escaping (JobReply) -> Void

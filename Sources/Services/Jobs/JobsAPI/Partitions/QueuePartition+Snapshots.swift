@@ -16,7 +16,7 @@ extension QueuePartition {
         var deadline: MonotonicTime?
     }
 
-    /// The timeout for each part, in milliseconds.
+    /// The timeout for each part.
     private static let partTime = Interval.minutes(1)
 
     func receive(_ message: CopyMessage, from member: RaftMember) {

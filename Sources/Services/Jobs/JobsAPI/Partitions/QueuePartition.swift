@@ -56,7 +56,7 @@ actor QueuePartition: LoopActor {
     private(set) var openingCount: UInt64 = 0
     private var whenStopped: (() -> Void)?
 
-    /// The delay before reopening a file grows by this many milliseconds with each consecutive failure.
+    /// The delay before reopening a file grows by this much with each consecutive failure.
     private static let retryTime = Interval.seconds(1)
     private static let retryTimeMax = Interval.seconds(5)
     /// A file that failed counts as healthy again after a successful write, or after staying open this long.

@@ -40,7 +40,7 @@ final class WaitingLeases {
     private var gateTimer: LoopTimer?
     private var isWatchingGate = false
 
-    /// Milliseconds between checks of the breakers that keep workers waiting.
+    /// The time between checks of the breakers that keep workers waiting.
     private static let gateTime = Interval.milliseconds(100)
 
     init(_ partitions: any LeasePartitions, breakers: (any BreakerStates)?) {

@@ -9,12 +9,12 @@ struct PushCall: Sendable {
     /// For a QStash callback, the job that it reports on. Nil if that job is gone.
     var parent: JobDetails?
 
-    /// The longest delay before the next attempt that a response can ask for, in milliseconds.
+    /// The longest delay before the next attempt that a response can ask for.
     static let delayMax = Interval.days(1)
     /// An error quotes at most this many bytes of the response.
     private static let excerptMax = 2 << 10
 
-    /// Returns nil if the job has no destination. `now` is in milliseconds since 1970.
+    /// Returns nil if the job has no destination.
     func request(_ keys: PushKeys, at now: WallTime) -> HTTPTransfer.Request? {
         var request: HTTPTransfer.Request
         let target: PushTarget
@@ -78,13 +78,13 @@ struct PushCall: Sendable {
 extension HTTPTransfer.Response {
     var isSuccess: Bool { (200..<300).contains(status) }
 
-    /// The `Retry-After` delay in milliseconds.
+    /// The `Retry-After` delay.
     func retryAfter(at now: WallTime) -> Interval? { header("Retry-After").flatMap { PushCall.delay(of: $0, at: now) } }
 }
 
 extension PushCall {
     /// Reads a response header that says when to come back: seconds, a Unix time, a duration such as `6m5s`, or a date.
-    /// Returns the delay in milliseconds, up to `delayMax`.
+    /// Returns the delay, up to `delayMax`.
     static func delay(of text: String, at now: WallTime) -> Interval? {
         var delay: Double?
         if text.allSatisfy("0123456789.".contains), let number = Double(text) {

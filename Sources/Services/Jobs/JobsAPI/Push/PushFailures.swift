@@ -5,7 +5,7 @@ import Reactor
 struct PushFailures {
     /// By queue: the latest error of its route, if no call has succeeded since.
     private var errors: [String: String] = [:]
-    /// By queue: when a web page last completed one of its jobs, in monotonic milliseconds.
+    /// By queue: when a web page last completed one of its jobs.
     private var webPages: [String: MonotonicTime] = [:]
 
     private static let webPageTime = Interval.hours(1)

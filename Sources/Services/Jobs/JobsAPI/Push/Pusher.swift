@@ -47,7 +47,6 @@ final class Pusher: @unchecked Sendable {
     private var isTicking = false
     private var draining: (deadline: MonotonicTime, completion: (() -> Void)?)?
 
-    /// Milliseconds.
     private static let leaseTime = Interval.seconds(15)
     private static let extendAfter = Interval.seconds(5)
     private static let tickTime = Interval.milliseconds(250)
@@ -88,7 +87,7 @@ final class Pusher: @unchecked Sendable {
         for name in queues.keys { wait(for: name) }
     }
 
-    /// Takes no more jobs, and releases those whose calls last longer than `time` milliseconds.
+    /// Takes no more jobs, and releases those whose calls last longer than `time`.
     func drain(time: Interval, completion: @escaping () -> Void) {
         draining = (loop.monotonicNow + time, completion)
         review()

@@ -2,7 +2,7 @@ import JobEngine
 import Reactor
 import Web
 
-/// A job as QStash's clients see it. Times are milliseconds since 1970, and fields that are not set are left out.
+/// A job as QStash's clients see it. Fields that are not set are left out.
 struct QStashMessage: Sendable {
     struct Event: Sendable {
         let time: WallTime

@@ -30,7 +30,7 @@ final class ScheduleRunner {
     private var timetables: [JobPartitionID: Timetable] = [:]
     private var timer: LoopTimer?
 
-    /// The longest sleep, in milliseconds. It is short because the wall clock may be changed at any time.
+    /// The longest sleep. It is short because the wall clock may be changed at any time.
     private static let sleepMax = Interval.seconds(1)
 
     init(_ held: HeldPartitions) {

@@ -21,7 +21,6 @@ struct Alert: Equatable, Sendable {
     let key: Key
     var summary: String
     var severity: AlertRule.Severity
-    /// Milliseconds since 1970, as are all times here.
     var since: WallTime
     /// The value with which it began, or that was told last.
     var value: Double

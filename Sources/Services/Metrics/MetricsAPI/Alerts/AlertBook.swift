@@ -19,14 +19,14 @@ struct AlertBook {
         var isComplete = true
         /// A member that has not left has not answered.
         var lacksMember = false
-        /// Milliseconds for which the same members have been running and answering.
+        /// How long the same members have been running and answering.
         var steadyTime = Interval.max
         var silences: [AlertSilence] = []
         /// The names of those that are told.
         var targets: [String] = []
         /// Their `AlertTarget.urlHash`, by name.
         var urlHashes: [String: String] = [:]
-        /// Milliseconds until an alert that still fires is told again.
+        /// The time until an alert that still fires is told again.
         var repeatInterval: Interval
         /// The id of the message that this evaluation makes.
         var message: String
@@ -78,7 +78,7 @@ struct AlertBook {
     private static let alertsPerRuleMin = 5
     private static let alertsPerRuleMax = 100
 
-    /// Milliseconds until applications' figures of the last minute are whole again, after a member has lost its part.
+    /// The time until applications' figures of the last minute are whole again, after a member has lost its part.
     private static let refillTime = Interval.seconds(70)
 
     /// `alerts`: those in the registry.

@@ -1,7 +1,7 @@
 import MetricsEngine
 import Reactor
 
-/// The alerts that this node has seen end. A pure core; times are milliseconds since 1970.
+/// The alerts that this node has seen end. A pure core.
 ///
 /// Every node watches the registry for itself, so the history survives the loss of any. A node that was away has
 /// missed some alerts and sees others end late, which `merged` mends.

@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// All that a node remembers between two evaluations of the rules. A core; times are monotonic milliseconds.
+/// All that a node remembers between two evaluations of the rules. A core.
 struct AlertMemory {
     var book = AlertBook()
     var figures = AlertFigures()

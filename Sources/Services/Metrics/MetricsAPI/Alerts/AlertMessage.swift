@@ -5,7 +5,6 @@ import Web
 struct AlertMessage: Equatable, Sendable {
     /// The same when it has to be sent again.
     let id: String
-    /// Milliseconds since 1970.
     let at: WallTime
     var items: [Item] = []
 

@@ -6,7 +6,7 @@ struct AlertQueue {
     /// The outcome of a delivery attempt.
     enum Answer: Equatable {
         case taken
-        /// It may be taken later. `retryAfter`: milliseconds that the target asked for.
+        /// It may be taken later. `retryAfter` is the delay that the target asked for.
         case refused(retryAfter: Interval?)
         /// It will never be taken. `blamesMessage`: other messages may be, so the URL and its secret are right.
         case rejected(blamesMessage: Bool)
@@ -16,18 +16,17 @@ struct AlertQueue {
     private var isSending = false
     /// Attempts in a row that were not taken.
     private var failures = 0
-    /// Monotonic milliseconds, as is the next.
     private(set) var pausedUntil = MonotonicTime.zero
     private var brokenUntil = MonotonicTime.zero
 
     /// Messages that do not fit stay in the registry and are queued later.
     static let messagesMax = 100
-    /// Milliseconds between two attempts: from the first, twice as many each time.
+    /// The pause between two attempts, which doubles each time.
     static let pauses: ClosedRange<Interval> = .seconds(1) ... .minutes(5)
     static let retryAfterMax = Interval.hours(1)
     /// After so many failures in a row the target counts as broken.
     private static let failuresMax = 3
-    /// For this long (ms) after the last one: without a message, nothing would show that it was repaired.
+    /// For this long after the last one: without a message, nothing would show that it was repaired.
     private static let brokenTime = retryAfterMax + .minutes(1)
 
     /// The first message waits for another attempt.

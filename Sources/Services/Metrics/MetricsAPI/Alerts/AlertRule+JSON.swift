@@ -99,7 +99,7 @@ extension JSONShape where Output == String {
 }
 
 extension JSONShape where Output == Interval {
-    /// Milliseconds for which something must be wrong.
+    /// How long something must be wrong.
     static var alertTime: JSONShape { .duration(in: .zero ... .days(7)) }
 }
 

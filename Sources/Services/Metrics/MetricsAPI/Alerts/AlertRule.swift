@@ -11,11 +11,11 @@ struct AlertRule: Equatable, Sendable {
     let series: String
     /// Only values that have all these labels. Each value is an alert of its own.
     let labels: [AlertLabel]
-    /// Milliseconds in which the counter's increase is compared. Nil: its value is.
+    /// The period over which the counter's increase is compared. Nil: its value is.
     let over: Interval?
     let comparison: Comparison
     let threshold: Double
-    /// Milliseconds for which the value must be beyond the threshold.
+    /// How long the value must be beyond the threshold.
     let hold: Interval
     /// The alert ends when the value is on the good side of this level. Apart from the threshold it keeps a value that
     /// goes up and down from telling of itself each time.
@@ -97,7 +97,7 @@ struct AlertLabel: Hashable, Comparable, Sendable {
 }
 
 extension AlertRule {
-    /// Milliseconds. A cron route that runs every five minutes may miss one run.
+    /// A cron route that runs every five minutes may miss one run.
     private static let cronPatience = Interval.minutes(11)
 
     /// The rules that every cluster has until an operator changes them.

@@ -35,13 +35,11 @@ package actor AlertService: NodeService {
     private var isDue = false
     /// The versions of the rules and silences in the last evaluation.
     private var versions: [RegistryVersion] = []
-    /// Monotonic milliseconds.
     private var heartbeatAt = MonotonicTime.zero
 
     /// The registry keys of alerts that fire.
     package static let statePrefix = Alert.prefix
 
-    /// Milliseconds.
     private static let interval = Interval.seconds(10)
     private static let heartbeatInterval = Interval.minutes(1)
     /// A node that has just returned answers before it has opened its queues. For this long, a missing series does not

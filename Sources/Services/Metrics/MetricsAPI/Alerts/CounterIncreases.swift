@@ -1,7 +1,7 @@
 import Cluster
 import Reactor
 
-/// How much the counters that one rule watches have risen lately. A pure core; times are monotonic milliseconds.
+/// How much the counters that one rule watches have risen lately. A pure core.
 ///
 /// The cluster's counters are sums over the nodes that have answered. A sum that falls, as at a restart, adds nothing.
 /// Neither does a reading from other nodes than the one before: a node that returns brings all of its past with it.

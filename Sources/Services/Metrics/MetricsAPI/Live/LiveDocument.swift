@@ -14,7 +14,6 @@ struct LiveDocument {
     let health: Health
     let view: ClusterView
     let registry: RegistryView
-    /// Milliseconds since 1970.
     let time: WallTime
 
     func write(to json: inout JSONWriter) {

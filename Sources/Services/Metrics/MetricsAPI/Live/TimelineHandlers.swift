@@ -26,9 +26,9 @@ enum TimelineRange: String, CaseIterable, Sendable {
 
 /// Several lines with values at the same, regular intervals.
 struct TimelinePlot: Sendable {
-    /// Start of the first interval, in milliseconds since 1970.
+    /// Start of the first interval.
     let from: WallTime
-    /// Length of an interval in milliseconds.
+    /// Length of an interval.
     let step: Interval
     let lines: [(name: String, values: [Double?])]
 

@@ -51,7 +51,6 @@ final class BlockedCommand: @unchecked Sendable {
     private var state = State.trying
     private var shares: [Share] = []
     private let since: UInt64
-    /// Monotonic milliseconds, as is `timerAt`.
     private let deadline: MonotonicTime
     private var timerAt = MonotonicTime.never
     private var timer: LoopTimer?
@@ -64,9 +63,9 @@ final class BlockedCommand: @unchecked Sendable {
     /// The command is still unanswered after its first try.
     private(set) var isBlocked = false
 
-    /// Milliseconds before a refused try is repeated, and between the requests of a client that has to poll.
+    /// The delay before a refused try is repeated, and between the requests of a client that has to poll.
     private static let restTime = Interval.milliseconds(50)
-    /// Milliseconds for which a silent partition holds up the keys of the others.
+    /// How long a silent partition holds up the keys of the others.
     private static let surveyTime = Interval.milliseconds(500)
     /// A non-blocking pop gives up after losing the race for an element this many times.
     private static let surveysMax = 16

@@ -11,12 +11,12 @@ import Replication
 /// WAIT vouches for a copy only if there was none since this connection's first write after its previous WAIT. It may
 /// thus report too few copies, but never too many.
 struct WriteConfirmation {
-    /// Monotonic milliseconds. Nil if the client has not written since its previous WAIT.
+    /// Nil if the client has not written since its previous WAIT.
     private var firstWriteAt: MonotonicTime?
     /// WAIT repeats this answer until the next write, so that asking again cannot confirm an unconfirmed write.
     private var lastAnswer = 1
 
-    /// Loops read their clocks once a turn, so their times differ by up to about this many milliseconds.
+    /// Loops read their clocks once a turn, so their times differ by up to about this much.
     private static let clockMargin = Interval.milliseconds(100)
 
     /// Writes of a single node do not pass the forwarder, and stay unconfirmed if other nodes join later.

@@ -13,7 +13,7 @@ enum ChannelHandlers {
         APIRoute(Route(.get, "/v1/listen", .listen, .anywhere(listen))),
     ]
 
-    /// Milliseconds for which a grant lasts.
+    /// How long a grant lasts.
     private static let grantTimeDefault = Interval.minutes(30)
     private static let grantTimes: ClosedRange<Interval> = .milliseconds(1) ... .hours(1)
     private static let keyBytesMax = 512

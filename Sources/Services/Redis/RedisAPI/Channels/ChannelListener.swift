@@ -24,7 +24,7 @@ final class ChannelListener: Hashable {
     var cursor = 0
     /// The listener is waiting for its turn, or for its client to read. An open one that is not queued has caught up.
     var isQueued = false
-    /// In monotonic milliseconds: the deadline while waiting, and the time of the next heartbeat once open.
+    /// The deadline while waiting, and the time of the next heartbeat once open.
     var dueAt: MonotonicTime
     private let exchange: HTTPExchange
     private var stream: HTTPResponseStream?

@@ -7,7 +7,7 @@ package import Web
 package final class ChannelRestore: RestoreSink {
     private let node: NodeContext
 
-    /// Milliseconds for the restored database to load, and between two tries.
+    /// How long the restored database may take to load, and the pause between two tries.
     private static let loadTimeMax = Interval.minutes(1)
     private static let retryTime = Interval.milliseconds(100)
 

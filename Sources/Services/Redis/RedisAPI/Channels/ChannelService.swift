@@ -50,10 +50,10 @@ package actor ChannelService: NodeService {
     private var isReadDue = false
     private var isStopped = false
     private var hasWarnedOfForgery = false
-    /// When a listener was last turned away, in monotonic milliseconds.
+    /// When a listener was last turned away.
     private var fullAt: MonotonicTime?
 
-    /// In milliseconds: the poll interval, the delay after a failed read, and how long the warning about `full` lasts.
+    /// The poll interval, the delay after a failed read, and how long the warning about `full` lasts.
     private static let pollTime = Interval.seconds(1)
     private static let retryTime = Interval.milliseconds(100)
     private static let fullWarningTime = Interval.hours(1)

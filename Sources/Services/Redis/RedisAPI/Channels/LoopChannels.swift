@@ -14,7 +14,7 @@ final class LoopChannels: LoopPart {
     private var log = ChannelLog()
     /// The number of the latest read that reached the end of the log, or 0 while the log is being loaded.
     private var completeRead: UInt64 = 0
-    /// When a read last succeeded, in monotonic milliseconds.
+    /// When a read last succeeded.
     private var readAt = MonotonicTime.zero
 
     private var all: Set<ChannelListener> = []
@@ -30,12 +30,12 @@ final class LoopChannels: LoopPart {
 
     private static let listenersPerTurnMax = 256
     private static let bytesPerTurnMax = 1 << 20
-    /// In milliseconds: how long a new listener waits for a read, how long streams survive without a successful read,
-    /// and the heartbeat interval.
+    /// How long a new listener waits for a read, how long streams survive without a successful read, and the heartbeat
+    /// interval.
     private static let waitMax = Interval.seconds(4)
     private static let silenceMax = Interval.seconds(10)
     private static let heartbeatTime = Interval.seconds(10)
-    /// Milliseconds between checks of all deadlines, and before a stalled listener is tried again.
+    /// The time between checks of all deadlines, and before a stalled listener is tried again.
     private static let sweepTime = Interval.milliseconds(500)
     private static let stallTime = Interval.milliseconds(50)
 

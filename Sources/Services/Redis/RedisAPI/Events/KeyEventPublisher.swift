@@ -21,7 +21,6 @@ final class KeyEventPublisher {
     private static let pendingBytesMax = 16 << 20
     /// Bytes of bookkeeping for one event.
     private static let overhead = 64
-    /// Milliseconds.
     private static let collectingInterval = Interval.milliseconds(10)
 
     init(hub: PubSubHub, keyspace: ShardKeyspace) {

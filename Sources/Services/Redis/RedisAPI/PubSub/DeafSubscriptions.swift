@@ -3,7 +3,7 @@ import Host
 import Reactor
 
 /// Subscriptions to the key events of database 0 by clients that their token has put into another database. Such a
-/// program believes that it is in database 0, and never hears of its keys. A pure core; times are milliseconds.
+/// program believes that it is in database 0, and never hears of its keys. A pure core.
 struct DeafSubscriptions {
     private struct Entry {
         let database: UInt8

@@ -20,7 +20,7 @@ final class ClientSession: @unchecked Sendable {
     var name: [UInt8] = []
     var libraryName: [UInt8] = []
     var libraryVersion: [UInt8] = []
-    /// When input last arrived, in the loop's monotonic milliseconds.
+    /// When input last arrived.
     var latestAt: MonotonicTime
     /// No unprocessed input arrived before this time, on the same clock. See `RESPConnection+Staleness`.
     var arrivedAt = MonotonicTime.zero

@@ -12,11 +12,11 @@ extension RESPConnection {
         var keepsArrival = false
         /// The input that is being decoded is stale, so every command takes the path through `admits`.
         var isStale = false
-        /// When the first write was refused since the connection last ran dry, in monotonic milliseconds.
+        /// When the first write was refused since the connection last ran dry.
         var refusingSince: MonotonicTime?
     }
 
-    /// A busy client may never run dry. After this many milliseconds of refusals it has to connect again.
+    /// A busy client may never run dry. After being refused for this long, it has to connect again.
     private static let refusalTimeMax = Interval.seconds(5)
 
     /// Whether the client has sent anything that has not run yet. Do not ask while decoding.

@@ -4,7 +4,6 @@ import Reactor
 struct ClientPause: Sendable {
     /// Every command is held back, not just those that write.
     var holdsAll: Bool
-    /// In the loop's monotonic milliseconds.
     var end: MonotonicTime
 
     /// Longer pauses are capped at this, about 35 years.
@@ -14,7 +13,7 @@ struct ClientPause: Sendable {
 // Each loop has its own pause, started and ended by a message, so that connections need not read shared state.
 
 extension RESPLoopServer {
-    /// Holds commands back for `time` ms. An existing pause can only be extended or widened.
+    /// Holds commands back for `time`. An existing pause can only be extended or widened.
     func pause(holdsAll: Bool, time: Interval) {
         let end = executor.loop.monotonicNow + time
         let present = pause ?? ClientPause(holdsAll: holdsAll, end: end)

@@ -55,7 +55,7 @@ extension RESPLoopServer {
         executor.slowLog.shorten(to: node.live.slowLogLength)
     }
 
-    /// Called ten times a second. `lateness` is how late this call is, in milliseconds.
+    /// Called ten times a second. `lateness` is how late this call is.
     func look(lateness: Interval) {
         rate.add(calls: callCount, at: executor.loop.monotonicNow)
         usedPeak = max(usedPeak, executor.cache.account.used)

@@ -51,7 +51,7 @@ final class Script: Sendable {
     /// A script that has made up a key lately will do so again, and trying it on one loop first would be wasted.
     var startsOnAllLoops: Bool { wideRunsLeft.load(ordering: .relaxed) > 0 }
 
-    /// When any loop last ran or forwarded it, in monotonic milliseconds.
+    /// When any loop last ran or forwarded it.
     var lastUse: MonotonicTime { MonotonicTime(milliseconds: usedAt.load(ordering: .relaxed)) }
 
     func noteUse(at now: MonotonicTime) {

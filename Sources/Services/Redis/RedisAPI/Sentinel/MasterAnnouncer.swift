@@ -7,7 +7,6 @@ import Reactor
 struct MasterAnnouncer {
     typealias Message = (channel: String, text: String)
 
-    /// Milliseconds.
     static let delay = Interval.seconds(3)
 
     /// The first master that this node could name, and then the one that it announced last.

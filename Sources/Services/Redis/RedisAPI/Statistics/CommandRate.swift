@@ -8,7 +8,6 @@ final class CommandRate: @unchecked Sendable {
     private static let samplesMax = 16
     private var samples: [(time: MonotonicTime, calls: UInt64)] = []
 
-    /// `time`: monotonic milliseconds.
     func add(calls: UInt64, at time: MonotonicTime) {
         samples.append((time, calls))
         if samples.count > Self.samplesMax { samples.removeFirst() }

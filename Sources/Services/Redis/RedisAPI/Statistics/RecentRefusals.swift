@@ -4,7 +4,7 @@ import Reactor
 import RedisCommands
 
 /// Calls that this node has refused or ended in the last hour. Libraries often drop the error, so only `tribe status`
-/// can tell. A pure core; times are milliseconds.
+/// can tell. A pure core.
 struct RecentRefusals {
     private struct Call: Hashable {
         /// From the command table, so there are few.
@@ -15,6 +15,7 @@ struct RecentRefusals {
     /// By the minute in which they were refused.
     private var counts: [UInt64: [Call: Int]] = [:]
 
+    /// Milliseconds.
     private static let minute: UInt64 = 60_000
     private static let minutesKept: UInt64 = 60
     private static let callsShownMax = 8

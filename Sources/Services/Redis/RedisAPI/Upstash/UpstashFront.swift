@@ -73,7 +73,7 @@ enum UpstashLimits {
     static let uncharged = 64 << 10
     /// A rendering buffer larger than this is not kept for the next answer.
     static let bufferKeptMax = 256 << 10
-    /// Milliseconds between the keepalive comments of an event stream.
+    /// The time between the keepalive comments of an event stream.
     static let heartbeatInterval = Interval.seconds(15)
     /// The highest allowed `upstashBodyMax`, which is the size of the largest possible value.
     static let bodyMaxCeiling = NodeSettings.valueMaxCeiling

@@ -49,7 +49,6 @@ package struct BackupHeader: Hashable, Sendable {
     package let cluster: String
     /// The release that wrote it.
     package let version: String
-    /// Milliseconds since 1970.
     package let time: WallTime
     package let jobPartitions: Int
     package let hasCache: Bool

@@ -49,6 +49,5 @@ extension RegistryView {
     }
 
     package var lastRestore: RegistryRecord? { self[Self.restoreKey] }
-    /// Milliseconds since 1970.
     package var lastBackup: WallTime? { self[Self.backupKey]?.version.wall }
 }

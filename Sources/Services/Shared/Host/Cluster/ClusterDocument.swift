@@ -83,7 +83,7 @@ package struct ClusterDocument {
 }
 
 extension ClusterEventLog.Entry {
-    /// A member that changed. `time`: milliseconds since 1970.
+    /// A member that changed.
     init(number: UInt64, _ event: MemberEvent, time: WallTime) {
         self.init(number: number, name: "member") { json in
             json.member("id", event.id.text)

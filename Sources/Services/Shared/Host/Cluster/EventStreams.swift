@@ -10,7 +10,6 @@ package final class EventStreams {
 
     /// The maximum number of streams per loop.
     static let countMax = 1_000
-    /// Milliseconds.
     private static let heartbeatInterval = Interval.seconds(15)
 
     /// `start` identifies this run of the node. `keeping` is how many events a client can catch up on.

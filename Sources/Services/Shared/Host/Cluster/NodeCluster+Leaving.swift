@@ -20,7 +20,7 @@ extension NodeCluster {
     }
 
     /// Hands this node's partitions to others before it stops. Calls `completion` when no partition needs the node any
-    /// more, or after `limit` milliseconds.
+    /// more, or after `limit`.
     package func handOver(within limit: Interval, completion: @escaping () -> Void) {
         guard let watch, let replication else { return completion() }
         var timer: LoopTimer?

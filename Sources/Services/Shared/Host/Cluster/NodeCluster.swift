@@ -30,7 +30,7 @@ package final class NodeCluster: @unchecked Sendable {
 
     private var refusals = RefusalLog()
 
-    /// The default time (ms) that a member has to answer a question.
+    /// The default time that a member has to answer a question.
     static let answerTime = Interval.seconds(1)
 
     package var loop: EventLoop { node.group.loops[0] }
@@ -190,7 +190,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
-    /// answer is nil if none arrives within `time` milliseconds, and empty if the node does not know the question.
+    /// answer is nil if none arrives within `time`, and empty if the node does not know the question.
     package func ask(
         _ id: NodeID, _ question: PeerQuestion, _ body: [UInt8] = [], time: Interval = answerTime,
         completion: @escaping ([UInt8]?) -> Void

@@ -42,7 +42,7 @@ struct FillingGate {
     private var leastLacking = Int.max
     private var progressAt: MonotonicTime
 
-    /// The gate gives up after this many milliseconds without progress.
+    /// The gate gives up after this long without progress.
     static let patience = Interval.seconds(30)
 
     init(now: MonotonicTime) {
@@ -75,7 +75,6 @@ struct MigrationProgress {
 
     private var told: (left: Int, at: MonotonicTime)?
 
-    /// Milliseconds.
     static let interval = Interval.seconds(1)
 
     /// Returns nil if there is nothing to report.

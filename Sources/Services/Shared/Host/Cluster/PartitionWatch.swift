@@ -35,7 +35,6 @@ final class PartitionWatch: @unchecked Sendable {
     private var waiters: [() -> Void] = []
     private var timer: LoopTimer?
 
-    /// Milliseconds.
     private static let interval = Interval.milliseconds(100)
     private static let databases = DatabaseID.all.filter(\.hasOnePartition)
     /// The minimum time between two censuses, as a multiple of the time that one takes.

@@ -13,7 +13,6 @@ struct RefusalLog {
 
     private var logged: [Kind: (at: MonotonicTime, repeats: Int)] = [:]
 
-    /// Milliseconds.
     static let interval = Interval.hours(1)
     /// Without a secret, a peer can claim any node id. Beyond this many kinds, new ones are counted without their id.
     static let kindsMax = 1_000

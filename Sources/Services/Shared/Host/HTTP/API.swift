@@ -9,7 +9,7 @@ package final class APIRoute: Sendable {
     package let route: Route<RouteHandler>
     /// The largest body that this route accepts, in bytes. The default only allows for a body sent by mistake.
     let bodyMax: @Sendable (NodeContext) -> Int
-    /// Reads from the query how many milliseconds a long poll adds to the deadline. Nil if the route never waits.
+    /// Reads from the query how much time a long poll adds to the deadline. Nil if the route never waits.
     let wait: (@Sendable (_ query: Span<UInt8>) -> Interval)?
 
     /// A route that takes no body reads and discards up to this many bytes.

@@ -185,8 +185,8 @@ package final class APIService: HTTPService {
         fallback.respond(to: exchange, body: body)
     }
 
-    /// Returns the timeout in milliseconds: the node's, or the caller's `X-Request-Timeout` if that is shorter. Returns
-    /// nil if that header is invalid.
+    /// Returns the timeout: the node's, or the caller's `X-Request-Timeout` if that is shorter. Returns nil if that
+    /// header is invalid.
     package func requestTime(of head: HTTPRequestHead) -> Interval? {
         let time = node.live.requestTime
         guard let text = head[.xRequestTimeout] else { return time }

@@ -18,7 +18,7 @@ package final class NodeRegistry: @unchecked Sendable {
     /// Expires values whose end time has passed.
     private var endTimer: LoopTimer?
 
-    /// How often (ms) to look for tombstones that may be forgotten.
+    /// How often to look for tombstones that may be forgotten.
     private static let tidyInterval = Interval.hours(1)
 
     private var loop: EventLoop { node.group.loops[0] }
@@ -73,9 +73,9 @@ package final class NodeRegistry: @unchecked Sendable {
 
     // MARK: Changes
 
-    /// Sets or deletes (`value` nil) a key on behalf of `author`, the name of a token. `value` is JSON; `until`, in
-    /// milliseconds since 1970, is when it ends by itself. `completion` is called on this loop when the change is on
-    /// disk and every node that is linked has it.
+    /// Sets or deletes (`value` nil) a key on behalf of `author`, the name of a token. `value` is JSON; `until` is when
+    /// it ends by itself. `completion` is called on this loop when the change is on disk and every node that is linked
+    /// has it.
     package func change(
         _ key: String, to value: [UInt8]?, by author: String, reason: String = "", until: WallTime? = nil,
         completion: @escaping (RegistryOutcome) -> Void

@@ -17,7 +17,7 @@ package final class RegistryPeers {
     /// Called once, when a comparison has finished or no other node is left to compare with.
     package var whenInformed: (() -> Void)?
 
-    /// Milliseconds between two comparisons with all linked nodes.
+    /// The time between two comparisons with all linked nodes.
     private static let interval = Interval.seconds(15)
 
     init(_ cluster: NodeCluster, _ registry: NodeRegistry) {

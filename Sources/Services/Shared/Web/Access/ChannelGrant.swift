@@ -8,7 +8,6 @@ package import Reactor
 ///     format 1 | deadline 8 | channels 1 | token | position | channel … | HMAC-SHA-256 of all that 32
 package struct ChannelGrant: Equatable, Sendable {
     package let channels: [ChannelName]
-    /// Milliseconds since 1970.
     package let deadline: WallTime
     /// The newest entry of the log when the grant was made. Only later revocations end it.
     package let position: String
