@@ -14,6 +14,9 @@ struct InfoPage {
     let database: DatabaseID
     let isCluster: Bool
 
+    /// Read once, as in Redis, because it takes several files of the control groups.
+    private static let systemMemory = HostProcess.memoryLimit
+
     func text(of sections: [InfoSection]) -> String {
         sections.map { section in
             let lines = lines(of: section).map { "\($0.0):\($0.1)\r\n" }
@@ -98,8 +101,8 @@ extension InfoPage {
             ("used_memory_overhead", "\(max(used - dataset, 0))"), ("used_memory_startup", "\(startup)"),
             ("used_memory_dataset", "\(dataset)"),
             ("used_memory_dataset_perc", NumberText.fixed(Double(dataset) / Double(max(used, 1)) * 100, 2) + "%"),
-            ("total_system_memory", "\(HostProcess.memoryLimit)"),
-            ("total_system_memory_human", NumberText.bytes(HostProcess.memoryLimit)),
+            ("total_system_memory", "\(Self.systemMemory)"),
+            ("total_system_memory_human", NumberText.bytes(Self.systemMemory)),
             ("maxmemory", "\(account.budget)"), ("maxmemory_human", NumberText.bytes(account.budget)),
             ("maxmemory_policy", (database.hasOnePartition ? .refuse : node.live.eviction).redisName),
             ("mem_fragmentation_ratio", NumberText.fixed(Double(resident) / Double(max(used, 1)), 2)),
