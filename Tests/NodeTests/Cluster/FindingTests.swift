@@ -17,7 +17,7 @@ struct FindingTests {
     /// Leaves out the advice after a text's colon, which `tribe status` prints.
     private static func table(of effects: [Trouble.Effect]) -> String {
         let rows = Trouble.all.filter { effects.contains($0.effect) }.map { trouble in
-            let start = trouble.text.hasPrefix("…") ? trouble.text[...] : trouble.text.prefix { $0 != ":" }
+            let start = trouble.example ?? String(trouble.text.prefix { $0 != ":" })
             let conditions = trouble.conditions.map { "`\($0.rawValue)`" }.joined(separator: ", ")
             return "| \(start) | \(conditions) | \(trouble.note) |\n"
         }

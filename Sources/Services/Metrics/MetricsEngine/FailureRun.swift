@@ -72,7 +72,7 @@ extension FailureRun {
     package init(reading reader: inout WireReader) throws(WireFault) {
         succeededAt = try reader.time()
         let times = try reader.list(max: Self.length) { reader throws(WireFault) in try reader.time() }
-        guard times.allSatisfy({ $0 < .hybridEnd }) else { throw .invalid }
+        guard times.allSatisfy({ $0.milliseconds < 1 << 48 }) else { throw .invalid }
         for time in times { fail(at: time) }
     }
 }

@@ -15,7 +15,7 @@ final class ClientSession: @unchecked Sendable {
     /// The digest of the token that the client had when it became a stranger.
     var lostToken: SHA256Digest?
     /// Milliseconds since 1970.
-    let connectedAt: UInt64
+    let connectedAt: WallTime
     var version = RESPVersion.two
     var name: [UInt8] = []
     var libraryName: [UInt8] = []

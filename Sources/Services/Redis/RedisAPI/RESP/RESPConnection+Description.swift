@@ -8,7 +8,7 @@ extension ClientSession {
 
 extension RESPConnection {
     var ageSeconds: UInt64 {
-        (connection.loop.now.milliseconds - min(connection.loop.now.milliseconds, session.connectedAt)) / 1_000
+        connection.loop.now.since(session.connectedAt).wholeSeconds
     }
 
     /// This connection as a line of CLIENT LIST. Redis fields that do not apply to Tribe are zero.

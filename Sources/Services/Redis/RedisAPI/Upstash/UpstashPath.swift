@@ -59,19 +59,19 @@ extension Caller {
 }
 
 extension CommandError {
-    private static let groupURL = "URL with /8"
+    private static let databaseURL = "URL with /8"
 
     /// Nodes of 0.6.0 give other advice, but end it with the same words.
-    private static let groupPurpose = "to use one of the databases 8 to 15"
+    private static let databasePurpose = "to use one of the databases 8 to 15"
 
     /// Ends every error that a group would avoid.
     static let databaseAdvice =
-        "end the \(groupURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
-        + groupPurpose
+        "end the \(databaseURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
+        + databasePurpose
 
-    var hasDatabaseAdvice: Bool { text.hasSuffix(Self.groupPurpose) }
+    var hasDatabaseAdvice: Bool { text.hasSuffix(Self.databasePurpose) }
 
     /// The text with the advice that suits the Upstash front. An error may come from another node or from within a
     /// script, neither of which knows the front.
-    var upstashText: String { text.replacing(Self.groupURL, with: "base URL with /db/8") }
+    var upstashText: String { text.replacing(Self.databaseURL, with: "base URL with /db/8") }
 }

@@ -31,13 +31,16 @@ package struct Trouble: Sendable {
     /// The text in `tribe status`. Each `…` stands for one detail of a `Finding`.
     let text: String
     let conditions: [Condition]
+    /// Replaces `text` in the manual, where that is little but gaps.
+    let example: String?
     /// Markdown for the manual, where the text alone says too little.
     let note: String
 
-    init(_ effect: Effect, _ text: String, sets conditions: Condition..., note: String = "") {
+    init(_ effect: Effect, _ text: String, sets conditions: Condition..., example: String? = nil, note: String = "") {
         self.effect = effect
         self.text = text
         self.conditions = conditions
+        self.example = example
         self.note = note
     }
 }

@@ -128,17 +128,18 @@ extension Trouble {
     // MARK: Jobs
 
     package static let jobsWithoutMajority = Trouble(
-        .degradesCluster, "… lost … majority",
-        note: "job partitions; see [When most copies are lost](job-store.md#when-most-copies-are-lost)")
+        .degradesCluster, "… lost … majority", example: "… job partitions have lost their majority",
+        note: "see [When most copies are lost](job-store.md#when-most-copies-are-lost)")
     package static let jobsAtRisk = Trouble(
-        .degradesCluster, "… too few sound copies",
-        note: "a node with job partitions is down or catching up, and another failure may stop jobs. Bring it "
+        .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
+        note: "a node with copies is down or catching up, and another failure may stop jobs. Bring it "
             + "back, or remove it")
     package static let jobsMoving = Trouble(
-        .degradesCluster, "… not yet where …", note: "job partitions are moving; wait")
+        .degradesCluster, "… not yet where …", example: "… job partitions are not yet where they belong", note: "wait")
     /// Each node words these itself (`JobNotices`), and sends them to its peers.
     package static let jobNotice = Trouble(
-        .degradesCluster, "…: …", note: "a node's id, and a problem of its [job store](job-store.md) with the remedy")
+        .degradesCluster, "…: …", example: "n2: …",
+        note: "a problem of that node's [job store](job-store.md), and the remedy")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
         .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)")
