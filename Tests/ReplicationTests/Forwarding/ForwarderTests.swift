@@ -247,6 +247,15 @@ struct ForwarderTests {
         #expect(bench.tick(after: 1) == [.finish(1, .answered(.reroute))])
     }
 
+    @Test func aRequestWithoutHopsLeftWaitsOnlyWhileThePrimaryIsUnknown() {
+        let bench = Bench()
+        bench.setRoute(.wait)
+        #expect(bench.begin(hops: 2).isEmpty)
+        #expect(bench.tick(after: Forwarder.Limits.retryTime).isEmpty)
+        bench.setRoute(.forward([c]))
+        #expect(bench.tick(after: Forwarder.Limits.retryTime) == [.finish(1, .answered(.reroute))])
+    }
+
     @Test func peersGetBackWhatCannotBeRelayed() {
         let bench = Bench()
         bench.setRoute(.forward([c]))

@@ -124,10 +124,21 @@ extension Forwarder {
     /// that wait for its lease, a load or `records`, because later ones would overtake any that it handed back.
     func isOverdue(_ request: Request) -> Bool {
         guard now < request.deadline else { return true }
-        guard !request.isOwn, request.state == .parked, now >= request.parkedAt + Limits.parkTime else { return false }
+        guard !request.isOwn, request.state == .parked else { return false }
+        let time = now.since(request.parkedAt)
+        guard time >= Limits.parkTime else { return time >= Limits.retryTime && isStranded(request) }
         let partition = request.head.partition
         guard !partition.isDurable else { return replicas.route(partition.home, isRead: false, hops: 0) != .execute }
         guard route(request) == .execute else { return true }
         return !records.holdsBack(partition) && replicas.structureAccess(of: partition) != .soon
+    }
+
+    /// Whether a request has used up its hops, and the primary is elsewhere. That happens when it reaches an heir ahead
+    /// of the handover's record, and is relayed back to the former primary. Waiting there would not help it.
+    private func isStranded(_ request: Request) -> Bool {
+        guard Int(request.head.hops) >= PartitionReplica.hopsMax,
+            case .forward = replicas.route(request.head.partition, isRead: request.head.isRead, hops: 0)
+        else { return false }
+        return true
     }
 }
