@@ -73,7 +73,7 @@ final class ClientSession: @unchecked Sendable {
     static let nameMax = 1_024
 
     init(
-        id: UInt64, address: String, localAddress: String, caller: Caller, now: UInt64, monotonicNow: MonotonicTime
+        id: UInt64, address: String, localAddress: String, caller: Caller, now: WallTime, monotonicNow: MonotonicTime
     ) {
         self.id = id
         self.caller = caller
