@@ -11,6 +11,8 @@ package enum HomeFitness: Sendable {
     case cold
     /// Calls to the log keep failing.
     case logless
+    /// The node is full, or has been and is still tight.
+    case full
     /// The node has too little memory for the database, or has failed to load it.
     case unable
     /// The primary is writing the in-memory database to its log. An offer would abort that.
@@ -25,9 +27,11 @@ package enum HomeFitness: Sendable {
 /// 4. The primary publishes the next reign in the heir's name. This is final, whether or not the heir hears of it; if
 ///    the heir is lost, the usual takeover follows. Before this step the primary may cancel, and does so on a timeout.
 ///
-/// A primary that is leaving, logless or unable tries all complete followers in turn. Only a fit heir accepts, except
-/// that an unfit one accepts a leaving primary's second offer, so that a drain always ends. One that only lacks
-/// memory also relieves a logless primary, which it knows by the quick repetition of its offers.
+/// A primary that is leaving, logless, full or unable tries all complete followers in turn. Only a fit heir accepts,
+/// except that an unfit one accepts a leaving primary's second offer, so that a drain always ends.
+///
+/// An heir that only lacks memory still relieves a primary that is worse off. The number of offers in quick succession
+/// tells it how bad things are: a full primary makes one, an unable one two, and a logless one does not stop.
 extension PartitionReplica {
     mutating func yieldIfDue(_ store: inout some ReplicaStore & ~Copyable) {
         reviewRefusal()
@@ -51,7 +55,7 @@ extension PartitionReplica {
     }
 
     /// Whether any node would be a better primary than this one.
-    private var seeksHeir: Bool { isHurried || fitness == .unable }
+    private var seeksHeir: Bool { isHurried || fitness == .full || fitness == .unable }
 
     /// Whether offers go on without the long backoff. A primary that is only full still serves reads and deletions.
     private var isHurried: Bool { view.isLeaving || fitness == .logless }
@@ -116,7 +120,9 @@ extension PartitionReplica {
 
     private mutating func restAfterRefusal() {
         let isLasting = reigning?.refusal.map { now >= $0.since + settings.refusalTime } ?? false
-        let pause = seeksHeir && !isHurried ? 2 * repetitionTime : settings.mistrustTime
+        let repeatsOffer = fitness == .unable && reigning?.isRepeatingOffer == false
+        reigning?.isRepeatingOffer = repeatsOffer
+        let pause = seeksHeir && !isHurried && !repeatsOffer ? 2 * repetitionTime : settings.mistrustTime
         reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
     }
 
@@ -134,10 +140,11 @@ extension PartitionReplica {
     /// Whether this node wants the role. Call it once for each offer.
     private mutating func wantsRole(of primary: CopyID) -> Bool {
         let isFirstOwner = owners.first == own.node
-        let isRepeated = offeredAt.map { now < $0 + repetitionTime } ?? false
-        offeredAt = now
+        let repeats = lastOffer.map { now < $0.at + repetitionTime ? $0.repeats + 1 : 0 } ?? 0
+        lastOffer = (now, repeats)
         if fitness == .fit || (fitness == .tight && isFirstOwner) { return true }
-        if fitness == .tight || fitness == .unable, !isFirstOwner, isRepeated { return true }
+        if fitness == .tight || fitness == .full, !isFirstOwner, repeats >= 1 { return true }
+        if fitness == .unable, !isFirstOwner, repeats >= 2 { return true }
         guard view.peer(primary.node)?.isLeaving == true else { return false }
         defer { hasDeclinedLeaver = true }
         return hasDeclinedLeaver

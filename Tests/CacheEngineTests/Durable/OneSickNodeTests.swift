@@ -140,6 +140,15 @@ import Testing
         #expect((network.primary(at: 0) != primary) == yields)
     }
 
+    @Test func aNodeThatIsNearlyFullRelievesOneWithTooLittleMemory() throws {
+        let network = try settled(count: 3)
+        let primary = try #require(network.primary(at: 0))
+        for node in 0..<3 { overfill(network, node, percent: node == primary ? 140 : 70) }
+        network.run(for: 20_000)
+        expectService(network, at: (0..<3).filter { $0 != primary })
+        #expect(network.primary(at: 0) != primary)
+    }
+
     @Test func aFullNodeRelievesALoglessPrimary() throws {
         let network = try settled(count: 3)
         let primary = try #require(network.primary(at: 0))
