@@ -43,6 +43,21 @@ extension TableHarness {
 struct CacheTableTreesTests {
     private let key = TableHarness.keys[0]
 
+    @Test func onlyALongListThatStaysGoneAsksForATrim() throws {
+        var harness = try TableHarness(budget: 256 << 20)
+        func asksForTrim() -> Bool {
+            _ = harness.table.maintain(now: harness.now)
+            return harness.table.account.takeTreesFreed()
+        }
+        try harness.push(key, count: 40, length: 1 << 20)
+        harness.remove(key)
+        try harness.push(key, count: 40, length: 1 << 20)
+        let afterReplacing = asksForTrim()
+        harness.remove(key)
+        let afterRemoving = asksForTrim()
+        #expect([afterReplacing, afterRemoving, asksForTrim()] == [false, true, false])
+    }
+
     @Test(.optimisedOnly, arguments: UInt64(1)...3) func aCopyFollowsEveryChangeAndAllMemoryComesBack(seed: UInt64)
         throws
     {

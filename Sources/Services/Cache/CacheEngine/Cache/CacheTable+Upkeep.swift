@@ -119,6 +119,7 @@ extension CacheTable {
             upkeepPlace = upkeepPlace + 1 == partitions.count ? 0 : upkeepPlace + 1
         }
         ghosts.release()
+        maybeReportFreedTrees()
         settleGhosts()
         account.forgetWanted(now: now)
         var units = Self.upkeepUnits
