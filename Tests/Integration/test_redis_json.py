@@ -96,6 +96,13 @@ def test_a_refused_command_says_why_and_changes_nothing(redis, key, case):
     assert redis.call("JSON.GET", key) == document
 
 
+def test_a_large_document_allows_a_long_filter_but_nothing_that_multiplies(redis, key):
+    assert redis.call("JSON.SET", key, "$", json.dumps([number + 0.5 for number in range(100_000)])) == OK
+    assert redis.call("JSON.GET", key, "$[?@ >= 1.5 && @ <= 2.5]") == b"[1.5,2.5]"
+    assert b"too many steps" in redis.call("JSON.GET", key, "$[?@ < 15 && $..a]").text
+    assert b"cache.valueMax" in redis.call("JSON.MERGE", key, "$[*]", json.dumps("x" * 10_000)).text
+
+
 def test_a_document_is_a_key_like_others(server, redis, key):
     assert redis.pipeline([("JSON.SET", key, "$", 1), ("EXPIRE", key, 900), ("JSON.SET", key, "$", 2)]) == [OK, 1, OK]
     assert redis.call("TYPE", key) == Status(b"ReJSON-RL")

@@ -1,12 +1,13 @@
 """JSON documents on three nodes: real clients, scripts, transactions, and the ways in which documents are copied."""
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis as redis_py
 import upstash_redis
 from cluster import tribe
 from conftest import AsOneNode
-from durable_groups import ask, durable, group
+from durable_groups import ask, durable, group, primary
 from redis_contents import contents, run, run_import, url
 from resp_client import OK, Error, NullArray
 from servers import Redis
@@ -140,6 +141,23 @@ def test_documents_survive_a_backup_a_restart_and_a_crash(cluster, start_cluster
     node.kill()
     other.start()
     assert kept(node, 8) == before[1] | {b"kept:price": b"2.5"}
+
+
+def test_concurrent_increments_add_up_through_a_failover(start_cluster):
+    cluster = start_cluster(**durable())
+    leader = primary(cluster)
+    others = cluster.others(leader)
+    assert ask(others[0], ("JSON.SET", "count", "$", '{"n":0}')) == [OK]
+
+    def increment(number: int) -> bytes:
+        if number == 60:
+            leader.kill()
+        with group(others[number % 2]) as redis:
+            return redis.call("JSON.NUMINCRBY", "count", ".n", 1)
+
+    with ThreadPoolExecutor(50) as pool:
+        assert sorted(map(int, pool.map(increment, range(200)))) == list(range(1, 201))
+    assert ask(others[1], ("JSON.GET", "count", ".n")) == [b"200"]
 
 
 def test_export_and_import_copy_documents_over_keys_of_any_type(cluster, start_cluster):

@@ -22,26 +22,36 @@ enum DocumentLimits {
 
 /// The work and the reply bytes that one command has left. Paths such as `$..*..*` and nested filters multiply both.
 ///
-/// A step is about one visit of a value. Each document adds steps for its size, so plain paths work on any document.
+/// A step is about one visit of a value. Each document adds steps for its size, up to a limit that keeps a node from
+/// seeming dead. A search that a filter repeats for each candidate can multiply, so its allowance does not grow.
 struct DocumentBudget {
     private var steps = 1_000_000
+    private var repeatedSteps = 1_000_000
+    /// How many repeated searches are under way, within each other.
+    var repetitions = 0
     private var replyBytes = 0
     private let replyBytesMax: Int
 
-    private static var stepsPerNode: Int { 16 }
+    /// Enough for a filter that holds each value against a range.
+    private static var stepsPerNode: Int { 48 }
+    private static var documentStepsMax: Int { 16_000_000 }
     private static var bytesPerStep: Int { 64 }
     /// For work that allocates memory or reads a fraction.
     static var slowSteps: Int { 12 }
 
     init(replyBytesMax: Int) { self.replyBytesMax = replyBytesMax }
 
-    mutating func allow(for document: JSONDocument) { steps += Self.stepsPerNode * Self.steps(for: document) }
+    mutating func allow(for document: JSONDocument) {
+        steps = min(steps + Self.stepsPerNode * Self.steps(for: document), Self.documentStepsMax)
+    }
 
     static func steps(for document: JSONDocument) -> Int { document.nodes.count + document.source.count / bytesPerStep }
 
     mutating func spend(_ count: Int = 1, bytes: Int = 0) throws(CommandError) {
-        steps -= count + bytes / Self.bytesPerStep
-        guard steps >= 0 else { throw .tooManySteps }
+        let cost = count + bytes / Self.bytesPerStep
+        steps -= cost
+        if repetitions > 0 { repeatedSteps -= cost }
+        guard steps >= 0, repeatedSteps >= 0 else { throw .tooManySteps }
     }
 
     /// Call it before these bytes are copied for the reply.

@@ -92,6 +92,9 @@ extension JSONDocument {
         case .exists(let query):
             let start = query.isAbsolute ? 0 : node
             if query.isSingular { return try match(query.segments, from: start, &budget) != nil }
+            let repetitions = query.isAbsolute || query.segments.contains { $0.descends } ? 1 : 0
+            budget.repetitions += repetitions
+            defer { budget.repetitions -= repetitions }
             return try !matches(query.segments, from: start, &budget).isEmpty
         case .equal(let left, let right): return try compare(left, right, at: node, less: false, equal: true, &budget)
         case .less(let left, let right, let orEqual):

@@ -14,12 +14,16 @@ struct MergePatch {
         let bytesMax = access.keys.valueMax
         var edit = DocumentEdit(document)
         var previous = Node.max
+        var heldBytes = 0
         // From back to front, since a change leaves the indexes of all earlier nodes as they are.
         for node in matches.sorted(by: >) where node != previous {
             if previous < edit.document.nodes[node].next {
                 edit = DocumentEdit(try access.reread(try edit.text(bytesMax: bytesMax)))
+                heldBytes = 0
             }
             let text = try applied(to: (edit.document, node), &access.budget)
+            heldBytes += text.count
+            guard heldBytes <= bytesMax else { throw .documentTooLarge(bytesMax) }
             edit.replace(node, with: text)
             previous = node
         }
