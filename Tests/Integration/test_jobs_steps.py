@@ -127,6 +127,17 @@ def behind_shut_gates():
         yield cluster
 
 
+def test_behind_a_shut_gate_children_debounce_and_deleting_a_queue_are_refused():
+    with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
+        job = leased(client)
+        answers = [
+            settle(client, job, "children", name="pay", jobs=[{"type": "child"}]),
+            settle(client, job, "wait", name="paid", children=True, delay="1h"),
+            post_json(client, "/v1/jobs", {"type": "reindex", "debounce": {"key": "tour:7", "for": "1h"}}),
+            client.request("DELETE", f"/v1/queues/{job['queue']}")]
+        assert [expect_problem(answer, 503)["code"] for answer in answers] == ["upgrade_pending"] * 4
+
+
 def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
     with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
         first = cluster["n1"]

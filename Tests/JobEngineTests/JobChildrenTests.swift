@@ -118,6 +118,18 @@ struct JobChildrenTests {
         #expect(try family.joinStep()?.state == .elapsed)
     }
 
+    @Test func aJoinElapsesInAQueueThatHasBecomeOrdered() throws {
+        let family = try Family(try .withFamilies())
+        try family.spawn([.make()])
+        try family.join(for: 10)
+        try family.jobs.setRules { $0.isOrdered = true }
+        try family.jobs.pass(20)
+        let parent = try #require(try family.jobs.lease().first)
+        let wait = StepRequest.Action.wait(parent.token, until: .after(10))
+        try family.jobs.apply(.step(StepRequest(id: family.parent.id, name: "paid", wait, events: JobStep.joinEvents)))
+        #expect(try family.joinStep()?.state == .elapsed)
+    }
+
     @Test(arguments: [[JobState.ready, .scheduled], [.scheduled, .ready]])
     func aPurgeOfTheWholeFamilyLeavesNoRow(states: [JobState]) throws {
         let family = try Family(try .withFamilies())

@@ -79,7 +79,8 @@ extension JobMachine {
         }
 
         let job = try namedJob(id)
-        if step.isJoin, isOrdered(job.queue) { return .refused(.orderedParent) }
+        // A join from before the queue was ordered may still end.
+        if step.isJoin, isOrdered(job.queue), known == nil || deadline > time { return .refused(.orderedParent) }
         if step.isJoin, let counts = try families?.counts(of: job), counts.unfinished == 0 {
             step.end(with: counts, at: time)
         } else if let earliest = waits.filter(step.isEnded).min(by: { $0.at < $1.at }) {
