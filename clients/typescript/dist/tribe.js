@@ -282,29 +282,29 @@ function jobOf(e,t,n,s){const{delay:r,unique:a,debounce:o,...i}=n;if(i.runAt ins
 warnOfLosses([i.onComplete,i.onDead],s);return{type:e,payload:t,...i,...d&&{payload:JSON.parse(c??"null"),tags:[
 ...i.tags??[],typedTag]},...r!==undefined&&{delay:spanText(Math.max(inMilliseconds(r,"delay"),0))},...a!==undefined&&{
 unique:uniqueOf(a)},...o!=null&&{debounce:debounceOf(o)}}}const idempotencyHeader=e=>({"Idempotency-Key":e?String(e
-).replace(/[^ -~]+/g,segment):newKey()});function jobRequestsOver({ask:o,onReset:e}){const a=new Set;e(()=>a.clear());
+).replace(/[^ -~]+/g,segment):newKey()});function jobRequestsOver({ask:o,onReset:e}){const i=new Set;e(()=>i.clear());
 async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
 const a=await o(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
 return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clock()+t>n||s.signal?.aborted)throw e}
-await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,s){try{const r=await insist(e,n,clock()+(a.has(t
-)?0:restartTime),s);a.delete(t);return r}catch(e){if(isPassing(e))a.add(t);throw e}}return{insist:insist,
-askQueue:askQueue}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:u}){const r=(e,t,n)=>h(e,t,
-clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status))return null;throw e});
-const o=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default")=>`/v1/queues/${segment(t
-)}/schedules/${segment(e)}`;async function notify(e,t){return(await o(e,"/notify",t))?.state==="notified"}
-async function notifyTagged({tag:t,queue:n},s){const r=[];let a=false;for(let e="";e!=null;){const o=`tag=${segment(t
-)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;const i=await h(`/v1/jobs?${o}`,undefined,clock(
-)+restartTime);await Promise.all(i.items.map(async({id:e,state:t})=>{const n=await notify(e,s);r.push({isFinished:[
-"completed","dead","cancelled"].includes(t),isNotified:n})}));a||=i.missing?.length>0;e=i.next}if(a
-)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum");const e=r.filter(
-e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,...s}={}){
-const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const o=jobOf(e,t,s,l);const{id:i,duplicate:c
-}=await u(s.queue??"default",r,o,{headers:a}).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError(
-"debounce needs Tribe 0.8.0 on all nodes",503,"upgrade_pending")});return{id:i,duplicate:c===true}},async schedule(e,t,n
-,s,r={}){const{queue:a,timeZone:o,misfire:i,...c}=r;const u={cron:t,timeZone:o,misfire:i,job:jobOf(n,s,c,l)};const{
-next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated(
-"the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{method:"DELETE"}
-)!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,
+await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,s){try{const r=await insist(e,n,clock()+(i.has(t
+)?0:restartTime),s);i.delete(t);return r}catch(e){const a=e instanceof TribeError&&e.code==="upgrade_pending";if(
+isPassing(e)&&!a)i.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:l,checkOptions:a,
+standIn:f},{insist:h,askQueue:u}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[
+404,409].includes(e.status))return null;throw e});const o=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});
+const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;async function notify(e,t){return(await o(e,
+"/notify",t))?.state==="notified"}async function notifyTagged({tag:t,queue:n},s){const r=[];let a=false;for(
+let e="";e!=null;){const o=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(e)}`}`;
+const i=await h(`/v1/jobs?${o}`,undefined,clock()+restartTime);await Promise.all(i.items.map(async({id:e,state:t})=>{
+const n=await notify(e,s);r.push({isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));
+a||=i.missing?.length>0;e=i.next}if(a)throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,
+"no_quorum");const e=r.filter(e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{
+idempotencyKey:n,...s}={}){const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const o=jobOf(e,t,s,l);
+const{id:i,duplicate:c}=await u(s.queue??"default",r,o,{headers:a}).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;
+throw new TribeError("debounce needs Tribe 0.8.0 on all nodes",503,"upgrade_pending")});return{id:i,duplicate:c===true}
+},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:o,misfire:i,...c}=r;const u={cron:t,timeZone:o,misfire:i,
+job:jobOf(n,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){
+throw notImitated("the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{
+method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await o(e,
 n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},cancelJob:async e=>await o(e,
 "/cancel",{})!==null,async retryJob(e,t){if(typeof t!=="number")a("retryJob",t??{},"safe");const n=e?await o(e,""):null;
 if(!n||n.state==="leased")return false;if(n.state==="ready"||n.state==="held")return true;const s={if:{state:n.state,

@@ -2212,7 +2212,9 @@ function jobRequestsOver({ ask, onReset }: Connection) {
       outages.delete(queue)
       return answer
     } catch (error) {
-      if (isPassing(error)) outages.add(queue)
+      // A refused debounce says nothing about the queue's other requests.
+      const awaitsUpgrade = error instanceof TribeError && error.code === 'upgrade_pending'
+      if (isPassing(error) && !awaitsUpgrade) outages.add(queue)
       throw error
     }
   }

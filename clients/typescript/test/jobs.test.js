@@ -213,3 +213,14 @@ test('debounce is not dropped for an older node', async () => {
   await assert.rejects(connect(node).enqueue('a', 1, { debounce: { key: 'k', for: 30 } }), { code: 'upgrade_pending' })
   assert.deepEqual(node.requests.map(({ body }) => body.debounce), [{ key: 'k', for: '30000ms' }])
 })
+
+test('a debounce that waits for an upgrade is no outage of its queue', async () => {
+  const codes = ['no_quorum', 'no_quorum']
+  const node = stubNode(({ body }) => {
+    const code = body.debounce ? 'upgrade_pending' : codes.shift()
+    return code ? { status: 503, body: { code } } : { status: 202, body: { id: 'a' } }
+  })
+  const { enqueue } = connect(node)
+  await assert.rejects(enqueue('a', 1, { debounce: { key: 'k', for: 30 } }), { code: 'upgrade_pending' })
+  assert.deepEqual(await enqueue('a', 1), { id: 'a', duplicate: false })
+})
