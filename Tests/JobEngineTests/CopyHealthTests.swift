@@ -106,7 +106,7 @@ struct CopyHealthTests {
         var status = JobDatabaseStatus()
         try JobReplica(raft, status, JobStoreSettings()).checkInvariants()
         status.applied = LogIndex(rawValue: 1)
-        #expect(throws: BrokenInvariant("only a leader applies an entry before its commit")) {
+        #expect(throws: BrokenInvariant("only committed entries are applied")) {
             try JobReplica(raft, status, JobStoreSettings()).checkInvariants()
         }
     }

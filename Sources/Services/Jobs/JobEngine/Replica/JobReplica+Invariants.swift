@@ -7,9 +7,7 @@ extension JobReplica {
     /// Call this after `takeWork`.
     package func checkInvariants() throws(BrokenInvariant) {
         try invariant(status.applied <= applying, "the copy applies only entries that it was told to")
-        // A sole voter applies an entry in the transaction that stores it, and so commits it.
-        try invariant(
-            applying <= raft.committed || raft.role == .leader, "only a leader applies an entry before its commit")
+        try invariant(applying <= max(raft.committed, committedAlone), "only committed entries are applied")
         try invariant(applying <= raft.log.lastIndex, "only entries of the log are applied")
 
         try invariant(proposals.isSorted { $0.position.index < $1.position.index }, "proposals are in the log's order")
