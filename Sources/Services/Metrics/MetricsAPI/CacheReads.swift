@@ -7,7 +7,7 @@ struct CacheReads {
         var misses = 0
     }
 
-    /// One for each second in which somebody looked, the oldest first.
+    /// One for each second in which somebody looked, the oldest first. Only the first can be over a minute old.
     private var samples: [(second: UInt64, counts: Counts)] = []
 
     private static let secondsMax: UInt64 = 60
@@ -20,11 +20,20 @@ struct CacheReads {
         if samples.isEmpty { samples.append((second - min(second, 1), Counts())) }
         if samples.last?.second == second { samples.removeLast() }
         samples.append((second, counts))
-        samples.removeAll { $0.second + Self.secondsMax < second }
+        while samples.count > 1, samples[1].second + Self.secondsMax <= second { samples.removeFirst() }
     }
 
+    /// Samples can be five seconds apart, so the counters of a minute ago are interpolated.
     var lastMinute: Counts {
-        guard let first = samples.first?.counts, let last = samples.last?.counts else { return Counts() }
-        return Counts(hits: last.hits - first.hits, misses: last.misses - first.misses)
+        guard samples.count > 1, let last = samples.last else { return Counts() }
+        let first = samples[0]
+        let next = samples[1]
+        let excess = Int(max(last.second - first.second, Self.secondsMax) - Self.secondsMax)
+        let gap = Int(max(next.second - first.second, 1))
+        func count(_ kind: KeyPath<Counts, Int>) -> Int {
+            let start = first.counts[keyPath: kind]
+            return last.counts[keyPath: kind] - start - (next.counts[keyPath: kind] - start) * excess / gap
+        }
+        return Counts(hits: count(\.hits), misses: count(\.misses))
     }
 }

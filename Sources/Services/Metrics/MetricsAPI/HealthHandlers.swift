@@ -2,7 +2,7 @@ import Host
 import Reactor
 import Web
 
-/// `GET /api/health`. Everybody may ask, and balancers do so often: the answer is ready, and asks nobody.
+/// `GET /api/health`. Everybody may ask, and balancers do so often, so all requests share one look a second.
 enum HealthHandlers {
     static let health: APIRoute.Handler = { service, exchange, _ in
         let showsDetails = mayKnowDetails(service, exchange)
