@@ -1,7 +1,6 @@
 import Cluster
 import Host
 import Reactor
-import RedisCommands
 import Web
 
 /// `GET /v1/slowlog`: the latest slow commands of all nodes.
@@ -51,13 +50,12 @@ enum SlowCommands {
 
     private static func write(_ entry: SlowLogEntry, node: String, to json: inout JSONWriter) {
         let text = { (bytes: [UInt8]) in String(decoding: bytes, as: UTF8.self) }
-        let list = ArgumentList(entry.words)
-        var places = (try? CommandTable.shared.resolve(list.arguments))?.keys.places(in: list.arguments)
+        let key = entry.keyPlace.flatMap { $0 < entry.words.count ? entry.words[$0] : nil }
         let arguments = Array(entry.words.dropFirst().joined(separator: " ".utf8))
         json.member("time", time: WallTime(milliseconds: entry.time * 1_000))
         json.member("microseconds", number: entry.microseconds)
         json.member("command", text(entry.words.first ?? []).uppercased())
-        json.member("key", orNull: places?.next().map { text(entry.words[$0]) })
+        json.member("key", orNull: key.map(text))
         json.member(
             "arguments",
             text(Array(arguments.prefix(argumentBytesMax))) + (arguments.count > argumentBytesMax ? "…" : ""))

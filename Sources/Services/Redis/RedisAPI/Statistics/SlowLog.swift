@@ -30,6 +30,8 @@ struct SlowLogEntry: Sendable {
     let time: UInt64
     let microseconds: UInt64
     let words: [[UInt8]]
+    /// The place of the first key in the whole command, of which `words` may have only the start.
+    let keyPlace: Int?
     let address: String
     let clientName: [UInt8]
 
