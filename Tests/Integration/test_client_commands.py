@@ -117,6 +117,24 @@ def test_status_shows_the_answer_that_ended_its_wait(tribe):
     assert (shown.returncode, json.loads(shown.stdout)["status"]) == (DONE, "ok")
 
 
+@pytest.mark.parametrize("command", ["retry", "cancel", "delete"])
+def test_a_list_of_jobs_goes_on_after_a_refusal_and_stops_at_a_server_error(tribe, command):
+    class Failing(BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.send_response(409 if "/jobs/a" in self.path else 503)
+            self.end_headers()
+
+        do_GET = do_DELETE = do_POST
+
+    with HTTPServer(("127.0.0.1", 0), Failing) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        done = tribe("jobs", command, "a", "b", "c", "d", TRIBE_URL=f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
+    assert done.returncode == NEGATIVE
+    assert done.stderr.decode().splitlines() == [
+        "tribe: the node answered 409 (job a)", "tribe: the node answered 503 (job b; not tried: c d)"]
+
+
 @pytest.mark.parametrize("words", [("status",), ("cache", "get", "k"), ("redis", "PING"), ("cache", "stats"),
                                    ("status", "--wait", "ready", "--timeout", "300ms")])
 def test_nobody_there_is_an_exit_code(tribe, words):

@@ -66,6 +66,17 @@ def test_an_import_warns_of_the_cache_unless_a_database_is_chosen(source, start_
     assert contents(node) == contents(source)
     for choice in (["--database", "0"], ["--database", "8"], ["--to", url(node, "/0")]):
         assert "app.env" not in run_import(url(source), node, *choice).stderr
+    durable = run_import(url(source, "/9"), node).stderr
+    assert "app.env" in durable and "evict" not in durable
+    assert "app.env" not in run_import(url(source, "/8"), node).stderr
+
+
+def test_delete_extra_refuses_an_empty_source_and_names_another_way(source, start_node):
+    node = start_node()
+    run(node, ["RPUSH", "queue", "job"], database=8)
+    result = run_import(url(source, "/1"), node, "--database", "8", "--delete-extra", "--yes")
+    assert result.returncode == 1 and "FLUSHDB" in result.stderr
+    assert len(contents(node, 8)) == 1
 
 
 @pytest.mark.parametrize(("start", "server"), [(b"REDIS0010", "redis-server"), (b"VALKEY080", "valkey-server")])

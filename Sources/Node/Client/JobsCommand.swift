@@ -222,11 +222,13 @@ extension JobsCommand {
     /// Goes on after a job that is refused, and names it. Stops at any other failure, such as a lost node.
     static func forEach(_ ids: [String], _ action: (String) throws -> Void) throws {
         var exit: ExitCode?
-        for id in ids {
+        for (index, id) in ids.enumerated() {
             do {
                 try action(id)
             } catch let failure as CommandFailure where failure.kind == .negative {
-                exit = CommandFailure(kind: .negative, message: "\(failure.message) (job \(id))").report()
+                let untried = failure.isOutage ? ids[(index + 1)...].joined(separator: " ") : ""
+                let jobs = "job \(id)" + (untried.isEmpty ? "" : "; not tried: \(untried)")
+                exit = CommandFailure(kind: .negative, message: "\(failure.message) (\(jobs))").report()
                 if failure.isOutage { break }
             }
         }

@@ -81,11 +81,11 @@ package struct ImportCommand: ParsableCommand {
                     + "--delete-extra deletes them, up to a million in a run\n")
         }
         let isChosen = try database != nil || to.map { try RedisURL($0, name: "--to") }?.database != nil
-        if !isChosen, number < 8 {
-            HostProcess.writeToStandardError(
-                "warning: the keys went to database \(number). Databases 0 to 7 are a cache and evict keys, and the "
-                    + "URLs in app.env lead to database 8; --database 8 copies them there\n")
-        }
+        guard !isChosen, number != 8 else { return }
+        let eviction = number < 8 ? "Databases 0 to 7 are a cache and evict keys, and the" : "The"
+        HostProcess.writeToStandardError(
+            "warning: the keys went to database \(number). \(eviction) URLs in app.env lead to database 8; "
+                + "--database 8 copies them there\n")
     }
 
     /// The imported keys may not be saved, for example. Prints nothing if the token may not read the status.

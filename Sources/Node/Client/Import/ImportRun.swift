@@ -35,7 +35,9 @@ final class ImportRun {
         try refuseRedisCluster()
         try refuseSameServer()
         if extras != .keep, try source.keyCount() == 0 {
-            let message = "the source \(source.url) has no keys, so --delete-extra would empty the target"
+            let message =
+                "the source \(source.url) has no keys, so --delete-extra would empty the target; "
+                + "if you mean that, run FLUSHDB in the target's database"
             throw CommandFailure(kind: .negative, message: message)
         }
         let limit = try target.ask(words("CONFIG GET", "proto-max-bulk-len"))["proto-max-bulk-len"]?.text
