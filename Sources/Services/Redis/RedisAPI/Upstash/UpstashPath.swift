@@ -64,7 +64,7 @@ extension CommandError {
     /// Nodes of 0.6.0 give other advice, but end it with the same words.
     private static let databasePurpose = "to use one of the databases 8 to 15"
 
-    /// Ends every error that a group would avoid.
+    /// Ends every error that a durable database would avoid.
     static let databaseAdvice =
         "end the \(databaseURL), or make a token with `tribe token add NAME --roles read,write,scripts --database 8`, "
         + databasePurpose
