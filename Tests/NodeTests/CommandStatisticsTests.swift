@@ -44,7 +44,8 @@ struct CommandStatisticsTests {
     @Test func theSlowLogKeepsTheNewest() {
         let log = SlowLog()
         for id in 0..<5 as Range<UInt64> {
-            let entry = SlowLogEntry(id: id, time: 0, microseconds: 1, words: [], address: "", clientName: [])
+            let entry = SlowLogEntry(
+                id: id, time: 0, microseconds: 1, words: [], keyPlace: nil, address: "", clientName: [])
             log.append(entry, max: 3)
         }
         #expect(log.entries.map(\.id) == [2, 3, 4])
