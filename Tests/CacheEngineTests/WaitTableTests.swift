@@ -29,7 +29,7 @@ import Testing
     @Test(arguments: [0, 1]) func theNextWaitIsWokenOnlyIfTheElementIsStillThere(left: Int) {
         var table = Self.table()
         _ = Self.push(1, &table)
-        #expect(table.wakeAt == .zero + WaitTable.followUpTime)
+        #expect(table.wakeAt == MonotonicTime.zero + WaitTable.followUpTime)
         let wakes = table.tick(now: .zero + WaitTable.followUpTime) { _ in left }
         #expect(wakes.map(\.id) == (left == 0 ? [] : [2]))
     }
@@ -43,7 +43,7 @@ import Testing
         #expect(first.map(\.id) == [3])
         let expired = table.tick(now: .zero + WaitTable.waitTime) { _ in 0 }
         #expect(expired == [WaitTable.Wake(id: 1, target: nil), WaitTable.Wake(id: 2, target: nil)])
-        #expect(table.wakeAt == 500 + WaitTable.waitTime)
+        #expect(table.wakeAt == MonotonicTime(milliseconds: 500) + WaitTable.waitTime)
     }
 
     @Test func aKeyNamedTwiceIsOneWait() {

@@ -37,7 +37,7 @@ struct ComparisonQueueTests {
         queue.changed(0, from: filled, to: Self.none, isShort: false, postponed: [], now: 111)
         queue.changed(2, from: Self.none, to: Self.none, isShort: false, postponed: [Self.peers[0]], now: 112)
         #expect(queue.busy == [Self.peers[0]] && queue.next() == nil)
-        #expect(queue.nextDeadline == 110 + ComparisonQueue.rest)
+        #expect(queue.nextDeadline == MonotonicTime(milliseconds: 110) + ComparisonQueue.rest)
 
         queue.wake(now: queue.nextDeadline - 1)
         #expect(queue.next() == nil)
@@ -46,11 +46,11 @@ struct ComparisonQueueTests {
 
         // It is short while copies of the partition are missing, and shorter while somebody waits to leave.
         queue.changed(3, from: Self.none, to: filled, isShort: true, postponed: [], now: 200)
-        #expect(queue.nextDeadline == 200 + ComparisonQueue.restWhileShort)
+        #expect(queue.nextDeadline == MonotonicTime(milliseconds: 200) + ComparisonQueue.restWhileShort)
         queue.wake(now: 300)
         queue.isNodeLeaving = true
         queue.changed(4, from: Self.none, to: filled, isShort: false, postponed: [], now: 300)
-        #expect(queue.nextDeadline == 300 + ComparisonQueue.restWhileLeaving)
+        #expect(queue.nextDeadline == MonotonicTime(milliseconds: 300) + ComparisonQueue.restWhileLeaving)
     }
 
     /// Replicas that want to be compared with everybody, of which some are then filled, and sessions that end at
