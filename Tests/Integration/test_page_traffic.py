@@ -238,10 +238,10 @@ def test_a_full_slow_log_of_binary_words_reaches_other_nodes(cluster):
     assert log["missing"] == [] and "SADD" in {item["command"] for item in log["items"]}
 
 
-def test_a_slow_script_with_more_keys_than_the_log_keeps_names_its_first(cluster):
-    log_as_slow(cluster["n2"], ["EVAL", "return 1", 40, *(f"{{tour}}{number}" for number in range(40))])
+def test_a_slow_command_with_more_keys_than_the_log_keeps_names_its_first(cluster):
+    log_as_slow(cluster["n2"], ["SINTERCARD", 40, *(f"{{tour}}{number}" for number in range(40))])
     items = cluster["n1"].get("/v1/slowlog")["items"]
-    assert [item["key"] for item in items if item["command"] == "EVAL"] == ["{tour}0"]
+    assert [item["key"] for item in items if item["command"] == "SINTERCARD"] == ["{tour}0"]
 
 
 def test_slow_commands_are_shown_as_text_and_a_missing_node_is_named(cluster, sign_in, axe):

@@ -144,7 +144,7 @@ def test_documents_survive_a_backup_a_restart_and_a_crash(cluster, start_cluster
 
 
 def test_concurrent_increments_add_up_through_a_failover(start_cluster):
-    cluster = start_cluster(**durable())
+    cluster = start_cluster(settings=durable())
     leader = primary(cluster)
     others = cluster.others(leader)
     assert ask(others[0], ("JSON.SET", "count", "$", '{"n":0}')) == [OK]
