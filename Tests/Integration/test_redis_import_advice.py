@@ -75,7 +75,7 @@ def test_delete_extra_refuses_an_empty_source_and_names_another_way(source, star
     node = start_node()
     run(node, ["RPUSH", "queue", "job"], database=8)
     result = run_import(url(source, "/1"), node, "--database", "8", "--delete-extra", "--yes")
-    assert result.returncode == 1 and "FLUSHDB" in result.stderr
+    assert result.returncode == 1 and "FLUSHDB" in result.stderr and "channels" in result.stderr
     assert len(contents(node, 8)) == 1
 
 

@@ -37,7 +37,8 @@ final class ImportRun {
         if extras != .keep, try source.keyCount() == 0 {
             let message =
                 "the source \(source.url) has no keys, so --delete-extra would empty the target; "
-                + "if you mean that, run FLUSHDB in the target's database"
+                + "if you mean that, run FLUSHDB in the target's database, "
+                + "which also deletes the keys of Tribe's channels there"
             throw CommandFailure(kind: .negative, message: message)
         }
         let limit = try target.ask(words("CONFIG GET", "proto-max-bulk-len"))["proto-max-bulk-len"]?.text
