@@ -103,6 +103,14 @@ def test_a_large_document_allows_a_long_filter_but_nothing_that_multiplies(redis
     assert b"cache.valueMax" in redis.call("JSON.MERGE", key, "$[*]", json.dumps("x" * 10_000)).text
 
 
+def test_the_allowance_for_a_filter_stops_growing_with_the_document(redis, key):
+    path = "$[?" + " || ".join(["@ == 2"] * 8) + "]"
+    assert redis.call("JSON.SET", key, "$", "[" + ",".join("1" * 300_000) + "]") == OK
+    assert redis.call("JSON.GET", key, path) == b"[]"
+    assert redis.call("JSON.SET", key, "$", "[" + ",".join("1" * 500_000) + "]") == OK
+    assert b"too many steps" in redis.call("JSON.GET", key, path).text
+
+
 def test_a_document_is_a_key_like_others(server, redis, key):
     assert redis.pipeline([("JSON.SET", key, "$", 1), ("EXPIRE", key, 900), ("JSON.SET", key, "$", 2)]) == [OK, 1, OK]
     assert redis.call("TYPE", key) == Status(b"ReJSON-RL")
