@@ -13,7 +13,7 @@ from servers import REPOSITORY, TRIBE
 PAGE = (REPOSITORY / "docs/production.md").read_text()
 OPERATIONS = (REPOSITORY / "docs/operations.md").read_text()
 WORLD = REPOSITORY / "Tests/Integration/support/production_world.sh"
-REDIS = (REPOSITORY / "docs/redis.md").read_text()
+REDIS = (REPOSITORY / "docs/redis-reference.md").read_text()
 CLUSTER_MODE = REDIS.split("## Failover in cluster mode")[1].partition("\n## ")[0]
 FENCE = re.compile(r"^```(\w+) ?(\S*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
@@ -28,8 +28,8 @@ with Receiver(lambda call: notes.write(call.body) and Reply()) as slack:
     signal.pause()
 """
 
-# After the lines of redis.md for redis-py, with the application's variables: a script runs, the node that it uses dies,
-# then certbot renews the certificate.
+# After the lines of redis-reference.md for redis-py, with the application's variables: a script runs, the node that
+# it uses dies, then certbot renews the certificate.
 CHECKS = """
 import signal, ssl, subprocess
 from waiting import wait_until

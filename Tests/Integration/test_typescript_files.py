@@ -149,8 +149,8 @@ def test_an_application_is_type_checked(project):
     assert len(errors) == 1 and errors[0].startswith("wrong.mts") and "5 minutes" in errors[0], result.stdout
 
 
-def test_the_readme_lists_every_option_of_enqueue() -> None:
+def test_the_reference_lists_every_option_of_enqueue() -> None:
     options = re.search(r"interface EnqueueOptions \{(.*?)\n\}", SOURCE.read_text(), re.DOTALL)[1]
-    table = (SOURCE.parents[1] / "README.md").read_text().split("| option of `enqueue` |")[1].split("\n\n")[0]
+    table = (SOURCE.parents[1] / "reference.md").read_text().split("| option of `enqueue` |")[1].split("\n\n")[0]
     listed = [name for row in table.splitlines()[2:] for name in re.findall(r"`(\w+)`", row.split("|")[1])]
     assert sorted(listed) == sorted(re.findall(r"^  (\w+)\?:", options, re.MULTILINE))

@@ -11,7 +11,8 @@ ROUTES_INTRODUCTION = """\
 
 [HTTP](http.md) has the rules that all routes share, and a node's `/openapi.json` describes every field, header and
 answer. `/v1/errors/CODE` gives the remedy for an error, such as [`deadline`](http://localhost:8080/v1/errors/deadline).
-The [QStash routes](qstash.md) and [Redis commands as paths](redis.md#the-upstash-rest-front) have their own pages.
+The [QStash routes](qstash.md) and [Redis commands as paths](redis-reference.md#the-upstash-rest-front) have their own
+pages.
 
 A field that begins with `?` is a query parameter. The others belong in a JSON body, which must have the bold ones.
 Every `GET` route also takes `HEAD`. A route without a [role](security.md#roles) needs no token, and a Redis command
