@@ -28,7 +28,7 @@ class Row:
     count: int = 200
     # Later rows that mention this name need this row's data.
     creates: str = ""
-    # Exempt from the target: it logs a whole string (docs/durable-databases.md), or asks every loop.
+    # Exempt from the target: it asks every loop.
     is_known_slow: bool = False
     # For a command that the compared Redis lacks: the row of Tribe's own that it is held against.
     baseline: "Row | None" = None
@@ -127,20 +127,20 @@ ROWS = [
     Row("XINFO GROUPS big:stream"),
 
     Row("PFADD hll:# a", creates="hll:"),
-    Row("PFADD big:hll new#", is_known_slow=True),
+    Row("PFADD big:hll new#"),
     Row("PFCOUNT big:hll"),
     Row("PFCOUNT big:hll hll:1", count=20),
     Row("PFMERGE big:merged big:hll hll:1", count=20),
 
-    Row("SETBIT big:string # 1", count=5, is_known_slow=True),
+    Row("SETBIT big:string # 1", count=5),
     Row("GETBIT big:string #"),
     Row("BITCOUNT big:string", count=5),
-    Row("APPEND big:string x", count=5, is_known_slow=True),
-    Row("SETRANGE big:string # x", count=5, is_known_slow=True),
+    Row("APPEND big:string x", count=5),
+    Row("SETRANGE big:string # x", count=5),
     Row("GETRANGE big:string # #"),
     Row("STRLEN big:string"),
-    Row("EXPIRE big:string 9#", count=5, is_known_slow=True),
-    Row("BITFIELD big:string INCRBY u8 # 1", count=5, is_known_slow=True),
+    Row("EXPIRE big:string 9#", count=5),
+    Row("BITFIELD big:string INCRBY u8 # 1", count=5),
 
     Row("GEOADD places 4.# 50.# p#", creates="places"),
     Row("GEOSEARCH places FROMLONLAT 4.5 50.5 BYRADIUS 5 km ASC COUNT 10", count=20),
