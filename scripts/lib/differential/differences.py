@@ -1,6 +1,6 @@
 """Where Tribe answers otherwise than Redis, each with its reason.
 
-docs/redis.md and docs/redis-differences.md list them for users.
+docs/redis-reference.md and docs/redis-differences.md list them for users.
 """
 import time
 from dataclasses import dataclass

@@ -1,5 +1,5 @@
 """Recognises the one EXEC that Tribe aborts and Redis runs: a watched key is absent, and another key of its partition
-has come and gone (docs/redis.md, Limits). All evidence comes from Redis, so Tribe cannot excuse itself.
+has come and gone (docs/redis-differences.md). All evidence comes from Redis, so Tribe cannot excuse itself.
 """
 import re
 from collections.abc import Callable
