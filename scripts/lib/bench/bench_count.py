@@ -1,4 +1,4 @@
-"""Instructions, allocations and system calls per request, counted by callgrind, which a busy machine hardly disturbs.
+"""Instructions, allocations and system calls per request, counted by callgrind. Other load disturbs the durable rows.
 
 Instructions in the kernel are not counted, and the nodes' clocks all but stop, so timers cost nothing. With --keep the
 profiles stay, for callgrind_annotate or KCachegrind; `swift demangle` makes their names readable.
