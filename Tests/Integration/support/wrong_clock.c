@@ -1,4 +1,5 @@
-// Preloaded into a node: its wall clock is an hour ahead. With WRONG_WHILE, only while the file of that name exists.
+// Preloaded into a node: its wall clock is an hour ahead, or WRONG_BY seconds, which may be negative. With WRONG_WHILE,
+// only while the file of that name exists.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <stdlib.h>
@@ -7,10 +8,12 @@
 #include <time.h>
 #include <unistd.h>
 
-static int lead(void) {
+static time_t lead(void) {
     const char *file = getenv("WRONG_WHILE");
+    const char *offset = getenv("WRONG_BY");
     int saved = errno;
-    int seconds = !file || access(file, F_OK) == 0 ? 3600 : 0;
+    time_t seconds = offset ? atoll(offset) : 3600;
+    if (file && access(file, F_OK) != 0) seconds = 0;
     errno = saved;
     return seconds;
 }

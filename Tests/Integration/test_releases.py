@@ -1,0 +1,190 @@
+"""Whatever a release has stored opens, whole, in this one. Tests/Releases/README.md describes the files.
+
+Jobs, leases and entries expire, so the nodes' clocks are set to the day after the recording.
+"""
+import json
+import lzma
+import subprocess
+import tarfile
+import time
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+import pytest
+from channels import Listener, grant
+from cluster import Cluster
+from job_clusters import data
+from receiver import send
+from releases import (
+    CRASHED_SETTINGS,
+    CRASHED_WRITES,
+    LARGE_ABBREVIATION,
+    LARGE_PAYLOAD,
+    RELEASES,
+    SETTINGS,
+    redis_output,
+)
+from support_files import SUPPORT
+
+pytestmark = pytest.mark.full
+
+DAY_SECONDS = 86_400
+
+
+def each_release_with(name: str):
+    files = sorted(RELEASES.glob(f"*/{name}"))
+    assert files, f"no release has {name}"
+    return pytest.mark.parametrize("file", files, ids=lambda file: file.parent.name)
+
+
+@pytest.fixture
+def expected(file) -> dict:
+    return json.loads(file.with_name("expected.json").read_text().replace(LARGE_ABBREVIATION, LARGE_PAYLOAD))
+
+
+@pytest.fixture(scope="module")
+def clock_library(tmp_path_factory) -> Path:
+    library = tmp_path_factory.mktemp("clock") / "wrong_clock.so"
+    subprocess.run(["clang", "-shared", "-fPIC", "-o", library, SUPPORT / "wrong_clock.c"], check=True)
+    return library
+
+
+@pytest.fixture
+def started(expected, clock_library, tmp_path):
+    """Starts a cluster on the day after the recording, with the data directories of an archive or with empty ones."""
+    offset = expected["recorded"] + DAY_SECONDS - int(time.time())
+
+    @contextmanager
+    def start(count: int, settings: dict, archive: Path | None = None):
+        # The stored roster names other ports, and a higher generation replaces it.
+        cluster = Cluster(count, settings | {"generation": 10})
+        try:
+            if archive:
+                unpack(archive, cluster, tmp_path)
+            for node in cluster.nodes:
+                node.prefix = ("env", f"LD_PRELOAD={clock_library}", f"WRONG_BY={offset}")
+            yield cluster.start()
+        finally:
+            cluster.end()
+
+    return start
+
+
+@each_release_with("data.tar.xz")
+def test_data_directories_open(file, expected, started):
+    with started(3, SETTINGS | expected.get("settings", {}), file) as cluster:
+        expect_contents(cluster, expected)
+        if "events" in expected:
+            expect_events_to_resume(cluster, *expected["events"])
+
+
+@each_release_with("backup.xz")
+def test_a_backup_is_restored(file, expected, started, tmp_path):
+    backup = tmp_path / "backup"
+    backup.write_bytes(lzma.decompress(file.read_bytes()))
+    # A backup has no audit list, and a restore empties the channels.
+    del expected["answers"]["/v1/audit"]
+
+    with started(3, SETTINGS | expected.get("settings", {})) as cluster:
+        run(cluster["n1"], "restore", backup)
+        run(cluster["n1"], "jobs", "resume")
+        cluster.wait_until_settled()
+        expect_contents(cluster, expected)
+
+
+@each_release_with("crashed.tar.xz")
+def test_a_redo_file_is_replayed(file, started):
+    with started(1, CRASHED_SETTINGS, file) as cluster:
+        (node,) = cluster.nodes
+        assert ask(node, "POST", "/db/8", ["LRANGE", "list", 0, -1])["result"] == list(map(str, range(CRASHED_WRITES)))
+        assert node.get("/v1/queues/default")["counts"]["ready"] == CRASHED_WRITES
+
+
+@each_release_with("cache.tar.xz")
+def test_the_first_snapshot_opens(file, expected, started):
+    with started(1, SETTINGS | {"loops": 2}, file) as cluster:
+        (node,) = cluster.nodes
+        expect_answers(cluster, expected["answers"])
+        expect_replies(node, expected["redis"])
+        for path, headers in expected["headers"].items():
+            assert narrowed(send(node, "HEAD", path).headers, headers) == headers
+        assert len(send(node, "GET", "/v1/cache/large").body) == 300_000
+        assert len(redis_output(node, ["KEYS", "many:*"]).split()) == 500
+        assert send(node, "GET", "/v1/cache/tagged-and-invalidated").status == 404
+
+        assert send(node, "DELETE", "/v1/cache?tag=vip").status == 200
+        assert send(node, "GET", "/v1/cache/user:1").status == 404
+
+
+def unpack(archive: Path, cluster: Cluster, scratch: Path):
+    with tarfile.open(archive) as files:
+        files.extractall(scratch)
+    for node in cluster.nodes:
+        (scratch / "data" / node.id).rename(data(node))
+
+
+def run(node, *words):
+    """Runs a command of `tribe` with the node's clock."""
+    done = subprocess.run([*node.prefix, node.program, *words, "--url", node.url], capture_output=True, text=True,
+                          timeout=120, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def ask(node, method: str, path: str, body=None):
+    answer = send(node, method, path, body)
+    assert answer.status < 300, (path, answer)
+    return answer.json()
+
+
+def expect_contents(cluster: Cluster, expected: dict):
+    first, _, third = cluster.nodes
+    expect_answers(cluster, expected["answers"] | expected["dead"])
+    expect_replies(third, expected["redis"])
+    assert "checkout-slow" in json.dumps(third.get("/api/admin/alerts"))
+
+    leased = ask(third, "POST", "/v1/queues/ready/lease", {"max": 9})["jobs"]
+    assert [job["id"] for job in leased] == expected["order"]
+
+    duplicate = {"type": "mail", "queue": "unique", "unique": {"key": "user:1", "until": "finished"}}
+    ask(first, "POST", "/v1/jobs", duplicate)
+    assert first.get("/v1/queues/unique")["counts"]["ready"] == 1
+
+    if "parent" in expected:
+        expect_last_child_to_wake(first, expected["parent"])
+
+
+def expect_answers(cluster: Cluster, answers: dict):
+    for number, (path, answer) in enumerate(answers.items()):
+        node = cluster.nodes[number % len(cluster.nodes)]
+        assert narrowed(ask(node, "GET", path), answer) == answer, path
+
+
+def expect_replies(node, replies: list):
+    assert [[words, redis_output(node, words)] for words, _ in replies] == replies
+
+
+def narrowed(answer, recorded):
+    """The answer without the members that later releases have added."""
+    if isinstance(answer, dict) and isinstance(recorded, dict):
+        return {name: narrowed(value, recorded[name]) for name, value in answer.items() if name in recorded}
+    if isinstance(answer, list) and isinstance(recorded, list) and len(answer) == len(recorded):
+        return list(map(narrowed, answer, recorded))
+    return answer
+
+
+def expect_last_child_to_wake(node, parent: str):
+    def lease() -> list[dict]:
+        return ask(node, "POST", "/v1/queues/family/lease", {"max": 9, "wait": "15s"})["jobs"]
+
+    (child,) = lease()
+    assert child["type"] == "child"
+    ask(node, "POST", f"/v1/jobs/{child['id']}/complete", {"token": child["token"]})
+    assert [job["id"] for job in lease()] == [parent]
+
+
+def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
+    with closing(Listener(cluster["n2"], grant(cluster["n1"], "news"), after=first)) as listener:
+        assert listener.opening == "position"
+        for number, position in enumerate(later, start=1):
+            assert listener.next() == ("news", {"n": number, "name": "Zoë"})
+            assert listener.position == position
