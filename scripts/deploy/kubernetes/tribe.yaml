@@ -46,7 +46,7 @@ spec:
             - {labelSelector: {matchLabels: {app: tribe}}, topologyKey: kubernetes.io/hostname}
       containers:
         - name: tribe
-          image: registry.example.com/tribe:0.8.0
+          image: registry.example.com/tribe:0.9.0
           args: [start, --config, /etc/tribe/cluster.json, --node, "$(POD)"]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
