@@ -1,8 +1,6 @@
 // The dashboard and the TypeScript client, which every node serves. SwiftPM's `embedInCode` would turn them into Swift
 // array literals, which take half a minute to compile.
-#include "CAssets.h"
-
-#include <string.h>
+#include "../CAssets/CAssets.h"
 
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
@@ -100,41 +98,38 @@ static const uint8_t tribe_client_tgz[] = {
 #define ASSET(name, bytes) {name, bytes, sizeof bytes}
 
 static const tribe_asset assets[] = {
-    ASSET("api.js", api_js),
-    ASSET("dom.js", dom_js),
-    ASSET("format.js", format_js),
-    ASSET("icon.svg", icon_svg),
-    ASSET("index.html", index_html),
-    ASSET("live.js", live_js),
-    ASSET("main.js", main_js),
-    ASSET("page.css", page_css),
-    ASSET("parts.js", parts_js),
-    ASSET("plot.js", plot_js),
-    ASSET("redis.js", redis_js),
-    ASSET("value.js", value_js),
-    ASSET("views/alerts.js", views_alerts_js),
-    ASSET("views/application.js", views_application_js),
-    ASSET("views/breakers.js", views_breakers_js),
-    ASSET("views/cache.js", views_cache_js),
-    ASSET("views/cluster.js", views_cluster_js),
-    ASSET("views/job.js", views_job_js),
-    ASSET("views/jobs.js", views_jobs_js),
-    ASSET("views/queues.js", views_queues_js),
-    ASSET("views/sweeps.js", views_sweeps_js),
-    ASSET("views/databases.js", views_databases_js),
-    ASSET("views/workers.js", views_workers_js),
-    ASSET("views/schedules.js", views_schedules_js),
-    ASSET("views/overview.js", views_overview_js),
-    ASSET("views/errors.js", views_errors_js),
-    ASSET("views/queue.js", views_queue_js),
+    ASSET("page/api.js", api_js),
+    ASSET("page/dom.js", dom_js),
+    ASSET("page/format.js", format_js),
+    ASSET("page/icon.svg", icon_svg),
+    ASSET("page/index.html", index_html),
+    ASSET("page/live.js", live_js),
+    ASSET("page/main.js", main_js),
+    ASSET("page/page.css", page_css),
+    ASSET("page/parts.js", parts_js),
+    ASSET("page/plot.js", plot_js),
+    ASSET("page/redis.js", redis_js),
+    ASSET("page/value.js", value_js),
+    ASSET("page/views/alerts.js", views_alerts_js),
+    ASSET("page/views/application.js", views_application_js),
+    ASSET("page/views/breakers.js", views_breakers_js),
+    ASSET("page/views/cache.js", views_cache_js),
+    ASSET("page/views/cluster.js", views_cluster_js),
+    ASSET("page/views/job.js", views_job_js),
+    ASSET("page/views/jobs.js", views_jobs_js),
+    ASSET("page/views/queues.js", views_queues_js),
+    ASSET("page/views/sweeps.js", views_sweeps_js),
+    ASSET("page/views/databases.js", views_databases_js),
+    ASSET("page/views/workers.js", views_workers_js),
+    ASSET("page/views/schedules.js", views_schedules_js),
+    ASSET("page/views/overview.js", views_overview_js),
+    ASSET("page/views/errors.js", views_errors_js),
+    ASSET("page/views/queue.js", views_queue_js),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),
 };
 
-const tribe_asset *tribe_asset_named(const char *name) {
-    for (size_t index = 0; index < sizeof assets / sizeof assets[0]; index++) {
-        if (strcmp(assets[index].name, name) == 0) return &assets[index];
-    }
-    return NULL;
+const tribe_asset *tribe_asset_at(size_t index) {
+    return index < sizeof assets / sizeof assets[0] ? &assets[index] : NULL;
 }

@@ -1,0 +1,1 @@
+// SwiftPM wants a header in every C target. The declarations are in CAssets.h.
