@@ -1,3 +1,5 @@
+import Reactor
+
 /// The registry's values at one moment, readable on any thread. Immutable: the next view replaces it.
 package struct RegistryView: Sendable {
     /// The records that have a value, sorted by key bytes.
@@ -22,12 +24,6 @@ package struct RegistryView: Sendable {
 extension [RegistryRecord] {
     /// The index of the first record whose key is not below `key`.
     func registryPlace(of key: String) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle].key.utf8.lexicographicallyPrecedes(key.utf8) { low = middle + 1 } else { high = middle }
-        }
-        return low
+        partitioningIndex { !$0.key.utf8.lexicographicallyPrecedes(key.utf8) }
     }
 }

@@ -47,13 +47,8 @@ package struct Roster: Hashable, Sendable {
 
     /// The index of `id` in `nodes`.
     package func index(of id: NodeID) -> Int? {
-        var low = 0
-        var high = nodes.count
-        while low < high {
-            let middle = (low + high) / 2
-            if nodes[middle].id < id { low = middle + 1 } else { high = middle }
-        }
-        return low < nodes.count && nodes[low].id == id ? low : nil
+        let index = nodes.partitioningIndex { $0.id >= id }
+        return index < nodes.count && nodes[index].id == id ? index : nil
     }
 
     package subscript(_ id: NodeID) -> RosterNode? { index(of: id).map { nodes[$0] } }

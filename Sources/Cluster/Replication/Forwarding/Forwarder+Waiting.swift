@@ -12,13 +12,7 @@ extension Forwarder {
 
         /// Uses a binary search, since thousands may come back in front of thousands.
         mutating func insert(_ request: Request) {
-            var low = 0
-            var high = requests.count
-            while low < high {
-                let middle = (low + high) / 2
-                if requests[middle].number < request.number { low = middle + 1 } else { high = middle }
-            }
-            requests.insert(request, at: low)
+            requests.insert(request, at: requests.partitioningIndex { $0.number >= request.number })
         }
     }
 

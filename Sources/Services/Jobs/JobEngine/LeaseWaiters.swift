@@ -153,12 +153,6 @@ extension LeaseWaiters {
     }
 
     private static func place(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
-        var low = 0
-        var high = line.count
-        while low < high {
-            let middle = (low + high) / 2
-            if line[middle] < ticket { low = middle + 1 } else { high = middle }
-        }
-        return low
+        line.partitioningIndex { $0 >= ticket }
     }
 }

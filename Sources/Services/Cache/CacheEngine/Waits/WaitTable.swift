@@ -168,12 +168,6 @@ struct WaitTable {
 
     /// The first position in `line` whose ticket does not precede `ticket`.
     private static func position(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
-        var low = 0
-        var high = line.count
-        while low < high {
-            let middle = (low + high) / 2
-            if line[middle].precedes(ticket) { low = middle + 1 } else { high = middle }
-        }
-        return low
+        line.partitioningIndex { !$0.precedes(ticket) }
     }
 }

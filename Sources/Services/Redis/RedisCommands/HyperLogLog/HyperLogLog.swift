@@ -112,15 +112,12 @@ struct HyperLogLog {
             if shift > 2 { dense[offset + 1] = dense[offset + 1] & ~(0x3F >> (8 - shift)) | value >> (8 - shift) }
             return true
         }
-        var low = 0
-        var high = sparse.count
-        while low < high {
-            let middle = (low + high) / 2
-            if sparse[middle].index < index { low = middle + 1 } else { high = middle }
+        let position = sparse.partitioningIndex { $0.index >= index }
+        if position == sparse.count || sparse[position].index != index {
+            sparse.insert((UInt16(index), 0), at: position)
         }
-        if low == sparse.count || sparse[low].index != index { sparse.insert((UInt16(index), 0), at: low) }
-        guard sparse[low].value < value else { return false }
-        sparse[low].value = value
+        guard sparse[position].value < value else { return false }
+        sparse[position].value = value
         return true
     }
 

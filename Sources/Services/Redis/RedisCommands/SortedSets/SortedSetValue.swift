@@ -83,16 +83,9 @@ struct SortedSetValue: StructureValue {
 
     /// The rank of the first member that is not `isBelow`, if the members are in the order of their names.
     func firstRank(notBelow isBelow: (Span<UInt8>) -> Bool) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            let isLower = elements.withElement(at: middle + 1) {
-                isBelow($0.extracting(droppingFirst: Self.memberOffset))
-            }
-            if isLower { low = middle + 1 } else { high = middle }
+        (0..<count).partitioningIndex { rank in
+            !elements.withElement(at: rank + 1) { isBelow($0.extracting(droppingFirst: Self.memberOffset)) }
         }
-        return low
     }
 
     /// The cursor is the score's 53 highest bits, since clients in JavaScript and Lua keep it in a double.
