@@ -127,33 +127,24 @@ def behind_shut_gates():
         yield cluster
 
 
-def test_behind_a_shut_gate_children_debounce_and_deleting_a_queue_are_refused():
+def test_no_feature_waits_for_a_gate():
     with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
-        job = leased(client)
-        answers = [
-            settle(client, job, "children", name="pay", jobs=[{"type": "child"}]),
-            settle(client, job, "wait", name="paid", children=True, delay="1h"),
-            post_json(client, "/v1/jobs", {"type": "reindex", "debounce": {"key": "tour:7", "for": "1h"}}),
-            client.request("DELETE", f"/v1/queues/{job['queue']}")]
-        assert [expect_problem(answer, 503)["code"] for answer in answers] == ["upgrade_pending"] * 4
-
-
-def test_behind_a_shut_gate_steps_work_as_before_and_only_events_wait():
-    with behind_shut_gates() as cluster, Connection(cluster["n1"].port) as client:
-        first = cluster["n1"]
-        job = leased(client)
-        assert settle(client, job, "step", name="a").status == 200
-        refusal = settle(client, job, "wait", name="b", on=["c"], delay="1h").json()
-        assert refusal["code"] == "upgrade_pending" and refusal["detail"].endswith(": n2.")
-        later = look(client, enqueue(client, job["queue"], delay="1h"))
+        parent = leased(client)
+        assert settle(client, parent, "children", name="pay", jobs=[{"type": "child"}]).status == 200
+        assert settle(client, parent, "wait", name="paid", children=True, delay="1h").status == 200
+        assert settle(client, leased(client), "wait", name="b", on=["c"], delay="1h").status == 200
+        later = look(client, enqueue(client, new_queue(), delay="1h"))
         seen = {"if": {"state": "scheduled", "at": later["runAt"]}}
         assert [post_json(client, f"/v1/jobs/{later['id']}/retry", seen).status for _ in range(2)] == [200, 409]
-        first.stop()
-        assert stored(first, "PRAGMA user_version") == 5
+        cluster["n1"].stop()
+        assert stored(cluster["n1"], "PRAGMA user_version") == 9
 
-        wait_until_copied(cluster.start())
-        first.stop()
-        assert stored(first, "SELECT count(checksum) FROM steps") == 1
+
+def test_a_debounce_can_be_the_first_request_of_a_lone_node():
+    job = {"type": "reindex", "debounce": {"key": "tour:7", "for": "1h"}}
+    with running(1) as cluster, Connection(cluster["n1"].port) as client:
+        first, second = [post_json(client, "/v1/jobs", job) for _ in range(2)]
+        assert first.status == 202 and second.json()["id"] == first.json()["id"]
 
 
 def test_a_job_between_runs_comes_first_on_every_page(client):

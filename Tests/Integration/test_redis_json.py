@@ -1,4 +1,4 @@
-"""The JSON commands on a lone node: their meaning, their limits, and the protocol gate that they wait for."""
+"""The JSON commands on a lone node: their meaning and their limits."""
 import json
 
 import pytest
@@ -132,7 +132,7 @@ def test_libraries_find_the_module(redis):
 
 @pytest.fixture
 def new_node(start_cluster):
-    """Its gate is shut, since it has had neither peers nor jobs."""
+    """It has had neither peers nor jobs, so it has opened no gate."""
     return start_cluster(1, settings={"loops": 2, "jobPartitions": 1, "groups": {"durable": True}}).nodes[0]
 
 
@@ -142,7 +142,7 @@ FIRST_COMMANDS = [("SET", "first", 1), ("DEL", "first"), ("JSON.SET", "first", "
 
 @pytest.mark.parametrize("database", [0, 8])
 @pytest.mark.parametrize("is_transaction", [False, True], ids=["pipeline", "transaction"])
-def test_commands_keep_their_order_while_the_gate_opens(new_node, database, is_transaction):
+def test_commands_keep_their_order_at_a_new_node(new_node, database, is_transaction):
     commands = [("MULTI",), *FIRST_COMMANDS, ("EXEC",)] if is_transaction else FIRST_COMMANDS
     with RESPConnection(new_node.resp_port) as redis:
         _, *replies, stored = redis.pipeline([("SELECT", database), *commands, ("JSON.GET", "first")])
@@ -151,19 +151,12 @@ def test_commands_keep_their_order_while_the_gate_opens(new_node, database, is_t
 
 
 @pytest.mark.parametrize("route", ["/pipeline", "/multi-exec"])
-def test_commands_over_rest_keep_their_order_while_the_gate_opens(new_node, route):
+def test_commands_over_rest_keep_their_order_at_a_new_node(new_node, route):
     with Connection(new_node.port) as http:
         answers = post_json(http, route, FIRST_COMMANDS).json()
     assert answers == [{"result": result} for result in ("OK", 1, "OK", *range(1, 21))]
 
 
-def test_a_script_that_meets_the_gate_is_told_to_try_again(new_node):
-    command = ("EVAL", "return redis.call('JSON.SET', KEYS[1], '$', '1')", 1, "first")
+def test_a_script_creates_the_first_document(new_node):
     with RESPConnection(new_node.resp_port) as redis:
-        assert b"try again" in redis.call(*command).text
-        wait_until(lambda: redis.call(*command) == OK, "the gate is open")
-
-
-def test_a_development_node_has_no_gate(start_node):
-    with RESPConnection(start_node().resp_port) as redis:
         assert redis.call("EVAL", "return redis.call('JSON.SET', KEYS[1], '$', '1')", 1, "first") == OK

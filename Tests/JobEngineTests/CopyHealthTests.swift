@@ -97,7 +97,7 @@ struct CopyHealthTests {
         (notes.use, notes.isRestoring, notes.unheard, notes.notices) = (.used, true, nodes, ["ü"])
         (report.notes, report.copies[TestJobStore.partition]) = (notes, JobReport.Copy(logID: 3, .open))
         let reported = report.bytes
-        #expect(try JobReport(reading: reported.span, hasNotes: true) == report)
+        #expect(try JobReport(reading: reported.span) == report)
     }
 
     @Test func aCopyThatIsAheadOfItsLogBreaksAnInvariant() throws {

@@ -83,7 +83,7 @@ struct FalseGreenTests {
         let first = node(leading: 2, reporting: ["0", "1"])
         #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: ["1", "2"])]) == 3)
         #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: [])]) == 2)
-        #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: nil)]) == 4)
+        #expect(ClusterFigures.jobPartitions(reportedIn: [first, node(leading: 2, reporting: nil)]) == 2)
     }
 
     @Test(arguments: [nil, DiskSpace(free: 3, total: 1 << 52)])

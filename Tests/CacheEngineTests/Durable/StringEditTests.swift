@@ -13,7 +13,6 @@ struct StringEditTests {
 
     init() throws {
         primary = try DatabaseNode()
-        primary.harness.table.editsStringsAbove = CacheTable.wholeStringMax
         try primary.load(log)
         try primary.harness.putPlain(key, Array(repeating: 7, count: 20_000))
         primary.store(log)
@@ -41,10 +40,6 @@ struct StringEditTests {
 
         try write(1, at: 0)
         try primary.harness.putPlain(key, Array(repeating: 1, count: 20_000))
-        try write(1, at: 0)
-        #expect(loggedBytes > 20_000)
-
-        primary.harness.table.editsStringsAbove = nil
         try write(1, at: 0)
         #expect(loggedBytes > 20_000)
     }

@@ -29,7 +29,7 @@ struct LinkProofTests {
         #expect(network.isAgreed(a, b) && network.connectionCount(a, b) == 2)
     }
 
-    /// A node of 0.6.0 sends no PING, and its first frame may be anything.
+    /// The peer sends no PING here, and its first frame may be anything.
     @Test(arguments: [FrameType.pong, .membership, .replication])
     func anOlderPeersFirstFrameProvesTheLinkBeforeItIsDelivered(type: FrameType) {
         var random = SeededRandom(seed: 1)
@@ -39,7 +39,7 @@ struct LinkProofTests {
             using: &random)
         let (id, peer) = (ConnectionID(rawValue: 2), LinkNetwork.identity(b))
         let hello = Hello(
-            versions: 4...9, cluster: "test", identity: peer, kind: .control, round: 9, roster: roster.version)
+            versions: 4...11, cluster: "test", identity: peer, kind: .control, round: 9, roster: roster.version)
         for input in [.start, .link(.accepted(id, claimed: nil)), .link(.received(id, hello.frame))] as [ClusterInput] {
             _ = core.step(input, at: moment, using: &random)
         }

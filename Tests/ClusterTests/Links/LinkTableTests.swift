@@ -46,17 +46,18 @@ struct LinkTableTests {
         let roster = LinkNetwork.roster(["a", "b", "c"])
         let moment = Moment(monotonic: 1_000, wall: 1_000)
         var table = LinkTable(own: LinkNetwork.identity(a), roster: roster)
-        for (id, number, versions) in [(b, 2, 5...9), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
+        for (id, number, versions) in [(b, 2, 5...11), (c, 4, 1...4)] as [(NodeID, UInt64, ClosedRange<UInt16>)] {
             let hello = Hello(
                 versions: versions, cluster: "test", identity: LinkNetwork.identity(id), kind: .control, round: 1,
                 roster: roster.version)
             _ = table.step(.accepted(ConnectionID(rawValue: number), claimed: nil), at: moment, using: &random)
             _ = table.step(.received(ConnectionID(rawValue: number), hello.frame), at: moment, using: &random)
         }
-        #expect(table.version(of: b) == 9 && table.version(of: c) == nil && table.versions == 5...11)
+        #expect(table.version(of: b) == 11 && table.version(of: c) == nil && table.versions == 5...11)
     }
 
-    @Test(arguments: [Hello.versionOldest, 10])
+    /// No gate lies above `Hello.versionOldest`, so this begins lower.
+    @Test(arguments: [9, 10])
     func theGateWaitsForEveryPeerAndThenRefusesOlderOnes(required: UInt16) {
         var random = SeededRandom(seed: 1)
         let (roster, moment) = (LinkNetwork.roster(["a", "b", "c"]), Moment(monotonic: 1_000, wall: 1_000))
@@ -181,7 +182,7 @@ struct LinkTableTests {
     }
 
     private func makeHello(
-        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...9,
+        _ identity: PeerIdentity, cluster: String = "test", versions: ClosedRange<UInt16> = 4...11,
         kind: LinkKind = .control, round: UInt32 = 1, generation: Int = 1
     ) -> Hello {
         Hello(
@@ -209,15 +210,15 @@ struct LinkTableTests {
 
     @Test(
         arguments: [
-            ("x", "test", 4...9, LinkKind.control, nil, GoodbyeReason.notInRoster),
-            ("a", "other", 4...9, .control, nil, .wrongCluster),
+            ("x", "test", 4...11, LinkKind.control, nil, GoodbyeReason.notInRoster),
+            ("a", "other", 4...11, .control, nil, .wrongCluster),
             ("a", "test", 1...3, .control, nil, .version),
             ("a", "test", 12...13, .control, nil, .version),
-            ("a", "test", 4...9, .bulk, nil, .noControl),
-            ("a", "test", 4...9, .control, "c", .wrongIdentity),
-            ("a", "test", 4...7, .control, nil, .version),
-            ("a", "test", 4...8, .control, nil, .version),
-            ("b", "test", 4...9, .control, nil, .wrongIdentity),
+            ("a", "test", 4...11, .bulk, nil, .noControl),
+            ("a", "test", 4...11, .control, "c", .wrongIdentity),
+            ("a", "test", 4...9, .control, nil, .version),
+            ("a", "test", 4...10, .control, nil, .version),
+            ("b", "test", 4...11, .control, nil, .wrongIdentity),
         ] as [(String, String, ClosedRange<UInt16>, LinkKind, String?, GoodbyeReason)])
     func aRejectedPeerIsToldTheReason(
         id: String, cluster: String, versions: ClosedRange<UInt16>, kind: LinkKind, claimed: String?,
@@ -229,7 +230,7 @@ struct LinkTableTests {
         network.give(.accepted(ConnectionID(rawValue: 2), claimed: claimed.flatMap { NodeID($0) }), to: b)
         network.give(.received(ConnectionID(rawValue: 2), hello.frame), to: b)
         #expect(network.nodes[b]!.rejections.map(\.reason) == [reason])
-        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.6.0") == (versions.upperBound < 9))
+        #expect(network.nodes[b]!.rejections[0].detail.contains("to 0.8.0") == (versions.upperBound < 11))
         #expect(network.nodes[b]!.written.map(\.frame) == [reason.frame])
         #expect(network.nodes[b]!.ups(kind).isEmpty)
         #expect(network.nodes[b]!.table.connections.isEmpty)

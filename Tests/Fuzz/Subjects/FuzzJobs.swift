@@ -16,15 +16,11 @@ struct FuzzJobs: FuzzSubject {
         (copy.members, copy.behind, copy.trouble) = (FuzzRaft.members, [0, 1, 2], "disk full")
         var report = JobReport()
         report.copies[JobPartitionID(rawValue: 1)] = copy
-        var notes = JobReport.Notes()
-        (notes.unheard, notes.notices) = (FuzzRaft.members.all.map(\.id), ["restoring"])
-        var noted = report
-        noted.notes = notes
+        (report.notes.unheard, report.notes.notices) = (FuzzRaft.members.all.map(\.id), ["restoring"])
         let lease = LeaseCall.Part(JobPartitionID(rawValue: 1), LeaseRequest(queues: ["mail"]))
         return [
             JobTick(time: WallTime(milliseconds: 1), leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
             JobRewind(time: WallTime(milliseconds: 2), relativeSince: WallTime(milliseconds: 1)).bytes, report.bytes,
-            noted.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
             JobManifestQuestion.agree(manifest, roster: RosterVersion(generation: 1, hash: 2)).bytes,
             JobManifestAnswer.begun(manifest).bytes,
@@ -44,14 +40,13 @@ struct FuzzJobs: FuzzSubject {
             reads({ try LeaseCall(reading: $0.span) }, \.bytes),
             reads({ try JobManifestQuestion(reading: $0.span) }, \.bytes),
             reads({ try JobManifestAnswer(reading: $0.span) }, \.bytes),
-            reads({ try report($0, hasNotes: false) }, \.bytes),
-            reads({ try report($0, hasNotes: true) }, \.bytes),
+            reads(report, \.bytes),
         ].contains(true)
     }
 
     /// Repairing invalid UTF-8 can triple a trouble's length, and the writer cuts long ones. So only its start counts.
-    private func report(_ bytes: [UInt8], hasNotes: Bool) throws -> JobReport {
-        var report = try JobReport(reading: bytes.span, hasNotes: hasNotes)
+    private func report(_ bytes: [UInt8]) throws -> JobReport {
+        var report = try JobReport(reading: bytes.span)
         for (id, copy) in report.copies {
             report.copies[id]?.trouble = copy.trouble.map { String($0.unicodeScalars.prefix(256)) }
         }

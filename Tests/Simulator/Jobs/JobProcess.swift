@@ -205,7 +205,7 @@ struct JobProcess: SimulatedProcess {
         replica?.raft.adopt(configuration.target(linked: links.peers), at: now)
     }
 
-    /// One node in eight knows no pulses, as one of 0.7.0.
+    /// One node in eight neither sends nor takes pulses: its leaders must then not rest.
     private var knowsPulses: Bool { own.uid.low % 8 != 0 }
 
     /// Loses some of them.
@@ -226,11 +226,6 @@ struct JobProcess: SimulatedProcess {
         clock.compare(with: Array(clockOrigins.values), nodes: configuration.machines, at: moment)
         let trusted = mutant == .leadByOwnClock ? .machine : clock
         replica?.clock = trusted
-        // The gates open in mid-run, so some files have steps by then and others have none.
-        if replica?.status.applied.rawValue ?? 0 > 40 { replica?.settings.readableVersion = 6 }
-        if replica?.status.applied.rawValue ?? 0 > 80 { replica?.settings.readableVersion = 7 }
-        if replica?.status.applied.rawValue ?? 0 > 120 { replica?.settings.readableVersion = 8 }
-        if replica?.status.applied.rawValue ?? 0 > 130 { replica?.settings.readableVersion = 9 }
         if mutant == .repeatTerms { replica?.raft.termMin = .zero }
     }
 

@@ -26,20 +26,15 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// The versions that this program offers. Release 0.6.0 speaks up to version 9. Never raise the lower bound: a peer
-    /// takes a bound of 5 or more to mean that the cluster has switched to durable databases.
+    /// The versions that this program offers, as 0.8.0 does. Never raise the lower bound: a peer takes a bound of 5 or
+    /// more to mean that the cluster has switched to durable databases.
     package static let versionsSpoken: ClosedRange<UInt16> = 4...11
     package static let versionWithDurableDatabases: UInt16 = 5
     /// Peers that do not speak this version are always refused.
-    package static let versionOldest: UInt16 = 9
+    package static let versionOldest: UInt16 = 11
 
     /// Higher rounds are rejected, so that further dials cannot soon overflow the counter.
     private static let roundMax = UInt32.max / 2
-
-    /// The release that introduced the version of a gate.
-    package static func release(of version: UInt16) -> String {
-        [8: "0.5.0", 9: "0.6.0", 10: "0.7.0"][version] ?? "0.8.0"
-    }
 
     static func kind(flags: UInt8) -> LinkKind? { LinkKind(rawValue: flags) }
 

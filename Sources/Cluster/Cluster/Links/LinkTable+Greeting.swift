@@ -57,13 +57,8 @@ extension LinkTable {
             return (.wrongIdentity, "\(known) claims to be \(peer.id)")
         }
         guard hello.cluster == roster.cluster else { return (.wrongCluster, "it belongs to '\(hello.cluster)'") }
-        guard hello.versions.upperBound >= Hello.versionOldest else {
-            return (.version, "it runs a release before 0.6.0: upgrade all nodes to 0.6.0 before any to this release")
-        }
         guard hello.versions.upperBound >= versionRequired else {
-            let its = Hello.release(of: hello.versions.upperBound)
-            let needed = Hello.release(of: versionRequired)
-            return (.version, "it runs \(its), and this cluster needs \(needed) or later: upgrade it")
+            return (.version, "it runs a release before 0.8.0: upgrade all nodes to 0.8.0 before any to this release")
         }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }

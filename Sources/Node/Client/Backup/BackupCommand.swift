@@ -76,10 +76,9 @@ package struct BackupCommand: ParsableCommand {
         return summary
     }
 
-    /// A node of 0.2.0 has no such route.
     private func confirm(to client: NodeClient) {
         let status = (try? client.ask("POST", "/v1/backup/finished"))?.status
-        guard status != 204, status != 404 else { return }
+        guard status != 204 else { return }
         HostProcess.writeToStandardError("tribe: the backup is complete, but the cluster could not note its time\n")
     }
 

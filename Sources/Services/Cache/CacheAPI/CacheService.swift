@@ -93,7 +93,6 @@ package actor CacheService: NodeService {
     }
 
     package func registryChanged(_ view: RegistryView) {
-        if view.isOpen(.stringEdits) { for shard in directory.shards { shard.tellLater { $0.allowStringEdits() } } }
         guard case let version = view.lastRestore?.version, version != lastRestore else { return }
         lastRestore = version
         replication.forgetDurableLogs()

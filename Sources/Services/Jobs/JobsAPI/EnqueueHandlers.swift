@@ -24,11 +24,6 @@ enum EnqueueHandlers {
             call.fits([job])
         else { return }
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
-        guard job.job.isDebounced else { return enqueue(request, call) }
-        call.pass(.families) { enqueue(request, call) }
-    }
-
-    private static func enqueue(_ request: EnqueueRequest, _ call: JobExchange) {
         call.run(.enqueue(request), in: call.jobs.partition(of: request.queue)) { answer in
             guard case .enqueued(let jobs) = answer, let job = jobs.first else { return call.unexpected(answer) }
             call.answer(job.status) { job.write(to: &$0, hasDisk: call.hasDisk) }
@@ -46,8 +41,7 @@ enum EnqueueHandlers {
             return jobs
         }
         guard let jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
-        guard jobs.contains(where: { $0.job.isDebounced }) else { return enqueue(jobs, repetition.key, call) }
-        call.pass(.families) { enqueue(jobs, repetition.key, call) }
+        enqueue(jobs, repetition.key, call)
     }
 
     private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {

@@ -44,6 +44,6 @@ extension JobService {
     private static func notices(in report: JobReport) -> [String] {
         let troubles = report.copies.sorted { $0.key < $1.key }.compactMap(\.value.trouble)
         let more = troubles.count > 1 ? " (\(troubles.count) job partitions; see tribe partitions)" : ""
-        return troubles.prefix(1).map { $0 + more } + (report.notes?.notices ?? [])
+        return troubles.prefix(1).map { $0 + more } + report.notes.notices
     }
 }

@@ -39,7 +39,7 @@ extension JobService.Parts {
 
         found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time) { result in
             guard case .success = result else { return completion(result) }
-            cluster.openGate(.latest, without: nodes) { _ in completion(result) }
+            cluster.openGates(without: nodes) { completion(result) }
         }
     }
 
@@ -68,7 +68,7 @@ extension JobService.Parts {
         let gone = nodes.filter { !isLinked($0) }
         found(Dictionary(uniqueKeysWithValues: founders), without: gone, recovery, time) { result in
             guard case .success = result else { return completion(result) }
-            cluster.openGate(.latest, without: gone) { _ in completion(result) }
+            cluster.openGates(without: gone) { completion(result) }
         }
     }
 

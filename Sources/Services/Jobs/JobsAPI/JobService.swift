@@ -105,7 +105,6 @@ package actor JobService: NodeService {
         guard let parts else { return }
         parts.held.wasRestored = view.lastRestore != nil
         parts.held.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
-        parts.held.gate = ProtocolGate.allCases.last(where: view.isOpen)
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -179,8 +178,7 @@ extension JobService.Parts {
 
     /// Called after `held` has recomputed its view of the partitions.
     fileprivate func reviewed() {
-        // A node of an earlier release does not say whether it has had jobs.
-        let use = held.reports.mapValues { $0.notes?.use ?? .used }
+        let use = held.reports.mapValues(\.notes.use)
         keeper.weigh(use, holders: Set(held.views.flatMap(\.members.all).map(\.id)))
         held.outrankedBy = keeper.outrankedBy
         calls.outrankedBy = keeper.outrankedBy
@@ -193,8 +191,10 @@ extension JobService.Parts {
             calls.changed(held.currentRoutes())
         }
 
-        if held.gate != .latest, held.isAlone, held.statuses.contains(where: { $0.copy?.isUsed == true }) {
-            cluster.openGate(.latest) { _ in }
+        if held.isAlone, !cluster.registry.view.isOpen(.latest),
+            held.statuses.contains(where: { $0.copy?.isUsed == true })
+        {
+            cluster.openGates()
         }
         pusher.review()
         schedules.review()

@@ -27,12 +27,6 @@ enum QueueHandlers {
         let partition = call.jobs.partition(of: queue)
         let author = exchange.authorName
         call.perform {
-            if !call.isOpen(.families) {
-                if let refusal = await call.jobs.refusal(at: .families) { throw refusal }
-                // A gate never shuts again, so a request for an unknown queue must not open it.
-                _ = try await call.ask(.queue(queue), in: partition)
-                try await call.jobs.open(.families)
-            }
             let answer = try await call.run(.deleteQueue(queue), in: partition)
             guard case .leftovers(let leftovers) = answer else { throw Problem.unexpectedAnswer }
             guard leftovers.isEmpty else { throw Problem(leftovers) }

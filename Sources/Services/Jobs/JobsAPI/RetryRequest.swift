@@ -98,16 +98,6 @@ extension RetryRequest {
     }
 
     private func retry(_ id: JobID, if condition: SeenState?, _ call: JobExchange) async throws -> JobAnswer {
-        let home = call.home(of: id)
-        guard let condition else { return try await call.run(.retry(id), in: home) }
-        if call.isOpen(.strictTurns) {
-            let reply = await call.jobs.run([(.retry(id, if: condition), home)], time: call.time)[0]
-            // The leader may not have heard of the gate yet.
-            guard case .answer(.refused(.upgradePending)) = reply else { return try reply.answer }
-        }
-
-        // Behind a shut gate the log cannot compare, so this leaves a short gap between the read and the retry.
-        _ = try await RetryRequest(seen: condition).read(id, call)
-        return try await call.run(.retry(id), in: home)
+        try await call.run(.retry(id, if: condition), in: call.home(of: id))
     }
 }

@@ -42,18 +42,8 @@ struct ClusterFigures: Sendable {
 
     /// Counts different job partitions: while leaders change, one may be reported twice and another not at all.
     static func jobPartitions(reportedIn nodes: [[MetricFamily]]) -> Int {
-        var named: Set<String> = []
-        var unnamed = 0
-        for families in nodes {
-            if let reported = families.first(where: { $0.name == MetricName.jobsPartitionReported }) {
-                named.formUnion(reported.samples.map(\.firstLabel))
-            } else {
-                // Older versions only count theirs.
-                let led = MetricFamily.value(MetricName.jobsPartitionsLed, in: families) ?? 0
-                unnamed += Int(UInt16(exactly: led) ?? 0)
-            }
-        }
-        return named.count + unnamed
+        let reported = nodes.compactMap { $0.first { $0.name == MetricName.jobsPartitionReported } }
+        return Set(reported.flatMap(\.samples).map(\.firstLabel)).count
     }
 
     /// A node's memory usage. Merging keeps the highest.

@@ -50,7 +50,6 @@ struct ErrorReport: Sendable {
                         json.member("count", Int(clamping: group.count))
                         json.member("firstSeen", time: group.first)
                         json.member("lastSeen", time: group.last)
-                        // A node of 0.6.0 keeps the message as it came.
                         json.member("example", ForeignText.withoutSecrets(group.example))
                     }
                 }

@@ -84,16 +84,7 @@ package final class CacheRestore: RestoreSink {
     package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
         guard case .cache(let entries) = block else { return completion(nil) }
-        let parts = LoopParts.of(node.group.loops[0])
-        guard !parts.registry.view.isOpen(.documents), entries.contains(where: CacheShard.isDocument) else {
-            return take(entries, completion: completion)
-        }
-        parts.nodeCluster.openGate(.documents) { [self] problem in
-            if let problem { completion(problem) } else { take(entries, completion: completion) }
-        }
-    }
 
-    private func take(_ entries: [[UInt8]], completion: @escaping (Problem?) -> Void) {
         var kept: Shares = [:]
         var others: Shares = [:]
         var later: Shares = [:]

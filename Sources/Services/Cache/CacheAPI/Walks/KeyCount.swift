@@ -59,7 +59,6 @@ extension NodeContext {
     package func totalEntries(of database: DatabaseID, home: EventLoop) async throws(WalkFault) -> Int {
         let parts = LoopParts.of(home)
         if !database.hasOnePartition, LoopCache.of(home).coordinator.needsForwarder(database),
-            parts.registry.view.isOpen(.stringEdits),
             !parts.cluster.view.snapshot.members.contains(where: { $0.state == .suspect })
         {
             let others = await askMembers(.keyCount, [database.number], read: KeyCount.read).answers.map(\.answer)

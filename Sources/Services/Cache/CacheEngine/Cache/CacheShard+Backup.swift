@@ -71,11 +71,6 @@ extension CacheShard {
     /// Rewrites an encoded entry so that its key belongs to the durable database of the same number.
     package static func madeDurable(_ entry: [UInt8]) -> [UInt8] { EntryCodec.madeDurable(entry) }
 
-    package static func isDocument(_ entry: [UInt8]) -> Bool {
-        guard let parts = try? EntryCodec.Parts(entry.span) else { return false }
-        return parts.kind == .document
-    }
-
     /// Stores the entry unless its key already has a value, which would be newer. Returns false if the entry is
     /// invalid, has expired, does not fit, or has more parts to come.
     package func load(_ entry: [UInt8], into partition: PartitionID) -> Bool {

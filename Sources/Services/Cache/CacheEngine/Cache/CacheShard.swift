@@ -68,9 +68,6 @@ package actor CacheShard: LoopActor {
     /// Changes the policy for a full cache.
     func adopt(_ policy: CacheTable.Policy) { box.contents.table.policy = policy }
 
-    /// Call this once all nodes can read edits of strings.
-    package func allowStringEdits() { box.contents.table.editsStringsAbove = CacheTable.wholeStringMax }
-
     /// Milliseconds since 1970.
     package var now: UInt64 { loop.now.milliseconds }
 

@@ -6,7 +6,7 @@ package enum ValueKind: UInt8, CaseIterable, Sendable {
     case sortedSet = 3
     case hash = 4
     case stream = 5
-    /// JSON. Nodes of 0.7.0 cannot read it.
+    /// JSON.
     case document = 6
 
     /// The name that TYPE and SCAN use for this kind.

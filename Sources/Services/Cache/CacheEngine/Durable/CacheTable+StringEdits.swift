@@ -30,8 +30,8 @@ extension CacheTable {
 
     /// Notes a change that is about to give `record` this version. `range` is nil if only its deadline changes.
     mutating func noteEdit(_ key: borrowing CacheKey, _ record: CacheRecord, _ range: Range<Int>?, version: Version) {
-        guard let lengthMin = editsStringsAbove, key.database.isDurable, !record.isStructure,
-            record.valueLength > lengthMin, record.staleUntil == 0
+        guard key.database.isDurable, !record.isStructure, record.valueLength > editsStringsAbove,
+            record.staleUntil == 0
         else { return }
         var edit = stringEdits.removeValue(forKey: key.sharedHash)
         if edit?.version != record.version {

@@ -63,8 +63,6 @@ package struct QueueSetup: Hashable, Sendable {
 
 /// The part of a partition's state that its leader acts on.
 package struct AutomationStatus: Equatable, Sendable {
-    /// The file has the tables of version 3 (Job rule 46).
-    package var hasAutomation = false
     /// The file came from a backup, and nobody has resumed its pushes and schedules yet.
     package var isSuspended = false
     /// By queue.

@@ -19,9 +19,7 @@ package struct JobReport: Hashable, Sendable {
     /// False while the node drains or its clock is wrong (Job rule 4).
     package var mayLead = true
     package var copies: [JobPartitionID: Copy] = [:]
-
-    /// Nil if the node speaks version 3 of the peer protocol.
-    package var notes: Notes?
+    package var notes = Notes()
 
     package init() {}
 
@@ -59,7 +57,7 @@ package struct JobReport: Hashable, Sendable {
         package var behind: [UInt64] = []
         /// Describes a problem with the disk or the file. Such a copy leads only if no other can.
         package var trouble: String?
-        /// Sent in a message of its own. Nil until it is measured, and for a node of 0.6.0.
+        /// Sent in a message of its own. Nil until it is measured.
         package var room: JobRoom?
 
         package init(logID: UInt64, _ state: State) {
@@ -76,12 +74,10 @@ extension JobReport {
 
     package var bytes: [UInt8] {
         var writer = WireWriter(capacity: 32 + 160 * copies.count)
-        if let notes {
-            writer.append(notes.use.rawValue)
-            writer.append(notes.isRestoring)
-            writer.append(list: notes.unheard) { $0.append($1) }
-            writer.append(list: Array(notes.notices.prefix(Self.noticesMax))) { $0.append(text: $1) }
-        }
+        writer.append(notes.use.rawValue)
+        writer.append(notes.isRestoring)
+        writer.append(list: notes.unheard) { $0.append($1) }
+        writer.append(list: Array(notes.notices.prefix(Self.noticesMax))) { $0.append(text: $1) }
 
         writer.append(revision)
         writer.append(mayLead)
@@ -101,16 +97,12 @@ extension JobReport {
         return writer.bytes
     }
 
-    package init(reading bytes: Span<UInt8>, hasNotes: Bool = false) throws(WireFault) {
+    package init(reading bytes: Span<UInt8>) throws(WireFault) {
         var reader = WireReader(bytes)
-        if hasNotes {
-            var notes = Notes()
-            notes.use = try reader.word()
-            notes.isRestoring = try reader.flag()
-            notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
-            notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
-            self.notes = notes
-        }
+        notes.use = try reader.word()
+        notes.isRestoring = try reader.flag()
+        notes.unheard = try reader.list(max: Roster.nodesMax) { reader throws(WireFault) in try reader.nodeID() }
+        notes.notices = try reader.list(max: Self.noticesMax) { reader throws(WireFault) in try reader.text() }
 
         revision = try reader.number()
         mayLead = try reader.flag()

@@ -27,8 +27,7 @@ final class AutomationTables {
     }
 
     var status: AutomationStatus {
-        AutomationStatus(
-            hasAutomation: true, isSuspended: isSuspended, rules: rules.byName, scheduleRevision: schedules.revision)
+        AutomationStatus(isSuspended: isSuspended, rules: rules.byName, scheduleRevision: schedules.revision)
     }
 
     /// When a rate lets the next job through.

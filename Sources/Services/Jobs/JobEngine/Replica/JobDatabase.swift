@@ -163,8 +163,6 @@ extension JobDatabase {
             nextReady: due.ready.map { min($0, wake ?? .never) } ?? wake, nextLeaseEnd: due.leaseEnd,
             isUsed: machine.last.number > 0, automation: machine.automation?.status ?? AutomationStatus(),
             failures: machine.failures, waitCounts: machine.waitCounts, databases: machine.durableTables?.rows ?? [:],
-            hasSteps: machine.steps != nil, hasStepChecksums: machine.steps?.hasChecksums == true,
-            hasStrictTurns: machine.hasStrictTurns, hasStrictOrder: machine.hasStrictOrder,
             hasFamilies: machine.families != nil)
     }
 

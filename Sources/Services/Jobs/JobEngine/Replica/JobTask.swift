@@ -65,14 +65,6 @@ package struct JobDatabaseStatus: Sendable {
     package var waitCounts: [String: UInt64] = [:]
     /// The rows of the durable databases that have been queried.
     var databases: [UInt8: DurableTables.Row] = [:]
-    /// The tables have version 5 or later.
-    var hasSteps = false
-    /// The tables have version 6 or later.
-    var hasStepChecksums = false
-    /// The tables have version 7 or later.
-    var hasStrictTurns = false
-    /// The tables have version 8 or later.
-    var hasStrictOrder = false
     /// The tables have version 9.
     var hasFamilies = false
 }

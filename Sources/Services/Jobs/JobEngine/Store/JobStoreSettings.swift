@@ -17,9 +17,6 @@ package struct JobStoreSettings: Hashable, Sendable {
     package var payloadMax = 1 << 20
     /// The partitions that share the disk.
     package var filesOpen = 1
-    /// The latest version of the tables that all nodes can read. Only a leader acts on this, and never the machine (Job
-    /// rules 63 and 67).
-    package var readableVersion = 5
 
     /// Requests that may wait for an answer: beyond that they are refused as `busy`.
     package static let waitingMax = 100_000

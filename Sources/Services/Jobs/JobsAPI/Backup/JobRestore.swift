@@ -54,16 +54,7 @@ package final class JobRestore: RestoreSink {
         case .end:
             findObjection { [self] problem in
                 if let problem { return completion(problem) }
-                guard let gate = ProtocolGate(tables: files.map(\.version).max() ?? 0) else {
-                    return commit(completion)
-                }
-                parts.cluster.openGate(gate) { [self] problem in
-                    // The restore may have been given up meanwhile, and its files removed.
-                    guard problem == nil, held.isRestoring else {
-                        return completion(problem ?? Problem(.conflict, "The restore was cut short."))
-                    }
-                    commit(completion)
-                }
+                commit(completion)
             }
         case .settings, .cache, .failure: completion(nil)
         }
@@ -149,9 +140,7 @@ package final class JobRestore: RestoreSink {
                 let detail = "The backup has durable databases: set groups.durable on all nodes first."
                 return completion(Problem(.conflict, detail))
             }
-            guard case .failure(let fault) = result else {
-                return completion(ProtocolGate(tables: file.version).flatMap { parts.cluster.gateRefusal($0) })
-            }
+            guard case .failure(let fault) = result else { return completion(nil) }
             let cause = fault.isDamage ? "was damaged when the backup was made" : "cannot be restored"
             completion(Problem(.storageFailed, "Job partition \(id.rawValue) \(cause): \(fault)."))
         }

@@ -103,25 +103,11 @@ enum StepHandlers {
     private static func run(_ request: StepRequest, _ call: JobExchange) {
         call.admit(request.id) {
             call.perform {
-                try await passGate(request, call)
                 let steps = try steps(in: try await call.run(.step(request), in: call.home(of: request.id)))
                 guard let step = steps.first else { throw Problem.unexpectedAnswer }
                 call.answer(.ok, step.write)
             }
         }
-    }
-
-    /// Only children and waits for several events need a protocol gate, but a node without peers opens one for any
-    /// step. A gate never shuts again, so a request for a job that does not exist must not open it.
-    private static func passGate(_ request: StepRequest, _ call: JobExchange) async throws {
-        let gate: ProtocolGate = request.concernsChildren ? .families : .stepEvents
-        guard !call.isOpen(gate) else { return }
-        if let refusal = await call.jobs.refusal(at: gate) {
-            guard request.events.isEmpty, !request.concernsChildren else { throw refusal }
-            return
-        }
-        _ = try await call.ask(.steps(request.id), in: call.home(of: request.id))
-        try await call.jobs.open(gate)
     }
 
     private static func steps(in answer: JobAnswer) throws -> [JobStep] {

@@ -85,7 +85,7 @@ enum KeyspaceCommands {
         }
     }
 
-    /// DBSIZE as a part of a `DurableBatch`. Its key is the database's empty name. Needs gate 11.
+    /// DBSIZE as a part of a `DurableBatch`. Its key is the database's empty name.
     static let durableSize = Command(
         "durable-dbsize", arity: 2, [.readonly, .fast], keys: .one, roles: [], .generic, since: "", complexity: "O(1)",
         "",

@@ -51,7 +51,7 @@ package final class NodeRegistry: @unchecked Sendable {
         }
     }
 
-    /// Clears a mark that the roster in force refutes, so that neither a later move nor a node of 0.7.0 obeys it.
+    /// Clears a mark that the roster in force refutes, so that a later move does not obey it.
     func reviewCopyMark() {
         guard view.isCopied, peers != nil else { return }
         loop.atEndOfTurn { [self] in
