@@ -20,7 +20,7 @@ LARGE_ABBREVIATION = "200,000 x"
 
 def redis_output(node: ClusterMember, words: Sequence[str]) -> str:
     """What `redis-cli` prints into a pipe for these arguments, which begin with `-n DATABASE` or with the command."""
-    with RESPConnection(node.entry["resp"]) as redis:
+    with RESPConnection(node.resp_port) as redis:
         if words[0] == "-n":
             assert redis.call("SELECT", words[1]) == OK
             words = words[2:]
