@@ -4,15 +4,13 @@ import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-from bench_resp import BenchmarkError
 from certificates import Certificate
 from cluster import HOST, NAME, ClusterMember
 from http_client import Connection
-from replicated_queue import running
 
 COMMAND_SECONDS = 180
 
@@ -28,6 +26,7 @@ class ProductionMember(ClusterMember):
         self.context = certificate.client()
         self.admin_token = read_token(template / "admin.env")
         self.application_token = read_token(template / "app.env")
+        self.redis_token = read_token(template / "app.env", "REDIS_PASSWORD")
 
     @property
     def url(self) -> str:
@@ -45,16 +44,23 @@ class ProductionMember(ClusterMember):
         result = subprocess.run([self.program, *words], env=self.environment() | access, capture_output=True,
                                 text=True, timeout=COMMAND_SECONDS, check=False)
         if result.returncode != 0:
-            raise BenchmarkError(f"tribe {words[0]}: {result.stdout}{result.stderr}")
+            raise RuntimeError(f"tribe {words[0]}: {result.stdout}{result.stderr}")
 
     def wait_until_whole(self) -> None:
         """As an operator does before the next restart."""
         self.operate("status", "--wait", "all", "--timeout", "2m")
 
+    def end(self) -> None:
+        """Kills the node and removes its files."""
+        if self.process is not None and self.process.poll() is None:
+            self.kill()
+        self.discard()
+
 
 @contextmanager
-def production_cluster(program: Path) -> Iterator[list[ProductionMember]]:
-    with tempfile.TemporaryDirectory(prefix="tribe-init-") as folder:
+def production_cluster(program: Path, **more: object) -> Iterator[list[ProductionMember]]:
+    """`more` are further settings."""
+    with tempfile.TemporaryDirectory(prefix="tribe-init-") as folder, ExitStack() as stack:
         template = Path(folder)
         subprocess.run([program, "init", NAME, "127.0.0.1", "127.0.0.2", "127.0.0.3", "--dir", template],
                        stdout=subprocess.DEVNULL, timeout=COMMAND_SECONDS, check=True)
@@ -63,13 +69,15 @@ def production_cluster(program: Path) -> Iterator[list[ProductionMember]]:
 
         nodes = [ProductionMember(entry["id"], program, template, certificate) for entry in settings["nodes"]]
         for node in nodes:
-            node.write(settings | {"dataDir": "data", "nodes": [each.entry for each in nodes]})
+            stack.callback(node.end)
+            node.write(settings | more | {"dataDir": "data", "nodes": [each.entry for each in nodes]})
 
-        with running(nodes):
-            for node in nodes:
-                node.wait_until_whole()
-            yield nodes
+        for node in nodes:
+            node.start()
+        for node in nodes:
+            node.wait_until_whole()
+        yield nodes
 
 
-def read_token(file: Path) -> str:
-    return dict(line.split("=", 1) for line in file.read_text().splitlines())["TRIBE_TOKEN"]
+def read_token(file: Path, variable: str = "TRIBE_TOKEN") -> str:
+    return dict(line.split("=", 1) for line in file.read_text().splitlines())[variable]
