@@ -1,5 +1,5 @@
-# For a tag such as v0.8.0, builds the packages for amd64 and arm64, tests an upgrade from the last release, and
-# attaches the packages and their checksums to a GitHub release. The images are kept as artifacts of the run.
+# For a tag such as v0.9.0, builds the packages for amd64 and arm64, tests an upgrade from the last release and the way
+# back, and attaches the packages and their checksums to a GitHub release. The images are kept as artifacts of the run.
 name: Release
 
 on:
@@ -23,7 +23,7 @@ jobs:
           - { architecture: amd64, runner: ubuntu-24.04 }
           - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 120
+    timeout-minutes: 140
     container:
       image: swift:6.3-bookworm
       # The walk mounts a file system and makes network namespaces.
@@ -71,8 +71,21 @@ jobs:
             tar -xzf "$name.tar.gz"
             echo "program=$PWD/$name/bin/tribe" >> "$GITHUB_OUTPUT"
           else
-            echo "::warning::There is no previous archive for $(uname -m), so the walk tests no upgrade."
+            echo "::warning::There is no previous archive for $(uname -m), so no upgrade is tested."
           fi
+      - name: Upgrade from the last release, and go back
+        id: upgrade
+        if: steps.previous.outputs.program != ''
+        timeout-minutes: 20
+        env:
+          PREVIOUS: ${{ steps.previous.outputs.program }}
+        run: scripts/soak upgrade --previous "$PREVIOUS"
+      - name: Keep the logs of a failed upgrade
+        if: failure() && steps.upgrade.outcome == 'failure'
+        uses: actions/upload-artifact@v7
+        with:
+          name: upgrade-${{ matrix.architecture }}-${{ github.run_attempt }}
+          path: /tmp/tribe-upgrade-*
       - name: Walk through operations
         id: walk
         timeout-minutes: 70

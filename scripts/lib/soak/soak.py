@@ -19,13 +19,14 @@ import soak_subscribers
 import soak_torn
 import soak_tsan
 import soak_twenty
+import soak_upgrade
 from servers import raise_descriptor_limit
 
 SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
-    "operators": soak_operators, "damage": soak_damage}
+    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade}
 
 
 def parse_arguments() -> argparse.Namespace:
