@@ -183,6 +183,34 @@ struct RaftReplicationTests {
         #expect(bench["n1"].core?.committed == index(3), "the link did")
     }
 
+    @Test func resendsBackOffUntilTheFollowerHasCaughtUp() {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        /// Loses the entries for n3, and returns the seconds at which they were sent.
+        func sendTimes(for seconds: UInt64) -> [UInt64] {
+            let start = bench.now
+            var times: [UInt64] = []
+            _ = bench.propose("x", to: "n1")
+            while bench.now < start + .seconds(seconds) {
+                bench.deliver { letter in
+                    guard case .append(let append) = letter.message.body else { return true }
+                    return append.entries.isEmpty || letter.to.id.text != "n3"
+                }
+                times += bench.wire.map { _ in bench.now.since(start).milliseconds / 1_000 }
+                bench.wire = []
+                bench.timeOut("n1")
+            }
+            return times
+        }
+        #expect(sendTimes(for: 200) == [0, 2, 6, 14, 30, 62, 122, 182])
+
+        let third = bench["n3"].identity
+        bench.with("n1") { $0.linkLost(to: third, isReset: false, at: $1) }
+        bench.deliver()
+        #expect(bench["n3"].core?.log.lastIndex == bench["n1"].core?.log.lastIndex, "a lost link resends at once")
+        #expect(sendTimes(for: 7) == [0, 2, 6])
+    }
+
     /// The node's disk has lost data that it had synced, so it may have lost a vote too.
     @Test func aMemberThatLostAcknowledgedEntriesIsDemotedUntilItCatchesUp() {
         var bench = RaftBench.led(by: "n1")

@@ -24,7 +24,7 @@ struct RaftSimulationTests {
         .optimisedOnly,
         arguments: [
             (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
-            (.ignoreReplacedLinks, .busyWorkers), (.forgetGrants, .busyWorkers),
+            (.ignoreReplacedLinks, .busyWorkers), (.forgetGrants, .busyWorkers), (.resendWholeWindow, .fewResends),
         ])
     func mishapsFindTheirBugs(mutant: Mutant, invariant: Invariant) {
         let outcomes = (1...20).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: mutant).run() }

@@ -45,13 +45,13 @@ struct RecentEntries: Hashable, Sendable {
     }
 
     /// The entries from `first` on, as many as go into a message. Nil: they are not here.
-    func message(from first: LogIndex, through last: LogIndex, _ settings: RaftSettings) -> [RaftEntry]? {
+    func message(from first: LogIndex, through last: LogIndex, bytesMax: Int) -> [RaftEntry]? {
         guard let start = entries.first?.index, start <= first else { return nil }
         var message: [RaftEntry] = []
         var size = 0
         for entry in entries.dropFirst(Int(first.rawValue - start.rawValue)) {
             size += entry.size
-            guard entry.index <= last, message.isEmpty || size <= settings.messageMax,
+            guard entry.index <= last, message.isEmpty || size <= bytesMax,
                 message.count < RaftMessage.entriesMax
             else { break }
             message.append(entry)

@@ -13,8 +13,9 @@ package struct RaftSettings: Hashable, Sendable {
     package var candidacyMax = Interval.milliseconds(300)
     /// Between two messages to a follower that has nothing to receive.
     package var heartbeat = Interval.milliseconds(100)
-    /// Entries that were sent and not acknowledged for so long are sent again.
+    /// Entries that were sent and not acknowledged for so long are sent again. See `RaftWindow` for the backoff.
     package var resendAfter = Interval.seconds(2)
+    package var resendAfterMax = Interval.minutes(1)
     /// A leadership transfer that takes longer is given up.
     package var transferMax = Interval.milliseconds(500)
     /// Between two attempts to give the leadership back to the preferred leader.
@@ -24,6 +25,8 @@ package struct RaftSettings: Hashable, Sendable {
 
     /// Sent to one follower and not acknowledged.
     package var underWayMax = 4 << 20
+    /// The same for a follower that begins to catch up.
+    package var underWayMin = 256 << 10
     /// The size limit of a message. A single entry may exceed it.
     package var messageMax = 1 << 20
     /// Proposed and not committed. Further proposals are refused.

@@ -110,6 +110,7 @@ package struct ClusterSimulation {
             (watch.violation, world.trace), (jobWatch.violation, jobWorld.trace),
             (genesis.violation, genesis.world.trace), (mishaps.watch.violation, mishaps.world.trace),
             LeaseRun(seed: seed, mutant: mutant, keeping: keeping).run(),
+            NarrowRun(seed: seed, mutant: mutant, keeping: keeping).run(),
         ]
         let (violation, trace) = endings.first { $0.0 != nil } ?? endings[0]
         return Outcome(

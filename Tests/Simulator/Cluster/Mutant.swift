@@ -146,6 +146,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case ignoreReplacedLinks = "ignore-replaced-links"
     /// A late copy of a granted lease request waits for jobs.
     case forgetGrants = "forget-grants"
+    /// After each silence a leader sends a whole window again, without backoff.
+    case resendWholeWindow = "resend-whole-window"
 
     // Durable databases.
 
@@ -196,7 +198,7 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock,
-            .ignoreReplacedLinks, .forgetGrants:
+            .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow:
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
             .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,

@@ -17,6 +17,8 @@ package struct RaftProcess: SimulatedProcess {
         var mayLoseFile = true
         /// A copy without other members and without a ring sometimes refuses all commands.
         var mayFillDisk = false
+        /// The bandwidth for entries to the last machine. Nil for no limit.
+        var bytesPerSecondToLast: UInt64?
 
         func target(linked: [RaftMember]) -> RaftTarget {
             let nodes = copies.map { NodeID("n\($0 + 1)")! }
@@ -50,6 +52,7 @@ package struct RaftProcess: SimulatedProcess {
     package var news: [News] = []
     private var configuration: Configuration
     private var links: RaftLinks
+    private(set) var narrowLink: NarrowLink?
     private var random: SeededRandom
     private let logID: UInt64 = 1
     /// The journal in use; the file `log` names it.
@@ -98,6 +101,7 @@ package struct RaftProcess: SimulatedProcess {
         }
         own = RaftMember(id: id, uid: life!)
         links = RaftLinks(machine: start.machine, of: configuration.machines, own: own, at: start.moment.monotonic)
+        narrowLink = configuration.bytesPerSecondToLast.map(NarrowLink.init)
         journal = start.files["log"]?[0] ?? 0
         var applied: [RaftMachine] = []
         if var found = RaftStore(replaying: start.files["journal-\(journal)"] ?? [], applied: &applied) {
@@ -129,8 +133,12 @@ package struct RaftProcess: SimulatedProcess {
         default: break
         }
         work(at: now, calls: &calls)
+        while let envelope = narrowLink?.dequeue(at: now) {
+            links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
+        }
         if isLeaving, core?.role != .leader { calls.append(.exit) }
-        calls.append(.wake(at: min(links.nextWake, core?.deadline ?? .never, now + 60_000)))
+        calls.append(
+            .wake(at: min(links.nextWake, core?.deadline ?? .never, narrowLink?.nextDue ?? .never, now + 60_000)))
     }
 
     // MARK: Starting
@@ -143,8 +151,12 @@ package struct RaftProcess: SimulatedProcess {
 
     private mutating func begin(at now: MonotonicTime) {
         news.append(.started(store.machine, store.hardState))
+        var settings = Self.settings
+        if configuration.mutant == .resendWholeWindow {
+            (settings.underWayMin, settings.resendAfterMax) = (settings.underWayMax, settings.resendAfter)
+        }
         core = RaftCore(
-            own: own, logID: logID, stored: store.stored, settings: Self.settings, seed: random.next(), at: now)
+            own: own, logID: logID, stored: store.stored, settings: settings, seed: random.next(), at: now)
         adoptTarget(at: now)
     }
 
@@ -152,7 +164,7 @@ package struct RaftProcess: SimulatedProcess {
     static let settings: RaftSettings = {
         var settings = RaftSettings()
         (settings.messageMax, settings.underWayMax, settings.recentMax) = (2_000, 8_000, 4_000)
-        settings.uncommittedMax = 32_000
+        (settings.underWayMin, settings.uncommittedMax) = (500, 32_000)
         return settings
     }()
 
@@ -255,7 +267,7 @@ package struct RaftProcess: SimulatedProcess {
         compactIfLong(at: now)
         while true {
             let work = core!.takeWork()
-            for envelope in work.messages { send(envelope, calls: &calls) }
+            for envelope in work.messages { send(envelope, at: now, calls: &calls) }
             if let write = work.write { perform(write, at: now) }
             if let committed = work.committed { apply(through: committed) }
             if let standing = work.standing { note(standing) }
@@ -281,9 +293,12 @@ package struct RaftProcess: SimulatedProcess {
         flush(calls: &calls)
     }
 
-    private mutating func send(_ envelope: RaftEnvelope, calls: inout [SystemCall]) {
+    private mutating func send(_ envelope: RaftEnvelope, at now: MonotonicTime, calls: inout [SystemCall]) {
         if case .vote(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
             news.append(.votes(RaftHardState(term: envelope.message.term, vote: envelope.to)))
+        }
+        if envelope.to.id.text == "n\(configuration.machines)", narrowLink?.enqueue(envelope, at: now) == true {
+            return
         }
         links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
     }

@@ -33,7 +33,7 @@ package struct RaftRun {
         case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
             .dropParkedLeases:
             part == .jobs
-        case .ignoreReplacedLinks, .forgetGrants: false
+        case .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow: false
         default: part == .raft
         }
     }
