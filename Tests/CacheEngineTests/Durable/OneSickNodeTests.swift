@@ -22,7 +22,7 @@ import Testing
 
     private func overfill(_ network: SickNetwork, _ node: Int, percent: Int = 100) {
         let account = network.nodes[node].database.harness.table.account
-        account.keepElsewhere(account.budget / 100 * percent, entries: 0)
+        account.keep(account.budget / 100 * percent, entries: 0, unlogged: account.budget / 100 * percent)
     }
 
     private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {
@@ -147,6 +147,43 @@ import Testing
         network.run(for: 20_000)
         expectService(network, at: (0..<3).filter { $0 != primary })
         #expect(network.primary(at: 0) != primary)
+    }
+
+    /// Fills the database, and gives each node the budget of which it takes this percentage.
+    private func fill(_ network: SickNetwork, percent: (_ node: Int) -> Int) throws {
+        let database = network.nodes[try #require(network.primary(at: 0))].database
+        for index in 1..<durableNames.count {
+            try database.harness.putPlain(durableKey(index), Array(repeating: 1, count: 200_000))
+        }
+        database.commit {}
+        network.run(for: 8_000)
+        let bytes = database.harness.table.account.kept
+        for process in network.nodes {
+            process.database.harness.table.account.budget = bytes * 100 / percent(process.node)
+        }
+    }
+
+    @Test(arguments: [74, 76, 200], 1...2) func theRoleComesToRestAtTheNodeWithRoom(percent: Int, step: Int) throws {
+        let network = try settled(count: 3)
+        let roomy = (try #require(network.primary(at: 0)) + step) % 3
+        try fill(network) { $0 == roomy ? 40 : percent }
+        network.run(for: 20_000)
+        for _ in 0..<6 { expectService(network, at: [0, 1, 2]) }
+        #expect(network.primary(at: 0) == roomy && network.nodes[roomy].database.report.loads == 1)
+
+        for process in network.nodes where process.node != roomy {
+            let report = process.database.report
+            let isLoaded = process.database.harness.table.entries(of: testDatabase) > 0
+            #expect(isLoaded == (percent < 77) && report.isStandby == isLoaded && !report.isCold)
+        }
+    }
+
+    @Test func equalFullNodesKeepTheirPrimaryAndTheirStandbys() throws {
+        let network = try settled(count: 3)
+        let primary = try #require(network.primary(at: 0))
+        try fill(network) { _ in 75 }
+        network.run(for: 30_000)
+        #expect(network.primary(at: 0) == primary && network.nodes.count { $0.database.report.isStandby } == 2)
     }
 
     @Test func aFullNodeRelievesALoglessPrimary() throws {

@@ -20,6 +20,8 @@ final class SickNetwork {
         var replica: PartitionReplica?
         var store = NaiveStore(contents: NaiveShard.Contents())
         let database = try! DatabaseNode()
+        /// The last report of `database`, as its `DurableHost` would keep it.
+        var report = DurableReport()
         var wakeAt = MonotonicTime.never
         var isRunning = true
         var outbox = PeerOutbox(.replication, linkForLong: .control)
@@ -233,6 +235,7 @@ final class SickNetwork {
         if process.wakeAt <= now { give(.wake, to: process) }
         perform(process.replication.tick(), process)
         advanceDatabase(process)
+        countKeysElsewhere(process)
         let fitness = process.database.core.fitness(now: now)
         if let replica = process.replica, replica.fitness != fitness || replica.nextDeadline <= now {
             process.replica?.fitness = fitness
@@ -260,6 +263,13 @@ final class SickNetwork {
         let isRefused = logless.contains(process.node) || (refusesClaims && request == .claim)
         let answer = hasMajority && !isRefused ? log.perform(request) : nil
         due.append { database.answered(ticket, answer) }
+    }
+
+    private func countKeysElsewhere(_ process: Process) {
+        let (old, new) = (process.report, process.database.report)
+        process.database.harness.table.account.keepElsewhere(
+            new.bytesElsewhere - old.bytesElsewhere, entries: new.keysElsewhere - old.keysElsewhere)
+        process.report = new
     }
 
     private enum Answer: UInt8 {

@@ -76,7 +76,7 @@ struct EvictionQueues {
     var kept = RecordQueue()
     /// The bytes of the never-evicted entries in each database.
     private(set) var keptBytes = [Int](repeating: 0, count: DatabaseID.storedCount)
-    /// The bytes of the never-evicted entries outside durable databases.
+    /// The bytes of the never-evicted entries outside durable databases, with their index slots.
     private(set) var unloggedBytes = 0
 
     var count: Int { evictableCount + kept.count }
@@ -96,6 +96,7 @@ struct EvictionQueues {
         if record.flags.isKept {
             kept.append(ref, arena)
             resize(ref, growth: bytes, arena)
+            if !record.database.isDurable { unloggedBytes += MemoryLimits.keptIndexBytes }
         } else if isMain {
             main.append(ref, arena)
             main.bytes += bytes
@@ -109,6 +110,7 @@ struct EvictionQueues {
         if arena.record(ref).flags.isKept {
             kept.remove(ref, arena)
             resize(ref, growth: -bytes, arena)
+            if !arena.record(ref).database.isDurable { unloggedBytes -= MemoryLimits.keptIndexBytes }
         } else if arena.record(ref).flags.isMain {
             main.remove(ref, arena)
             main.bytes -= bytes

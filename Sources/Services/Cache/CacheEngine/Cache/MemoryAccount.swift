@@ -27,6 +27,8 @@ package final class MemoryAccount: MemoryBudget {
     private let unloggedBytes = Atomic<Int>(0)
     /// The size of the durable databases that other nodes serve. This node may have to take over all of them.
     private let elsewhereBytes = Atomic<Int>(0)
+    /// The size of all durable databases according to their logs, whether they are loaded here or not.
+    private let loggedBytes = Atomic<Int>(0)
     /// The number of entries that `keptBytes` and `elsewhereBytes` cover. Both sizes include
     /// `MemoryLimits.keptIndexBytes` per entry.
     private let keptEntries = Atomic<Int>(0)
@@ -210,8 +212,8 @@ package final class MemoryAccount: MemoryBudget {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
-    /// Adjusts the size and number of never-evicted entries. `bytes` excludes their index slots, and `unlogged` is the
-    /// part of `bytes` that is outside durable databases.
+    /// Adjusts the size and number of never-evicted entries. `bytes` excludes their index slots. `unlogged` is the
+    /// change outside durable databases, and includes them.
     func keep(_ bytes: Int, entries: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
         keptBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
@@ -222,6 +224,11 @@ package final class MemoryAccount: MemoryBudget {
         elsewhereBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
         keptEntries.wrappingAdd(entries, ordering: .relaxed)
     }
+
+    func keepLogged(_ bytes: Int) { loggedBytes.wrappingAdd(bytes, ordering: .relaxed) }
+
+    /// What `kept` is once loads and drops of durable databases have ended. Unlike `kept`, it does not dip meanwhile.
+    var keptAtRest: Int { unloggedBytes.load(ordering: .relaxed) + loggedBytes.load(ordering: .relaxed) }
 
     /// Whether there are never-evicted entries outside durable databases. No log covers those, so only a snapshot saves
     /// them.
