@@ -20,6 +20,7 @@ private struct Reports {
     var others: [NodeID: JobPeer] = [:]
     var favourite: NodeID?
     var mark: UInt64?
+    var unheard: [RaftMember: [NodeID]] = [:]
 
     init(homes: [RaftMember] = [a, b, c]) {
         self.homes = homes
@@ -36,6 +37,7 @@ private struct Reports {
         for (member, copy) in copies {
             var report = JobReport()
             (report.revision, report.mayLead, report.copies) = (1, !leaving.contains(member), [partition: copy])
+            report.notes.unheard = unheard[member] ?? []
             var rooms = WireWriter()
             JobRoom.write(report.copies.compactMapValues(\.room), to: &rooms)
             let roomBytes = rooms.bytes
@@ -59,6 +61,33 @@ struct JobPartitionViewTests {
         #expect(reports.view.target.leader == a.id)
         reports.favourite = NodeID("elsewhere")
         #expect(reports.view.target.leader == a.id && !reports.view.isMoving)
+    }
+
+    @Test func aDrainCountsOnlyVotersThatStayAndKeepUp() {
+        var reports = Reports()
+        reports.leaving = [b]
+        reports.copies[c]?.trouble = "its disk is nearly full"
+        #expect(reports.view.drainObstacles(of: b).isEmpty)
+
+        reports.copies[a]?.last = LogPosition(index: LogIndex(rawValue: 90), term: Term(rawValue: 1))
+        reports.copies[a]?.behind = [0, 0, 5]
+        reports.mark = 85
+        #expect(reports.view.drainObstacles(of: b).isEmpty, "under steady writes each copy lacks the newest entries")
+        reports.mark = 86
+        #expect(reports.view.drainObstacles(of: b) == [.lagging(c.id)] && !reports.view.dependsOn(b))
+        reports.leaving = [b, c]
+        #expect(reports.view.drainObstacles(of: b) == [.leaving(c.id)])
+        reports.copies[c] = nil
+        #expect(reports.view.drainObstacles(of: b) == [.unavailable(c.id)])
+    }
+
+    @Test func aDrainWaitsWhileItsNodeIsTheOnlyRelay() {
+        var reports = Reports()
+        reports.leaving = [b]
+        reports.unheard = [a: [c.id]]
+        #expect(Set(reports.view.drainObstacles(of: b)) == [.soleRelay(a.id, c.id)])
+        reports.others[NodeID("d")!] = .linked(NodeUID(high: 1, low: 0), JobReport())
+        #expect(reports.view.drainObstacles(of: b).isEmpty)
     }
 
     @Test func requestsGoToTheLeaderOfTheHighestTerm() {

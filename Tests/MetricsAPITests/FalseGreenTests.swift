@@ -66,7 +66,7 @@ struct FalseGreenTests {
     func jobsArePlottedOnlyIfAllPartitionsReport(partitions: [String: Int], isNodeMissing: Bool, isKnown: Bool) {
         var figures = Self.figures()
         figures.families = partitions.map { MetricFamily("tribe_jobs_partitions_\($0.key)", .gauge, "", $0.value) }
-        figures.jobPartitionsReported = ClusterFigures.jobPartitions(reportedIn: [figures.families])
+        figures.jobPartitionsReported = partitions["led"] ?? 0
         figures.missing = isNodeMissing ? [Self.other] : []
         var readings = TimelineReadings()
         #expect(figures.hasAllQueues == isKnown)

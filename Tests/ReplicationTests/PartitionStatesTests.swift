@@ -105,7 +105,11 @@ private func makeView(absent: Set<NodeID> = [], leaving: Set<NodeID> = []) -> Re
             census.update(from: seen, to: states)
             seen = states
             var expected = PartitionCensus()
-            for partition in PartitionID.all { expected.count(states[partition], 1) }
+            for partition in PartitionID.all {
+                expected.count(
+                    states[partition], 1,
+                    isDurableHome: DatabaseID.allDurable.contains { $0.partition?.home == partition })
+            }
             #expect(census == expected)
         }
     }

@@ -21,6 +21,11 @@ package struct PartitionCensus: Equatable, Sendable {
     package private(set) var shares: [NodeID: Share] = [:]
     /// The number of partitions for which `PartitionState.isMoving` is true.
     package private(set) var moving = 0
+    /// Those of `moving` that are homes of durable databases and only wait for their first owner to take the role, by
+    /// that owner. It may decline for good (Durable rule 9).
+    package private(set) var homesOffered: [NodeID: Int] = [:]
+
+    private static let durableHomes = Set(DatabaseID.allDurable.compactMap(\.partition?.home))
 
     package init() {}
 
@@ -34,18 +39,23 @@ package struct PartitionCensus: Equatable, Sendable {
             let partition = PartitionID(rawValue: number)
             if let known {
                 guard !known.hasRecord(of: states, partition) else { continue }
-                count(known[partition], -1)
+                count(known[partition], -1, isDurableHome: Self.durableHomes.contains(partition))
             }
-            count(states[partition], 1)
+            count(states[partition], 1, isDurableHome: Self.durableHomes.contains(partition))
         }
         shares = shares.filter { $0.value != Share() }
+        homesOffered = homesOffered.filter { $0.value != 0 }
     }
 
     /// Adds a state to the counts if `change` is 1, or removes one that was added if it is -1.
-    mutating func count(_ state: PartitionState, _ change: Int) {
+    mutating func count(_ state: PartitionState, _ change: Int, isDurableHome: Bool = false) {
         if let primary = state.primary { shares[primary, default: Share()].primaries += change }
         for id in state.complete where id != state.primary { shares[id, default: Share()].copies += change }
         for id in state.owners where !state.complete.contains(id) { shares[id, default: Share()].unfilled += change }
-        if state.isMoving { moving += change }
+        guard state.isMoving else { return }
+        moving += change
+        if isDurableHome, state.primary != nil, state.hasRightCopies {
+            homesOffered[state.owners[0], default: 0] += change
+        }
     }
 }

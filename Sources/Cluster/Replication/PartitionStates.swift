@@ -23,8 +23,11 @@ package struct PartitionState: Hashable, Sendable {
     /// the partition then has nowhere to go.
     package var isMoving: Bool {
         guard let first = owners.first else { return false }
-        return primary != first || complete.count != owners.count || !complete.allSatisfy(owners.contains)
+        return primary != first || !hasRightCopies
     }
+
+    /// Whether all owners, and only they, have complete copies.
+    var hasRightCopies: Bool { complete.count == owners.count && complete.allSatisfy(owners.contains) }
 
     /// The nodes that hold it or should hold it, the primary first.
     package var copies: [NodeID] {

@@ -32,17 +32,19 @@ package struct DrainCommand: ParsableCommand {
             let wait = try ClientOptions.milliseconds(options.timeout ?? Self.waitDefault, of: "--timeout")
             let client = try options.client()
             let answer = try client.request("POST", "/v1/nodes/\(NodeClient.percentEncoded(id))/drain")
-            var told = Int.max
+            var told = ""
+            var causes = ""
             let isDone = try Polling(for: wait).until { _ in
-                let needing = try needing(client)
-                if let needing, needing != told, !options.json, needing > 0 {
-                    HostProcess.writeToStandardError("\(needing) partitions still need \(id)\n")
-                    told = needing
-                }
+                guard let (needing, waitsFor) = try progress(client) else { return false }
+                causes = waitsFor.isEmpty ? "" : ": " + waitsFor.joined(separator: "; ")
+                let line = "\(needing) partitions still need \(id)\(causes)\n"
+                if needing > 0, line != told, !options.json { HostProcess.writeToStandardError(line) }
+                told = line
                 return needing == 0
             }
             guard isDone else {
-                throw CommandFailure(kind: .negative, message: "partitions still need \(id); the drain continues")
+                throw CommandFailure(
+                    kind: .negative, message: "partitions still need \(id)\(causes); the drain continues")
             }
             HostProcess.writeToStandardOutput(
                 options.json ? answer.line : Array("\(id) can be stopped\n".utf8))
@@ -50,7 +52,7 @@ package struct DrainCommand: ParsableCommand {
     }
 
     /// Nil: the node has not looked yet, or does not answer just now.
-    private func needing(_ client: NodeClient) throws(CommandFailure) -> Int? {
+    private func progress(_ client: NodeClient) throws(CommandFailure) -> (needing: Int, waitsFor: [String])? {
         let report = StatusReport(try client.request("GET", "/v1/cluster/status").body)
         let node = report?.nodes.first { $0.id == id }
         guard node?.state != "unreachable" else {
@@ -58,7 +60,8 @@ package struct DrainCommand: ParsableCommand {
                 kind: .negative,
                 message: "\(id) is unreachable and cannot hand anything over; copies on other nodes take its place")
         }
-        return node?.state == "left" ? 0 : node?.figures?.needing
+        guard node?.state != "left" else { return (0, []) }
+        return node?.figures.flatMap { figures in figures.needing.map { ($0, figures.waitsFor) } }
     }
 }
 

@@ -5,6 +5,7 @@ import Testing
 @testable import Client
 @testable import Host
 @testable import Node
+@testable import Replication
 
 private func figures(of view: ClusterView) -> NodeFigures {
     var figures = NodeFigures()
@@ -35,6 +36,25 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
             }
         }
         #expect(status.issues.isEmpty && status.warnings == ["versions differ: 0.9.0 still runs on n2"])
+    }
+
+    @Test func aHomeThatANearlyFullNodeDeclinesIsNotMoving() throws {
+        var view = try makeView()
+        let owners = view.snapshot.members.prefix(2).map(\.id)
+        var census = PartitionCensus()
+        let offered = PartitionState(primary: owners[1], reign: .none, complete: owners, owners: owners)
+        census.count(offered, 1, isDurableHome: true)
+        view.partitions.census = census
+        func issues(full: NodeID) -> [String] {
+            status(view) { $0[full]?.warnings = [Finding(.keptMemoryFull, "90").text] }.issues
+        }
+        #expect(issues(full: owners[0]).isEmpty && issues(full: owners[1]).count == 1)
+
+        let unfilled = PartitionState(primary: owners[1], reign: .none, complete: [owners[1]], owners: owners)
+        census.count(unfilled, 1, isDurableHome: true)
+        census.count(offered, 1)
+        view.partitions.census = census
+        #expect(issues(full: owners[0]) == ["2 partitions are not yet where they belong"])
     }
 
     @Test func nothingIsWrongWithAClusterThatIsWell() throws {

@@ -21,7 +21,9 @@ extension ClusterCore {
         _ input: LinkInput, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
         switch phase {
-        case .running, .leaving: perform(links.step(input, at: moment, using: &random), at: moment)
+        case .running, .leaving:
+            perform(links.step(input, at: moment, using: &random), at: moment)
+            if wasUnknownToMember { tellRefusal() }
         case .created, .starting:
             // This node is not ready for connections. The peer will dial again.
             guard case .accepted(let connection, _) = input else { return }
@@ -50,6 +52,7 @@ extension ClusterCore {
             case .rejected(let peer, let rejection):
                 outbox.append(.link(directive))
                 rejected(peer, rejection, at: moment)
+                tellRefusal()
             }
         }
     }
@@ -104,6 +107,12 @@ extension ClusterCore {
             .noControl, .closed, .malformed, .rosterOutdated:
             break
         }
+    }
+
+    private mutating func tellRefusal() {
+        guard wasUnknownToMember != isUnknownToMember else { return }
+        wasUnknownToMember.toggle()
+        outbox.append(.links)
     }
 
     /// Names the nodes whose latest attempt at a link this node refused for their version.

@@ -45,6 +45,8 @@ package struct ClusterCore: Sendable {
     /// Whether any peer has accepted this node since it started. If so, a peer that refuses it because of an older
     /// roster is just lagging.
     var wasLinked = false
+    /// `isUnknownToMember` as the shell last learned it.
+    var wasUnknownToMember = false
     /// When the next isolation check is due. Nil if this node has reached a peer or has no peers.
     var isolationDueAt: MonotonicTime?
     /// Since when each present member has been without a link, as of the last check.

@@ -60,7 +60,8 @@ package enum ClusterDirective: Sendable {
     case lost(NodeID)
     /// A link to that node has a new connection. The node may have seen the old one break, and lost frames with it.
     case relinked(NodeID)
-    /// A control link came up, went down or has another connection: `linkNumber` says which.
+    /// A control link came up, went down or has another connection: `linkNumber` says which. Or
+    /// `ClusterSnapshot.isUnknownToMember` has changed.
     case links
     /// `clockOrigins` has changed.
     case clocks

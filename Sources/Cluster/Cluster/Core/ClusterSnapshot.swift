@@ -18,12 +18,14 @@ package struct ClusterSnapshot: Sendable {
     package let clockOrigins: [NodeID: Int64]
     /// Whether this node has heard of every other member or has stopped waiting. Once true, it stays true.
     package let isJoined: Bool
+    /// Whether a member refuses this node because that member's roster is older, and lacks it.
+    package let isUnknownToMember: Bool
 
     package init(
         own: PeerIdentity, roster: Roster, members: [Member], departing: [Member] = [], placement: Placement,
         links: [NodeID: UInt64] = [:], conditions: [(ClusterCondition, String)],
         clocksAstray: [NodeID] = [], clockOrigins: [NodeID: Int64] = [:],
-        isJoined: Bool
+        isJoined: Bool, isUnknownToMember: Bool = false
     ) {
         self.own = own
         self.roster = roster
@@ -35,6 +37,7 @@ package struct ClusterSnapshot: Sendable {
         self.clocksAstray = clocksAstray
         self.clockOrigins = clockOrigins
         self.isJoined = isJoined
+        self.isUnknownToMember = isUnknownToMember
     }
 
     package subscript(_ id: NodeID) -> Member? { members.first { $0.id == id } }
@@ -50,17 +53,27 @@ package struct ClusterSnapshot: Sendable {
         ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement, links: links,
             conditions: conditions, clocksAstray: clocksAstray, clockOrigins: clockOrigins,
-            isJoined: isJoined)
+            isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }
 }
 
 extension ClusterCore {
+    var isUnknownToMember: Bool {
+        links.peers.contains {
+            if case .rejection(let rejection) = $0.obstacle {
+                rejection.reason == .rosterOutdated && rejection.isByPeer
+            } else {
+                false
+            }
+        }
+    }
+
     package var snapshot: ClusterSnapshot {
         let links = (members + departing).compactMap { member in linkNumber(of: member).map { (member.id, $0) } }
         return ClusterSnapshot(
             own: own, roster: roster, members: members, departing: departing, placement: placement,
             links: Dictionary(uniqueKeysWithValues: links),
             conditions: conditions.map { ($0.condition, $0.text) }, clocksAstray: clocksAstray,
-            clockOrigins: clockOrigins, isJoined: isJoined)
+            clockOrigins: clockOrigins, isJoined: isJoined, isUnknownToMember: isUnknownToMember)
     }
 }

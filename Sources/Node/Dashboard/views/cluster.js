@@ -187,7 +187,7 @@ function node({ id, state: held, http, resp, figures, partitions: share }) {
         { class: 'reason' },
         figures.needing === 0
           ? 'All data has been moved. You can stop this node.'
-          : `${plural(figures.needing, 'partition')} left to move`
+          : [`${plural(figures.needing, 'partition')} left to move`, ...(figures.waitsFor ?? [])].join('; ')
       ),
     h.dl(
       figure(

@@ -121,6 +121,7 @@ extension OpenAPIComponent {
         .optional("pushKeysHash", .string, "Equal on nodes with the same signing keys."),
         .optional("settingsHash", .string, "Equal on nodes with the same settings file."),
         .optional("needing", .integer, "While draining: partitions that still need the node. At 0 it can be stopped."),
+        .optional("waitsFor", .array(.string), "While draining: the state of other nodes that holds the drain up."),
     ]
 
     static let reloadSchema = Schema.object([

@@ -18,7 +18,8 @@ extension Problem {
                 : "The queue resumes when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
-                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) \(advice)")
+                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) \(outage.rosterAdvice)\(advice)"
+            )
         case .outranked(let nodes):
             self.init(.noQuorum, "This node takes no jobs: \(JobNotices.outranked(by: nodes)).")
         case .late(let mayStand):
@@ -100,6 +101,11 @@ extension Problem {
 }
 
 extension JobOutage {
+    fileprivate var rosterAdvice: String {
+        guard !unlisted.isEmpty else { return "" }
+        return "Put \(unlisted.phrase) back into cluster.json with a higher generation: only listed nodes can start. "
+    }
+
     fileprivate var text: String {
         let reasons = [
             (unreachable, "cannot be reached"),

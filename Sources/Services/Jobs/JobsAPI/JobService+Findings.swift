@@ -8,6 +8,10 @@ extension JobService {
     package var findings: [Finding] {
         guard let held = parts?.held else { return [] }
         var findings = Self.findings(in: held.views)
+        let unlisted = held.views.flatMap { view -> [NodeID] in
+            if case .blocked(let outage) = view.route { held.unlisted(in: outage) } else { [] }
+        }
+        if !unlisted.isEmpty { findings.append(Finding(.jobsAwaitUnlisted, Set(unlisted).sorted().phrase)) }
         for (node, report) in held.reports.sorted(by: { $0.key < $1.key }) {
             findings += Self.notices(in: report).map { Finding(.jobNotice, node.text, $0) }
         }

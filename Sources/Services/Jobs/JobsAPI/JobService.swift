@@ -116,7 +116,14 @@ package actor JobService: NodeService {
         guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
         let own = parts.held.own
         let isStopping = parts.cluster.node.isDraining
-        return parts.held.views.count { $0.needs(own) || (!isStopping && $0.dependsOn(own)) }
+        return parts.held.views.count {
+            $0.needs(own) || (!isStopping && $0.dependsOn(own)) || !parts.drainObstacles(in: $0).isEmpty
+        }
+    }
+
+    package var drainObstacles: [String] {
+        guard let parts else { return [] }
+        return Set(parts.held.views.flatMap(parts.drainObstacles)).map(\.description).sorted()
     }
 
     package var holdsOnlyCopies: Bool {
@@ -170,6 +177,13 @@ package actor JobService: NodeService {
 }
 
 extension JobService.Parts {
+    /// Empty unless an operator drains this node. A node that stops has a time limit, and one that the roster no longer
+    /// lists waits until the group has replaced it.
+    fileprivate func drainObstacles(in view: JobPartitionView) -> [DrainObstacle] {
+        let isListed = cluster.view.snapshot.roster[held.own.id] != nil
+        return isListed && !cluster.node.isDraining ? view.drainObstacles(of: held.own) : []
+    }
+
     /// Called when messages to or from the node may have been lost. `isReset` is true if its link broke.
     fileprivate func lost(_ node: NodeID, isReset: Bool) {
         calls.lost(node)
@@ -183,6 +197,7 @@ extension JobService.Parts {
         held.outrankedBy = keeper.outrankedBy
         calls.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
+        cluster.node.live.hasJobManifest = held.manifest != nil
 
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {

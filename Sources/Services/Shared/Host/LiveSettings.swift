@@ -11,6 +11,7 @@ package final class LiveSettings: Sendable {
     private let silentMilliseconds = Atomic<UInt64>(0)
     private let latestSlowID = Atomic<UInt64>(0)
     private let durableDatabases = Atomic(false)
+    private let jobManifest = Atomic(false)
     private let volatileDatabasesServed = Atomic(false)
 
     private let clients: Atomic<Int>
@@ -52,6 +53,12 @@ package final class LiveSettings: Sendable {
     package var hasDurableDatabases: Bool {
         get { durableDatabases.load(ordering: .sequentiallyConsistent) }
         set { durableDatabases.store(newValue, ordering: .sequentiallyConsistent) }
+    }
+
+    /// Whether this node knows where the cluster's jobs are, which shows that the cluster has once admitted it.
+    package var hasJobManifest: Bool {
+        get { jobManifest.load(ordering: .relaxed) }
+        set { jobManifest.store(newValue, ordering: .relaxed) }
     }
 
     /// The database that a client means by this number.

@@ -32,6 +32,9 @@ package protocol NodeService: LoopActor {
     /// Its partitions that still need this node, which is leaving.
     var needing: Int { get }
 
+    /// What other nodes have to do, or stop doing, before `needing` can fall to 0. A phrase for each cause.
+    var drainObstacles: [String] { get }
+
     /// Whether it holds data that has no other copy, and that a drain does not move.
     var holdsOnlyCopies: Bool { get }
 
@@ -89,6 +92,7 @@ extension NodeService {
     package func start(_ node: NodeContext, _ cluster: NodeCluster) {}
     package func adopt(_ settings: NodeSettings) {}
     package var needing: Int { 0 }
+    package var drainObstacles: [String] { [] }
     package var holdsOnlyCopies: Bool { false }
     package var findings: [Finding] { [] }
     package var comparedTexts: [NodeFigures.Compared: String] { [:] }

@@ -18,6 +18,8 @@ package struct JobOutage: Hashable, Sendable {
     package var unreachable: [NodeID]
     /// Voters that are running, but have lost their file or can't write to it.
     package var broken: [NodeID]
+    /// Those of `unreachable` that the roster no longer lists, so that they refuse to start.
+    package var unlisted: [NodeID] = []
     /// Waiting is unlikely to help: the files are gone, or the outage has lasted a long time.
     package var isLasting: Bool
 
@@ -52,7 +54,7 @@ package struct JobPartitionView: Sendable {
     /// See `LagMark`. Nil counts as the leader's last index.
     private let mark: UInt64?
     private let revision: UInt32
-    private let peers: [NodeID: JobPeer]
+    let peers: [NodeID: JobPeer]
 
     /// - Parameter peers: any node that is missing from it counts as unreachable.
     package init(
@@ -80,7 +82,7 @@ package struct JobPartitionView: Sendable {
         self.peers = peers
     }
 
-    private func report(of node: NodeID) -> JobReport? {
+    func report(of node: NodeID) -> JobReport? {
         if case .linked(_, let report) = peers[node] { report } else { nil }
     }
 
@@ -88,7 +90,7 @@ package struct JobPartitionView: Sendable {
         if case .linked(let uid, _) = peers[node] { RaftMember(id: node, uid: uid) } else { nil }
     }
 
-    private func isOpen(_ member: RaftMember) -> Bool { copies[member]?.state == .open }
+    func isOpen(_ member: RaftMember) -> Bool { copies[member]?.state == .open }
 }
 
 // MARK: - Requests

@@ -44,7 +44,15 @@ package struct ClusterStatus {
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
 
-    private var moving: Int { view.partitions.census?.moving ?? 0 }
+    /// A nearly full node leaves durable databases to the others until it gets more memory, so waiting for it would not
+    /// end. Its warning is the only sign of that which 0.8.0 sends.
+    private var moving: Int {
+        guard let census = view.partitions.census else { return 0 }
+        let declined = census.homesOffered.filter {
+            figures[$0.key]?.warnings.contains(where: Trouble.keptMemoryFull.matches) == true
+        }
+        return census.moving - declined.values.reduce(0, +)
+    }
 
     /// Rewords readiness reasons for people. The reasons themselves must not change, because programs read them.
     private static func explain(_ reasons: [String]) -> String {

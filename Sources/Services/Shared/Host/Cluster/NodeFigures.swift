@@ -36,6 +36,8 @@ package struct NodeFigures: Equatable, Sendable {
     package var rosterHash = ""
     /// The number of partitions that still need the node. Nil if it is not leaving, or has not counted them yet.
     package var needing: Int?
+    /// See `NodeService.drainObstacles`.
+    package var waitsFor: [String] = []
 
     /// The JSON that members exchange. Older nodes ignore figures that they do not know.
     var bytes: [UInt8] {
@@ -63,6 +65,7 @@ package struct NodeFigures: Equatable, Sendable {
         if !issues.isEmpty { json.member("issues", texts: issues) }
         for kind in Compared.allCases { if let hash = hashes[kind] { json.member(kind.rawValue + "Hash", hash) } }
         if let needing { json.member("needing", needing) }
+        if !waitsFor.isEmpty { json.member("waitsFor", texts: waitsFor) }
     }
 }
 
@@ -101,6 +104,7 @@ extension NodeFigures {
         self.generation = generation
         self.rosterHash = rosterHash
         needing = number("needing")
+        waitsFor = texts("waitsFor")
     }
 
     init?(bytes: [UInt8]) {
@@ -140,6 +144,7 @@ extension NodeFigures {
         figures.generation = roster.generation
         figures.rosterHash = roster.hashText
         figures.needing = view.partitions.needing
+        if figures.needing ?? 0 > 0 { figures.waitsFor = node.services.enterEach { $0.drainObstacles }.flatMap(\.self) }
         return figures
     }
 

@@ -16,8 +16,11 @@ package struct NodeReadiness {
         let snapshot = view.snapshot
         let draining = node.isDraining || view.partitions.isLeaving
         let joined = snapshot.isJoined
+        // New nodes may link to each other while the cluster refuses them. An established node ignores the refusal,
+        // which then comes from a node with a stale roster.
+        let isOutside = snapshot.isStranger || (snapshot.isUnknownToMember && !node.live.hasJobManifest)
         let refusal: String? =
-            if snapshot.isStranger {
+            if isOutside {
                 "refused: not in the other nodes' roster"
             } else if snapshot.isAstray {
                 "refused: this node's clock disagrees with the majority"

@@ -43,4 +43,9 @@ package struct Trouble: Sendable {
         self.example = example
         self.note = note
     }
+
+    /// Whether the text of a `Finding` is one of this trouble.
+    func matches(_ finding: String) -> Bool {
+        text.split(separator: "…").allSatisfy { finding.contains($0) }
+    }
 }

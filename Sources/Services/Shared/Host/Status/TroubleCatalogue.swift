@@ -7,7 +7,8 @@ extension Trouble {
         versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched,
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
-        subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAtRisk, jobsMoving, jobNotice,
+        subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted, jobsAtRisk, jobsMoving,
+        jobNotice,
         restoreAwaited, redoFilesFailing,
     ]
 
@@ -57,6 +58,7 @@ extension Trouble {
         sets: .snapshotIncomplete, note: "shown for an hour")
     package static let copiesAway = Trouble(
         .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway)
+    /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
         .warns,
         "has used over …% of its memory for never-evicted entries, and refuses additions with OOM when that "
@@ -130,6 +132,10 @@ extension Trouble {
     package static let jobsWithoutMajority = Trouble(
         .degradesCluster, "… lost … majority", example: "… job partitions have lost their majority",
         note: "see [When most copies are lost](job-store.md#when-most-copies-are-lost)")
+    package static let jobsAwaitUnlisted = Trouble(
+        .degradesCluster,
+        "jobs wait for …, which the roster no longer lists: put each back into cluster.json with a higher "
+            + "generation, and start it", note: "then [remove one node at a time](operations.md#remove-a-node)")
     package static let jobsAtRisk = Trouble(
         .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
         note: "a node with copies is down or catching up, and another failure may stop jobs. Bring it "
