@@ -1,6 +1,6 @@
 """scripts/chaos [NAME...] [--short]: plays scenarios on real nodes and judges what a recording client was answered.
 
-Without a name all of them. Results are printed and, without --short and with two copies, noted in
+Without a name all but `narrow`. Results are printed and, without --short and with two copies, noted in
 docs/internals/results.md. Exits with 1 if a check failed; what this machine does not allow is reported as not shown.
 """
 import argparse
@@ -33,14 +33,18 @@ SCENARIOS = {
     "push": "push.run",
     "structures": "structures.run",
     "groups": "groups.run",
+    "narrow": "narrow.run",
 }
+# What runs without a name. `narrow` spends minutes waiting for its link.
+USUAL = [name for name in SCENARIOS if name != "narrow"]
 # The scenarios that take --replicas.
 WITH_REPLICAS = ("kill", "split")
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/chaos", description=__doc__.partition("\n")[0])
-    parser.add_argument("names", nargs="*", metavar="NAME", help=f"scenarios, of {', '.join(SCENARIOS)} (all)")
+    parser.add_argument("names", nargs="*", metavar="NAME",
+                        help=f"scenarios, of {', '.join(SCENARIOS)} (all but narrow)")
     parser.add_argument("--short", action="store_true", help="fewer rounds; docs/internals/results.md stays as it is")
     parser.add_argument("--replicas", type=int, choices=(2, 3), default=REPLICAS,
                         help=f"copies of each key, only for {' and '.join(WITH_REPLICAS)} ({REPLICAS})")
@@ -70,7 +74,7 @@ def main() -> int:
     options = " --short" if arguments.short else ""
     if arguments.replicas != REPLICAS:
         options += f" --replicas {arguments.replicas}"
-    for name in arguments.names or SCENARIOS:
+    for name in arguments.names or USUAL:
         say(f"== {name}")
         began = time.monotonic()
         text, verdicts[name] = play(name, arguments.short, arguments.replicas)

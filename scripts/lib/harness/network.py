@@ -2,6 +2,8 @@
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import slow_link
@@ -115,6 +117,21 @@ class Network:
                     }}
                 }}
             """)
+
+    @contextmanager
+    def narrowed(self, host: int, megabits: int) -> Iterator[None]:
+        """Limits the host's link in each direction. A token bucket limits only what is sent, so each end gets one."""
+        bucket = ("tbf", "rate", f"{megabits}mbit", "burst", "128k", "latency", "50ms")
+        with ExitStack() as stack:
+            for prefix, device in ((self.inside(host), "eth0"), ((), f"{self.prefix}v{host}")):
+                run(*prefix, "tc", "qdisc", "add", "dev", device, "root", *bucket)
+                stack.callback(run, *prefix, "tc", "qdisc", "del", "dev", device, "root")
+            yield
+
+    def traffic(self, host: int) -> tuple[int, int]:
+        """The bytes that have reached the host so far, and those that have left it, with all headers."""
+        counters = Path(f"/sys/class/net/{self.prefix}v{host}/statistics")
+        return int((counters / "tx_bytes").read_text()), int((counters / "rx_bytes").read_text())
 
     def heal(self, host: int, other: int):
         for here, there in ((host, other), (other, host)):
