@@ -13,6 +13,7 @@ struct WaitingLeasesTests {
         let led: Set = [partition]
         lazy var leases = WaitingLeases(self, breakers: nil)
         var looks: [JobStore.Completion] = []
+        var watches: [JobStore.Completion] = []
         var released: [JobID] = []
         var answers: [JobAnswer?] = []
 
@@ -24,6 +25,17 @@ struct WaitingLeasesTests {
 
         func run(_ command: JobCommand, in _: JobPartitionID, id: WriteID?, completion: @escaping JobStore.Completion) {
             if case .settle(let all) = command { released += all.map(\.id) } else { looks.append(completion) }
+        }
+
+        func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) { watches.append(completion) }
+
+        func watch(as number: UInt64) {
+            let part = LeaseCall.Part(partition, LeaseRequest(queues: ["mail"]))
+            var call = LeaseCall(id: WriteID(high: 2, low: number), waits: true, nodes: 2, parts: [part])
+            call.onlyWatches = true
+            leases.lease(call, WaitingLeases.Asker(node: asker.node, number: number)) { [unowned self] in
+                answers.append($0)
+            }
         }
 
         func ask() {
@@ -64,6 +76,26 @@ struct WaitingLeasesTests {
         }
         #expect(outcome.wait { $0 != nil })
         return outcome.now
+    }
+
+    @Test func aWatchLeasesNothingAndItsWakeUpPassesToTheNextWorker() throws {
+        let loop = try EventLoop(index: 0)
+        defer { loop.stopAndJoin() }
+        let answers = Monitor<[JobAnswer?]>([])
+        loop.run {
+            let leader = Leader(loop)
+            for number: UInt64 in [1, 2] { leader.watch(as: number) }
+            while !leader.watches.isEmpty { leader.watches.removeFirst()(.leased([])) }
+            leader.leases.wake([ReadyJobs(queue: "mail", type: "send", count: 1)])
+            leader.watches.removeFirst()(.hasReadyJobs)
+            #expect(leader.watches.isEmpty && leader.looks.isEmpty)
+
+            while leader.watches.isEmpty { await loop.sleep(for: .milliseconds(5)) }
+            leader.watches.removeFirst()(.hasReadyJobs)
+            leader.leases.close()
+            answers.withLock { $0 = leader.answers }
+        }
+        #expect(answers.wait { $0 == [.hasReadyJobs, .hasReadyJobs] })
     }
 
     @Test func jobsStayLeasedIfANodeThatSeemedGoneResendsItsRequest() throws {

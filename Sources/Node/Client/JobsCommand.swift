@@ -201,10 +201,14 @@ extension JobsCommand {
             discussion: """
                 EXAMPLES
                   tribe jobs cancel 019b4c2f8a100003
+                  tribe jobs cancel --children 019b4c2f8a100003
                 """)
 
         @Argument(help: "Ids of the jobs.")
         var ids: [String]
+
+        @Flag(help: "Also cancel all their unfinished descendants, but no follow-ups. Safe to repeat.")
+        var children = false
 
         @OptionGroup var options: ClientOptions
 
@@ -212,10 +216,28 @@ extension JobsCommand {
             try reportingFailures {
                 let client = try options.client()
                 try JobsCommand.forEach(ids) { id in
-                    let answer = try client.request("POST", "/v1/jobs/\(NodeClient.percentEncoded(id))/cancel")
+                    let path = "/v1/jobs/\(NodeClient.percentEncoded(id))/cancel"
+                    guard !children else { return try cancelFamily(path, client) }
+                    let answer = try client.request("POST", path)
                     if options.json { Terminal.print(json: answer.body) }
                 }
             }
+        }
+
+        /// Milliseconds, unless `--timeout` says otherwise. A family may have millions of jobs.
+        private static let familyTime = 30 * 60_000
+
+        private func cancelFamily(_ path: String, _ client: NodeClient) throws {
+            let answer = try client.request(
+                "POST", path + "?children=true", waitingFor: options.timeout == nil ? Self.familyTime : 0)
+            guard let document = try? JSONDocument(answer.body),
+                let count = document.root.member("cancelledChildren")?.int64
+            else {
+                throw CommandFailure(
+                    kind: .negative, message: "only the job was cancelled: --children needs a node of 0.9.0 or later")
+            }
+            guard !options.json else { return Terminal.print(json: answer.body) }
+            HostProcess.writeToStandardOutput(Array("\(count) descendants were cancelled\n".utf8))
         }
     }
 

@@ -71,9 +71,10 @@ package struct NodeClient {
 
     /// The answer to a request that has to succeed.
     package func request(
-        _ method: String, _ path: String, headers: [(name: String, value: String)] = [], body: [UInt8]? = nil
+        _ method: String, _ path: String, headers: [(name: String, value: String)] = [], body: [UInt8]? = nil,
+        waitingFor wait: Int = 0
     ) throws(CommandFailure) -> HTTPTransfer.Response {
-        let response = try ask(method, path, headers: headers, body: body)
+        let response = try ask(method, path, headers: headers, body: body, waitingFor: wait)
         guard (200..<300).contains(response.status) else { throw Self.failure(response) }
         return response
     }

@@ -26,10 +26,12 @@ package struct Hello: Hashable, Sendable {
         self.roster = roster
     }
 
-    /// The versions that this program offers, as 0.8.0 does. Never raise the lower bound: a peer takes a bound of 5 or
-    /// more to mean that the cluster has switched to durable databases.
-    package static let versionsSpoken: ClosedRange<UInt16> = 4...11
+    /// The versions that this program offers. Never raise the lower bound: a peer takes a bound of 5 or more to
+    /// mean that the cluster has switched to durable databases.
+    package static let versionsSpoken: ClosedRange<UInt16> = 4...12
     package static let versionWithDurableDatabases: UInt16 = 5
+    /// Each link decides this for itself, so no `ProtocolGate` belongs to it. Release 0.8.0 speaks up to version 11.
+    package static let versionWithWatches: UInt16 = 12
     /// Peers that do not speak this version are always refused.
     package static let versionOldest: UInt16 = 11
 

@@ -90,6 +90,12 @@ extension LeaseWaiters {
         return seat.isCalled
     }
 
+    /// Returns the jobs that the worker was woken for. The caller must wake others for them, since `leave` will not.
+    package mutating func takeClaim(of id: UInt64) -> ReadyJobs? {
+        defer { seats[id]?.claim = nil }
+        return seats[id]?.claim
+    }
+
     /// Removes a worker that has received jobs or has gone. If it did not take all the jobs that it was woken for,
     /// returns the workers to wake instead.
     @discardableResult
@@ -113,6 +119,10 @@ extension LeaseWaiters {
     package mutating func wake(_ ready: [ReadyJobs]) -> [UInt64] {
         var woken: [UInt64] = []
         for jobs in ready {
+            guard !jobs.isAny else {
+                woken += wakeAll(of: jobs.queue)
+                continue
+            }
             var left = jobs.count
             while left > 0, let id = next(for: jobs) {
                 let count = min(left, seats[id]?.waiter.max ?? left)

@@ -17,7 +17,17 @@ enum JobHandlers {
     }
 
     static let cancel: APIRoute.Handler = { service, exchange, _ in
-        change(service, exchange) { call, id in try await call.run(.cancel(id), in: call.home(of: id)) }
+        let head = exchange.head
+        var query = QueryFields(head.query, only: "children")
+        let hasChildren = query.word("children", of: [("true", true), ("false", false)]) ?? false
+        guard query.finish(exchange) else { return }
+        guard hasChildren else {
+            return change(service, exchange) { call, id in try await call.run(.cancel(id), in: call.home(of: id)) }
+        }
+
+        let call = JobExchange(service, exchange)
+        guard let id = call.jobInPath() else { return }
+        call.admit(id) { call.perform { try await FamilyCancellation.perform(id, call) } }
     }
 
     static let delete: APIRoute.Handler = { service, exchange, _ in

@@ -12,25 +12,31 @@ import Web
 struct JobListing: Sendable {
     private let call: JobExchange
     private let search: JobSearch
-    /// Whether items have `lastError`. Without it, no payload or error is read.
-    private let showsErrors: Bool
-    private let showsPayloads: Bool
+    private let extras: Set<Extra>
+    /// Lists only this job's children. The search then has its tag, and `tag` is the one that the caller named.
+    private let family: (parent: JobID, tag: String?)?
+
+    /// What `with` adds to each item. Without any, no payload or error is read.
+    enum Extra: String, CaseIterable {
+        case lastError, preview, payload, result
+    }
 
     private static let limitDefault = 100
     /// The length of `payloadStart`, in Unicode scalars.
     private static let previewLength = 200
-    /// Previews read whole jobs, so they are fetched in small batches and stop at a byte limit.
-    private static let previewBatch = 10
-    private static let previewBytesMax = 4 << 20
+    /// Whole jobs are fetched in small batches, up to a byte limit.
+    private static let detailsBatch = 10
+    private static let detailsBytesMax = 4 << 20
 
     static let handle: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
         let head = exchange.head
         var query = QueryFields(head.query)
-        let filter = JobFilter(reading: &query)
+        var filter = JobFilter(reading: &query)
+        let family = parent(in: &query).map { (parent: $0, tag: filter.tag) }
+        if let family { filter.tag = family.parent.parentTag }
         let text = query.text("search", max: JobLimits.nameBytesMax)
-        let showsPayloads = query.word("with", of: [("lastError", false), ("preview", true)])
-        let showsErrors = showsPayloads != nil || text != nil
+        let extras = extras(in: &query).union(text == nil ? [] : [.lastError])
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault
         let cursor = query.bytes("cursor")
         guard query.finish(exchange) else { return }
@@ -47,15 +53,32 @@ struct JobListing: Sendable {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
 
-        let listing = JobListing(
-            call: call, search: search, showsErrors: showsErrors, showsPayloads: showsPayloads == true)
-        call.perform { await listing.answer() }
+        let listing = JobListing(call: call, search: search, extras: extras, family: family)
+        call.perform { try await listing.answer() }
     }
 
-    private func answer() async {
-        let partitions = search.filter.queue.map { [call.jobs.partition(of: $0)] } ?? call.jobs.partitions
+    private static func parent(in query: inout QueryFields) -> JobID? {
+        guard let text = query.text("parent", max: JobLimits.nameBytesMax) else { return nil }
+        if JobID(text) == nil { query.fault("parent", "The id of a job.") }
+        return JobID(text)
+    }
+
+    private static func extras(in query: inout QueryFields) -> Set<Extra> {
+        let words = query.text("with", max: JobLimits.nameBytesMax)?.split(separator: ",") ?? []
+        let extras = words.compactMap { Extra(rawValue: String($0)) }
+        if extras.count < words.count {
+            query.fault(
+                "with", "Any of \(Extra.allCases.map(\.rawValue).joined(separator: ", ")), with commas between.")
+        }
+        return Set(extras + (extras.contains(.preview) ? [.lastError] : []))
+    }
+
+    private func answer() async throws {
+        let partition = search.filter.queue.map(call.jobs.partition) ?? family.map { call.home(of: $0.parent) }
+        let partitions = partition.map { [$0] } ?? call.jobs.partitions
         let query: JobQuery =
-            showsErrors ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
+            extras.contains(.lastError)
+            ? .search(search) : .list(search.filter, after: search.position, limit: search.limit)
         let pages = zip(partitions, await call.askEach(query, of: partitions)).map { (partition: $0, reply: $1) }
         guard call.exchange.isAnswerable else { return }
 
@@ -74,17 +97,18 @@ struct JobListing: Sendable {
         }
         if missing.count == pages.count { return missing.refuse(call) }
 
-        let (jobs, next) = merging.page(limit: search.limit)
-        let permitted = jobs.filter { call.permits($0.queue) }
-        let previews = showsPayloads ? await previews(of: permitted.map(\.id)) : [:]
+        let page = merging.page(limit: search.limit)
+        let permitted = page.0.filter { call.permits($0.queue) && family?.tag.map($0.tags.contains) != false }
+        let (items, endsAt) = try await items(of: permitted)
+        let next = endsAt.map(search.filter.position) ?? page.next
 
         call.answer { json in
             json.array("items") { json in
-                for job in permitted {
+                for (job, details) in items {
                     json.object { json in
                         job.write(to: &json)
                         searched[job.id]?.writeLastError(to: &json)
-                        if let text = previews[job.id] { json.member("payloadStart", text) }
+                        if let details { write(details, to: &json) }
                     }
                 }
             }
@@ -93,21 +117,39 @@ struct JobListing: Sendable {
         }
     }
 
-    /// Uses one query per job, because leaders of every release understand that query.
-    private func previews(of ids: [JobID]) async -> [JobID: String] {
-        var previews: [JobID: String] = [:]
-        var rest = ids[...]
+    /// Fetches the whole jobs, if the items need them. `endsAt` is the last job of a page that ends early. Previews
+    /// alone never end a page, or fail it: they are left out instead.
+    private func items(of jobs: [JobSummary]) async throws -> ([(JobSummary, JobDetails?)], endsAt: JobSummary?) {
+        let needsAll = family != nil || extras.contains(.payload) || extras.contains(.result)
+        guard needsAll || extras.contains(.preview) else { return (jobs.map { ($0, nil) }, nil) }
+        var found: [JobID: JobDetails] = [:]
+        var count = 0
         var bytes = 0
-        while !rest.isEmpty, bytes < Self.previewBytesMax, call.exchange.isAnswerable {
-            let queries = rest.prefix(Self.previewBatch).map { (JobQuery.job($0), $0.home) }
-            rest = rest.dropFirst(queries.count)
-            for case .answer(.job(let job)) in await call.jobs.ask(queries, time: call.time) {
-                bytes += job.payload.count + (job.result?.count ?? 0)
-                let text = String(decoding: job.plan.shown(job.payload).prefix(4 * Self.previewLength), as: UTF8.self)
-                previews[job.summary.id] = String(text.unicodeScalars.prefix(Self.previewLength))
+        while count < jobs.count, bytes < Self.detailsBytesMax, call.exchange.isAnswerable {
+            let ids = jobs[count...].prefix(Self.detailsBatch).map(\.id)
+            let batch = needsAll ? try await call.details(of: ids) : (try? await call.details(of: ids)) ?? []
+            for job in batch { found[job.summary.id] = job }
+            for id in ids where bytes < Self.detailsBytesMax {
+                bytes += found[id].map { $0.payload.count + ($0.result?.count ?? 0) } ?? 0
+                count += 1
             }
         }
-        return previews
+        guard needsAll else { return (jobs.map { ($0, found[$0.id]) }, nil) }
+
+        let kept = jobs.prefix(count).filter { job in
+            found[job.id].map { details in family.map { !details.isFollowUp(of: $0.parent) } ?? true } ?? false
+        }
+        return (kept.map { ($0, found[$0.id]) }, count < jobs.count ? jobs.prefix(count).last : nil)
+    }
+
+    private func write(_ job: JobDetails, to json: inout JSONWriter) {
+        let payload = job.plan.shown(job.payload)
+        if extras.contains(.preview) {
+            let text = String(decoding: payload.prefix(4 * Self.previewLength), as: UTF8.self)
+            json.member("payloadStart", String(text.unicodeScalars.prefix(Self.previewLength)))
+        }
+        if extras.contains(.payload) { json.member("payload", json: payload) }
+        if extras.contains(.result), let result = job.result { json.member("result", json: result) }
     }
 }
 

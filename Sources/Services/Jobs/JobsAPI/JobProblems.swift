@@ -18,7 +18,8 @@ extension Problem {
                 : "The queue resumes when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
-                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) \(outage.rosterAdvice)\(advice)"
+                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) "
+                    + outage.rosterAdvice + advice
             )
         case .outranked(let nodes):
             self.init(.noQuorum, "This node takes no jobs: \(JobNotices.outranked(by: nodes)).")

@@ -169,12 +169,13 @@ extension OpenAPIComponent {
     static let jobSummarySchema = Schema.object(
         summary + [
             .optional("payloadStart", .string, "With preview: 200 characters of the payload, until 4 MiB are read."),
+            .optional("payload", .any, "In lists that ask for it."),
+            .optional("result", .any, "In lists that ask for it, if the job has one."),
+            .optional(
+                "cancelledChildren", .integer, "After a cancellation with children: the descendants that it ended."),
             .optional(
                 "lastError", .nullable(.object(Array(error.prefix(2)))),
-                """
-                In lists that ask for it: why a dead or retrying job last failed, shortened; null for other jobs. \
-                Absent while an older release leads the job's queue.
-                """),
+                "In lists that ask for it: why a dead or retrying job last failed, shortened; null for other jobs."),
         ])
 
     static let jobSchema = Schema.object(

@@ -93,7 +93,14 @@ extension Operation {
     static let cancelJob = Operation(
         "cancelJob", "Cancel a job",
         detail: "The job ends at once. A worker that has it is told when it next settles or extends the lease.",
-        tag: .jobs, role: .jobs, parameters: [job],
+        tag: .jobs, role: .jobs,
+        parameters: [
+            job,
+            .query(
+                "children", .boolean,
+                "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time limit "
+                    + "then applies to each batch, and repeating the request finishes an interrupted one."),
+        ],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)
 

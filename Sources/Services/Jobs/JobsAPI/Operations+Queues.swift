@@ -16,14 +16,16 @@ extension Operation {
             .query("state", .words(JobState.allCases.map(\.word)), "Only jobs in this state."),
             .query("type", .string, "Only jobs of this type."),
             .query("tag", .string, "Only jobs with this tag."),
+            .query("parent", .string, "Only the children of this job, without its follow-ups."),
             .query("from", .formatted("date-time"), "Only jobs enqueued at or after this time."),
             .query("to", .formatted("date-time"), "Only jobs enqueued at or before this time."),
             .query(
                 "search", .string,
                 "Only jobs with this text in their payload or in an error, ignoring the case of A to Z."),
             .query(
-                "with", .words(["lastError", "preview"]),
-                "Adds lastError to each job, as search does. preview also adds payloadStart."),
+                "with", .string,
+                "A list with commas between. lastError, payload and result add those to each job; the last two may end "
+                    + "a page early, after 4 MiB. preview adds payloadStart and lastError."),
         ] + page,
         answers: [
             Answer(200, "A page; with filters it may be short or empty before the end.", [.json(.component(.jobPage))])

@@ -76,7 +76,11 @@ extension NewJob {
         json.member("priority", Int(priority))
         json.member("maxAttempts", Int(attemptsMax))
         json.member("timeout", duration: timeout)
-        if case .after(let delay) = start { json.member("delay", duration: delay) }
+        switch start {
+        case .now: break
+        case .after(let delay): json.member("delay", duration: delay)
+        case .at(let time): json.member("runAt", time: time)
+        }
         json.object("backoff", backoff.write)
         if let unique { json.object("unique", unique.write) }
         json.member("tags", texts: tags)

@@ -78,7 +78,7 @@ package struct BreakerGate: Sendable {
     /// Call this before waking any worker for these jobs.
     package mutating func noteReady(_ ready: [ReadyJobs]) {
         for jobs in ready where !served.isEmpty {
-            let left = served[jobs.queue]?.filter { !$0.value.isEmpty && !$0.value.contains(jobs.type) }
+            let left = served[jobs.queue]?.filter { !jobs.isAny && !$0.value.isEmpty && !$0.value.contains(jobs.type) }
             served[jobs.queue] = left?.isEmpty == false ? left : nil
         }
     }

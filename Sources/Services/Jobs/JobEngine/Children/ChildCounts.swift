@@ -50,7 +50,7 @@ extension JobID {
     private static let parentPrefix = "parent:"
 
     /// The last tag of its children and follow-ups.
-    var parentTag: String { Self.parentPrefix + description }
+    package var parentTag: String { Self.parentPrefix + description }
 
     init?(parentTag tag: String) {
         guard tag.hasPrefix(Self.parentPrefix) else { return nil }

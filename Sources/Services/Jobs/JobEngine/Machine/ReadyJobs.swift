@@ -9,6 +9,12 @@ package struct ReadyJobs: Hashable, Sendable {
         self.type = type
         self.count = count
     }
+
+    /// The queue may have any number of ready jobs, of any type.
+    package init(anyIn queue: String) { self.init(queue: queue, type: "", count: .max) }
+
+    /// No job has the empty type.
+    var isAny: Bool { type.isEmpty }
 }
 
 /// Counts ready jobs by queue and type, in order of first appearance.

@@ -197,6 +197,7 @@ extension JobDatabase {
         switch read {
         case .query(let query): try machine.answer(query)
         case .probe(let request, let id): try machine.mayGrant(request, id: id) ? nil : .leased([])
+        case .look(let request): try machine.mayGrant(request, id: nil) ? .hasReadyJobs : .leased([])
         }
     }
 }

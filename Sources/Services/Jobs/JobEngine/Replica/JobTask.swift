@@ -21,6 +21,8 @@ package enum JobRead: Sendable {
     case query(JobQuery)
     /// Answers a lease that would find nothing, which spares all copies a write.
     case probe(LeaseRequest, id: WriteID?)
+    /// Says whether a lease would find anything.
+    case look(LeaseRequest)
 }
 
 /// The results of a batch of tasks.

@@ -15,6 +15,8 @@ package struct LeaseCall: Hashable, Sendable {
     package var place: UInt16
     /// The partitions to try, in order.
     package var parts: [Part]
+    /// Whether the leader answers `JobAnswer.hasReadyJobs` instead of granting jobs. The message's kind carries it.
+    package var onlyWatches = false
 
     package struct Part: Hashable, Sendable {
         package var partition: JobPartitionID
@@ -65,6 +67,11 @@ package struct LeaseCall: Hashable, Sendable {
         guard nodes > 0, place < nodes, !parts.isEmpty else { throw .invalid }
         try reader.finish()
     }
+}
+
+extension JobAnswer {
+    /// The answer to a `LeaseCall` that only watches.
+    package static let hasReadyJobs = JobAnswer.changed(count: 0, hasMore: true)
 }
 
 extension LeaseCall.Part {

@@ -54,6 +54,8 @@ final class JobForwarder {
     private let leases: WaitingLeases
     private let loop: EventLoop
     private let send: ([PeerMessage]) -> Void
+    /// Whether a node is known to understand `JobMessage.Kind.watch`. Any other gets the call as a lease.
+    private let knowsWatches: (NodeID) -> Bool
     /// Nodes without which jobs can't begin.
     var missing: [NodeID] = []
     /// The nodes that hold the cluster's jobs, if this node's jobs were started separately.
@@ -68,12 +70,16 @@ final class JobForwarder {
     /// Longer messages use the bulk link, where they cannot delay heartbeats.
     private static let controlMax = 32 << 10
 
-    init(_ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void) {
+    init(
+        _ held: HeldPartitions, _ leases: WaitingLeases, send: @escaping ([PeerMessage]) -> Void,
+        knowsWatches: @escaping (NodeID) -> Bool
+    ) {
         own = held.own.id
         loop = held.loop
         self.held = held
         self.leases = leases
         self.send = send
+        self.knowsWatches = knowsWatches
         gathered = held.all.map { _ in nil }
         var random = LoopRandom()
         sender = random.next() | 1
@@ -217,7 +223,8 @@ extension JobForwarder {
             bytes = JobMessage(.query, number: number, call.partition).bytes { $0.append(raw: query.bytes) }
         case .lease(var lease):
             lease.waited = UInt32(clamping: loop.monotonicNow.since(call.began).milliseconds)
-            bytes = JobMessage(.lease, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
+            let kind: JobMessage.Kind = lease.onlyWatches && knowsWatches(node) ? .watch : .lease
+            bytes = JobMessage(kind, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
         }
 
         guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {

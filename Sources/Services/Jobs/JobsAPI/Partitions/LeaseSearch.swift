@@ -3,8 +3,11 @@ import JobEngine
 import Reactor
 
 /// A lease request for queues that may have different leaders (Job rule 31). Asks the leaders in queue order, then
-/// waits at all of them. The first to grant jobs wins, and any jobs that others grant are released. Used on the first
-/// loop.
+/// waits at all of them. Used on the first loop.
+///
+/// A grant spends its queue's rate, even if the jobs are released. So while the search waits at several leaders, those
+/// only say that they have jobs, and it asks them for a lease one at a time. A leader of 0.8.0, or one behind a relay,
+/// grants at once. The first grant wins, and the jobs of any other are released.
 final class LeaseSearch {
     private let calls: JobForwarder
     /// When to stop waiting for jobs, or 0 if the search does not wait.
@@ -15,8 +18,10 @@ final class LeaseSearch {
     private var parts: [LeaseCall.Part] = []
     /// The numbers of all calls made so far. Withdrawing a finished call is harmless.
     private var numbers: [UInt64] = []
-    /// The number of calls that are waiting for jobs.
+    /// The number of shares that are waiting for jobs, or are in `announced`.
     private var waiting = 0
+    /// The calls whose leaders have said that they have jobs. The first one's leader is being asked for a lease.
+    private var announced: [LeaseCall] = []
     private var completion: ((JobReply) -> Void)?
     /// The outcome of a request that got no answer.
     private var failure: JobReply?
@@ -85,16 +90,44 @@ final class LeaseSearch {
         let shares = byLeader(parts)
         waiting += shares.count
         for (place, share) in shares.enumerated() where completion != nil {
-            let call = LeaseCall(
+            var call = LeaseCall(
                 id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), place: UInt16(place), parts: share)
-            let number = calls.lease(call, time: deadline.since(loop.monotonicNow)) { [self] reply in
-                waiting -= 1
-                guard let reply else { return waitForWork(share) }
-                if case .late = reply { isAnswered = true } else { note(reply) }
-                if waiting == 0 { endWithoutJobs() }
-            }
-            numbers.append(number)
+            call.onlyWatches = waiting > 1
+            wait(call)
         }
+    }
+
+    private func wait(_ call: LeaseCall) {
+        let number = calls.lease(call, time: deadline.since(loop.monotonicNow)) { [self] reply in
+            guard case .answer(.hasReadyJobs) = reply else { return waited(call.parts, reply) }
+            announced.append(call)
+            if announced.count == 1 { askAnnounced() }
+        }
+        numbers.append(number)
+    }
+
+    private func waited(_ share: [LeaseCall.Part], _ reply: JobReply?) {
+        waiting -= 1
+        guard let reply else { return waitForWork(share) }
+        if case .late = reply { isAnswered = true } else { note(reply) }
+        if waiting == 0 { endWithoutJobs() }
+    }
+
+    private func askAnnounced() {
+        guard completion != nil, var watch = announced.first else { return }
+        let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: watch.parts)
+        let number = calls.lease(call, time: time) { [self] reply in
+            if case .answer(.leased([])) = reply, deadline > loop.monotonicNow {
+                // Another worker was faster.
+                watch.id = calls.makeRequestID()
+                wait(watch)
+            } else {
+                waited(watch.parts, reply)
+            }
+            announced.removeFirst()
+            askAnnounced()
+        }
+        numbers.append(number)
     }
 
     private func note(_ reply: JobReply) {

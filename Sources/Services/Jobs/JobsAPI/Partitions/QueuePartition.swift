@@ -166,6 +166,15 @@ actor QueuePartition: LoopActor {
         assumeIsolated { $0.answer(query, completion: completion.value) }
     }
 
+    /// See `JobReplica.look`.
+    nonisolated func look(for request: LeaseRequest, completion: @escaping JobStore.Completion) {
+        let completion = LoopBound(completion, on: loop)
+        assumeIsolated { partition in
+            guard let store = partition.store else { return completion.value(partition.isLeader ? .leased([]) : nil) }
+            store.look(for: request, completion: completion.value)
+        }
+    }
+
     /// See `JobStore.peek`. The answer is nil if the file is not open.
     nonisolated func peek(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         let completion = LoopBound(completion, on: loop)

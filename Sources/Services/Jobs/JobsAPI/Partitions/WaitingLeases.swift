@@ -39,20 +39,27 @@ final class WaitingLeases {
     private var gate = BreakerGate()
     private var gateTimer: LoopTimer?
     private var isWatchingGate = false
+    /// The jobs for which watching workers were woken. Such a worker may take others instead, or be gone.
+    private var announced: [ReadyJobs] = []
+    private var announcedTimer: LoopTimer?
 
     /// The time between checks of the breakers that keep workers waiting.
     private static let gateTime = Interval.milliseconds(100)
+    /// The longest that a watching worker has its jobs to itself. Then the next worker is woken, and looks for them.
+    private static let announcedTime = Interval.milliseconds(25)
 
     init(_ partitions: any LeasePartitions, breakers: (any BreakerStates)?) {
         self.partitions = partitions
         loop = partitions.loop
         self.breakers = breakers
         gateTimer = LoopTimer(loop: loop) { [unowned self] in lookAtGate() }
+        announcedTimer = LoopTimer(loop: loop) { [unowned self] in wake(exchange(&announced, with: [])) }
     }
 
     func close() {
         gateTimer?.close()
         gateTimer = nil
+        announcedTimer.take()?.close()
     }
 
     func wake(_ ready: [ReadyJobs]) {
@@ -135,20 +142,24 @@ extension WaitingLeases {
         let part = call.parts[place]
         waits[id]?.isLooking = true
         let rules = partitions.rules(in: part.partition)
-        guard !rules.isEmpty else {
-            return partitions.run(.lease(part.request), in: part.partition, id: call.id) { [self] in
-                looked(id, call.id, place, $0)
-            }
-        }
+        guard !rules.isEmpty else { return run(call, part) { [self] in looked(id, call.id, place, $0) } }
         let waiter = call.waits ? id : nil
         let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
         watchGate()
-        partitions.run(.lease(request), in: part.partition, id: call.id) { [self] answer in
-            if case .leased(let jobs) = answer, !turns.isEmpty {
-                for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
+        run(call, LeaseCall.Part(part.partition, request)) { [self] answer in
+            // A watching worker returns its turn, and takes it again with the lease that follows.
+            let taken: [LeasedJob]? =
+                if case .leased(let jobs) = answer { jobs } else { answer == .hasReadyJobs ? [] : nil }
+            if let taken, !turns.isEmpty {
+                for next in waiters.call(gate.settle(turns, taken: taken)) { look(next, in: 0) }
             }
             looked(id, call.id, place, answer)
         }
+    }
+
+    private func run(_ call: LeaseCall, _ part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
+        guard !call.onlyWatches else { return partitions.look(for: part, completion: completion) }
+        partitions.run(.lease(part.request), in: part.partition, id: call.id, completion: completion)
     }
 
     private func looked(_ id: UInt64, _ request: WriteID, _ place: Int, _ answer: JobAnswer?) {
@@ -163,6 +174,12 @@ extension WaitingLeases {
             remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false || waits[id]?.isEnding == true:
             remove(id)?.completion(nil)
+        case .hasReadyJobs where call?.onlyWatches == true:
+            if let claim = waiters.takeClaim(of: id) {
+                if announced.isEmpty { announcedTimer?.start(after: Self.announcedTime) }
+                announced.append(claim)
+            }
+            remove(id)?.completion(answer)
         case .leased where isLast && call?.waits == true:
             if waiters.wait(id) { look(id, in: 0) }
         case _ where isLast: remove(id)?.completion(answer)

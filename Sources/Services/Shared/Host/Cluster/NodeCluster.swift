@@ -69,6 +69,9 @@ package final class NodeCluster: @unchecked Sendable {
     /// The oldest peer protocol version that this node accepts, which it also learns from peers. Nil before `start`.
     package var protocolFloor: UInt16? { shell?.protocolFloor }
 
+    /// See `LinkTable.version(of:)`.
+    package func linkVersion(of peer: NodeID) -> UInt16? { shell?.version(of: peer) }
+
     package func refusePeers(below version: UInt16) { shell?.protocolFloor = version }
 
     /// Applies reloaded secrets.

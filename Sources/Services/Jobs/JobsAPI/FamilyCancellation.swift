@@ -1,0 +1,91 @@
+import Cluster
+import Host
+import JobEngine
+import Reactor
+import Web
+
+/// `POST /v1/jobs/{id}/cancel?children=true`: cancels a job, and then its unfinished descendants (Job rule 81).
+///
+/// Each job is cancelled by an entry of its own, before its children are listed. So no job spawns children that the
+/// walk misses, and none is woken by the end of its children. The walk keeps no state: a repeated request passes through
+/// the jobs that have finished, and finds the rest.
+struct FamilyCancellation {
+    private let call: JobExchange
+    /// A family lives in one queue, and so in one partition.
+    private let home: JobPartitionID
+    private var cancelledCount = 0
+    /// The parents whose children are being listed, each with its place in that list. The last one is next.
+    private var pending: [(parent: JobID, position: JobPosition?)]
+
+    /// Each job is read whole, for the payload that tells a follow-up from a child.
+    private static let batchMax = 32
+
+    static func perform(_ id: JobID, _ call: JobExchange) async throws {
+        var walk = FamilyCancellation(call: call, home: call.home(of: id), pending: [(id, nil)])
+        let root = try await walk.cancel([id]).first
+        walk.cancelledCount = 0
+        while let (parent, position) = walk.pending.popLast() {
+            guard call.exchange.isAnswerable else { return }
+            call.allow(wait: .zero)
+            try await walk.cancelChildren(of: parent, after: position, in: root?.summary.queue)
+        }
+
+        // Retention may have removed the job since an earlier request was interrupted.
+        guard let root else {
+            let rest = walk.cancelledCount > 0 ? " \(walk.cancelledCount) of its descendants were cancelled." : ""
+            throw Problem(.notFound, "There is no such job.\(rest)")
+        }
+        call.answer { [count = walk.cancelledCount] json in
+            root.summary.write(to: &json)
+            json.member("cancelledChildren", count)
+        }
+    }
+
+    private mutating func cancelChildren(of parent: JobID, after position: JobPosition?, in queue: String?) async throws
+    {
+        var filter = JobFilter()
+        filter.queue = queue
+        filter.tag = parent.parentTag
+        let answer = try await call.ask(.list(filter, after: position, limit: Self.batchMax), in: home)
+        guard case .jobs(let listed, let next) = answer else { throw Problem.unexpectedAnswer }
+        if let next { pending.append((parent, next)) }
+
+        let children = try await call.details(of: listed.map(\.id)).filter { !$0.isFollowUp(of: parent) }
+        let finished = children.filter(\.summary.state.isSettled)
+        let ended = try await cancel(children.filter { !$0.summary.state.isSettled }.map(\.summary.id))
+        pending += (finished + ended).filter { $0.children != nil }.map { ($0.summary.id, nil) }
+    }
+
+    /// Returns the jobs as they are afterwards, including those that had finished by themselves.
+    private mutating func cancel(_ ids: [JobID]) async throws -> [JobDetails] {
+        var ended: [JobDetails] = []
+        var finished: [JobID] = []
+        for (id, reply) in zip(ids, await call.jobs.run(ids.map { (.cancel($0), home) }, time: call.time)) {
+            if case .answer(.refused(let refusal)) = reply, refusal == .conflict || refusal == .notFound {
+                finished.append(id)
+            } else if case .job(let job) = try reply.answer {
+                ended.append(job)
+            }
+        }
+        cancelledCount += ended.count
+        return ended + (try await call.details(of: finished))
+    }
+}
+
+extension JobExchange {
+    /// Leaves out the jobs that no longer exist. It uses one query for each, which leaders of every release understand.
+    func details(of ids: [JobID]) async throws -> [JobDetails] {
+        try await jobs.ask(ids.map { (.job($0), home(of: $0)) }, time: time).compactMap { reply in
+            if case .answer(.refused(.notFound)) = reply { return nil }
+            guard case .job(let details) = try reply.answer else { throw Problem.unexpectedAnswer }
+            return details
+        }
+    }
+}
+
+extension JobDetails {
+    /// Follow-ups have their parent's tag too. Only the payload that the machine gives them tells them from children.
+    func isFollowUp(of parent: JobID) -> Bool {
+        payload.starts(with: #"{"payload":"#.utf8) && payload.contains(#","parent":{"id":"\#(parent)","state":""#.utf8)
+    }
+}
