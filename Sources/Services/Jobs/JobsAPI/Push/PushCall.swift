@@ -153,19 +153,26 @@ extension PushTarget {
     /// Headers that users may not set, because they frame, route or sign the request.
     private static let reserved: Set = [
         "host", "content-length", "transfer-encoding", "connection", "keep-alive", "upgrade", "expect", "te", "trailer",
-        "proxy-connection", "webhook-id", "webhook-timestamp", "webhook-signature", "upstash-signature",
-        "upstash-message-id", "upstash-retried", "upstash-schedule-id",
+        "proxy-connection", "upstash-signature", "upstash-message-id", "upstash-retried", "upstash-schedule-id",
     ]
+    /// Tribe sets these for a queue's target. A QStash message may relay those of a webhook.
+    private static let webhookHeaders: Set = ["webhook-id", "webhook-timestamp", "webhook-signature"]
 
-    /// Says what is wrong with a header without quoting its value.
+    static func isReserved(_ header: Header) -> Bool { reserved.contains(header.name.lowercased()) }
+
+    /// Says what is wrong with a header of a queue's target, without quoting its value.
     static func objection(to header: Header) -> String? {
+        guard !isReserved(header), !webhookHeaders.contains(header.name.lowercased()) else {
+            return "\(header.name) is set by Tribe: leave it out"
+        }
+        return syntaxFault(in: header)
+    }
+
+    static func syntaxFault(in header: Header) -> String? {
         let isToken = header.name.allSatisfy {
             $0.isASCII && ($0.isLetter || $0.isNumber || "!#$%&'*+-.^_`|~".contains($0))
         }
         guard isToken, !header.name.isEmpty else { return "a header's name has only letters, digits and signs like -" }
-        guard !reserved.contains(header.name.lowercased()) else {
-            return "\(header.name) is set by Tribe: leave it out"
-        }
         guard header.value.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) else { return nil }
         return "the value of \(header.name) has a line break or another control character: remove it"
     }

@@ -105,8 +105,8 @@ extension PushCall {
 
 /// A target's response, as stored in a job's result or in the detail of its error.
 struct KeptResponse {
-    /// 0 if there was no response.
-    private(set) var status = 0
+    /// -1 if there was no response, as at QStash: applications take 0 for a success.
+    private(set) var status = -1
     /// A JSON object from names to lists of values.
     private(set) var headers = Array("{}".utf8)
     private(set) var body: [UInt8] = []
@@ -116,7 +116,7 @@ struct KeptResponse {
     init(_ text: String) {
         guard let document = try? JSONDocument(Array(text.utf8), limits: JSONLimits(bytesMax: text.utf8.count + 1))
         else { return }
-        status = document.root.member("status")?.integer(as: Int.self) ?? 0
+        status = document.root.member("status")?.integer(as: Int.self) ?? -1
         headers = Array((document.root.member("header")?.sourceText ?? "{}").utf8)
         let encoded = document.root.member("body")?.string ?? ""
         body = (try? Base64.decode(encoded.utf8.span)) ?? []

@@ -8,6 +8,8 @@ struct QStashMessage: Sendable {
         let time: WallTime
         let state: String
         var attempt: JobAttempt?
+        /// For a retry: when the next attempt began, or is due.
+        var nextAt: WallTime?
     }
 
     let details: JobDetails
@@ -60,7 +62,9 @@ struct QStashMessage: Sendable {
             guard attempt.ending == .failed, let end = attempt.endedAt else { continue }
             events.append(Event(time: end, state: "ERROR", attempt: attempt))
             if summary.state != .dead || place < details.attempts.count - 1 {
-                events.append(Event(time: end, state: "RETRY"))
+                let next = details.attempts.dropFirst(place + 1).first?.startedAt
+                events.append(
+                    Event(time: end, state: "RETRY", nextAt: next ?? (summary.state.isSettled ? nil : summary.stateAt)))
             }
         }
         let ends: [JobState: String] = [.completed: "DELIVERED", .dead: "FAILED", .cancelled: "CANCELED"]
@@ -73,6 +77,11 @@ struct QStashMessage: Sendable {
         json.member("state", event.state)
         writeHead(to: &json)
         if let delay = message.retryDelay { json.member("retryDelayExpr", delay) }
+        if let next = event.nextAt { json.member("nextDeliveryTime", number: next.milliseconds) }
+        if !message.isCallback {
+            json.member(
+                "body", (message.isRedacted ? Array("REDACTED".utf8) : message.body(of: details.payload)).base64)
+        }
         guard let error = event.attempt?.error else { return }
         json.member("error", error.message)
         KeptResponse(error.detail).write(to: &json)

@@ -58,6 +58,9 @@ struct QStashOptions {
         if let name = names.first(where: { $0.lowercased().hasPrefix("upstash-") }) {
             throw Problem.invalid("Tribe takes no options in the query: send \(name) as a header.")
         }
+        guard !names.contains(where: { $0.lowercased() == "qstash_token" }) else {
+            throw Problem.invalid("The destination would get qstash_token: send the token as Authorization: Bearer.")
+        }
         guard self["Header-Forward"]?.lowercased() != "true" else {
             throw Problem.invalid(
                 "Tribe does not have Upstash-Header-Forward: send each header as Upstash-Forward-NAME.")
@@ -101,11 +104,13 @@ struct QStashOptions {
         var found = headers.filter { $0.name.lowercased().hasPrefix(marker) }.map {
             PushTarget.Header(String($0.name.dropFirst(marker.count)), $0.value)
         }
+        // A relay forwards all headers that it got, including those that framed its own request.
+        found.removeAll(where: PushTarget.isReserved)
         let hasType = found.contains { $0.name.lowercased() == "content-type" }
         if !hasType, let type = prefix.isEmpty ? value(of: "Content-Type") : "application/json" {
             found.append(PushTarget.Header("Content-Type", type))
         }
-        if let reason = found.compactMap(PushTarget.objection).first {
+        if let reason = found.compactMap(PushTarget.syntaxFault).first {
             throw Problem.invalid("Cannot forward: \(reason).")
         }
         guard found.count <= JobLimits.headersMax else { throw Problem.invalid("At most 100 headers are forwarded.") }

@@ -54,18 +54,32 @@ extension QStashRequest {
         }
     }
 
-    /// Lists events grouped by message, newest first. A page may end in the middle of a message's events.
-    func listEvents() async throws -> Answer {
+    func retryDead(_ text: String) async throws -> Answer {
+        let message = try await deadMessage(text)
+        let seen = SeenState(.dead, at: message.summary.stateAt)
+        guard try await !change([message], { .retry($0, if: seen) }).isEmpty else { throw Self.noSuchMessage }
+        return Self.object { $0.member("messageId", message.id) }
+    }
+
+    /// Each event repeats its message's body, so a page ends once the bodies exceed this.
+    private static let eventBytesMax = 4 << 20
+
+    /// Lists events grouped by message, newest first, under each of `names`. A page may end in the middle of a message's
+    /// events.
+    func listEvents(as names: [String]) async throws -> Answer {
         let filter = try QStashFilter(self, idsName: "messageIds", takesState: true)
         let (messages, next) = try await page(filter, nil, after: filter.after, limit: filter.pageSize)
 
         var found: [(QStashMessage, QStashMessage.Event)] = []
         var before = filter.after
+        var bytesLeft = Self.eventBytesMax
         var cursor = next.map { QStashFilter.cursor(after: $0) }
         for (place, message) in messages.enumerated() {
             let skipped = place == 0 ? filter.skipped : 0
             let events = message.events.filter(filter.admits).dropFirst(skipped)
-            let taken = events.prefix(filter.pageSize - found.count)
+            let bytes = max(1, message.details.payload.count * names.count)
+            let taken = events.prefix(min(filter.pageSize - found.count, max(bytesLeft / bytes, found.isEmpty ? 1 : 0)))
+            bytesLeft -= taken.count * bytes
             found += taken.map { (message, $0) }
             guard taken.count == events.count else {
                 cursor = QStashFilter.cursor(after: before, skipping: skipped + taken.count)
@@ -75,8 +89,10 @@ extension QStashRequest {
         }
 
         return Self.object { json in
-            json.array("events") { json in
-                for (message, event) in found { json.object { message.write(event, to: &$0) } }
+            let list = Self.list(found) { $0.0.write($0.1, to: &$1) }.json
+            for name in names {
+                json.key(name)
+                json.raw(list.span)
             }
             if let cursor { json.member("cursor", cursor) }
         }

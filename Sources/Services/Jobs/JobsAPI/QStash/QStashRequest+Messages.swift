@@ -8,7 +8,7 @@ extension QStashRequest {
     typealias Draft = (queue: String, job: NewJob)
 
     func publish(to destination: String, queue name: String?) async throws -> Answer {
-        let draft = try draft(to: destination, queue: name, headers, body)
+        let draft = try draftOnce(to: destination, queue: name, headers, body)
         let job = try await enqueue([draft])[0]
         return (job.isDuplicate ? HTTPStatus(202) : .ok, Self.object { Self.write(job, draft, to: &$0) }.json)
     }
@@ -36,9 +36,19 @@ extension QStashRequest {
             let body = (isText ? item.member("body")?.string : item.member("body")?.sourceText) ?? ""
             let destination = item.member("destination")?.string ?? ""
             let queue = item.member("queue")?.string
-            drafts.append(try draft(to: destination, queue: queue, headers, Array(body.utf8)))
+            drafts.append(try draftOnce(to: destination, queue: queue, headers, Array(body.utf8)))
         }
         return drafts
+    }
+
+    /// A message that is sent once.
+    private func draftOnce(to destination: String, queue: String?, _ headers: [PushTarget.Header], _ body: [UInt8])
+        throws -> Draft
+    {
+        guard QStashOptions(headers)["Cron"] == nil else {
+            throw Problem.invalid("A message is sent once. For Upstash-Cron, use POST /v2/schedules/DESTINATION.")
+        }
+        return try draft(to: destination, queue: queue, headers, body)
     }
 
     func draft(to destination: String, queue name: String?, _ headers: [PushTarget.Header], _ body: [UInt8]) throws
@@ -93,11 +103,7 @@ extension QStashRequest {
 
     /// Skips jobs that do not exist, are not QStash messages, or are in a queue that the caller may not use.
     func messages(_ ids: [JobID]) async throws -> [QStashMessage] {
-        try await call.jobs.ask(ids.map { (.job($0), call.home(of: $0)) }, time: call.time).compactMap { reply in
-            if case .answer(.refused(.notFound)) = reply { return nil }
-            guard case .job(let details) = try reply.answer, call.permits(details.summary.queue) else { return nil }
-            return QStashMessage(details)
-        }
+        try await call.details(of: ids).filter { call.permits($0.summary.queue) }.compactMap(QStashMessage.init)
     }
 
     /// Ends a message's delay or backoff. One that is due already waits only for its limits, which still apply.

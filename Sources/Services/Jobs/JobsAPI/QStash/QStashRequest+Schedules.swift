@@ -70,16 +70,45 @@ extension QStashRequest {
     func getSchedule(_ id: String) async throws -> Answer {
         let details = try await schedule(id)
         let zones = await call.jobs.zones([details.schedule.zone])
-        return Self.object { write(details, zones, to: &$0) }
+        let runs = await latestRuns(of: [details])
+        return Self.object { write(details, zones, latest: runs[details.name], to: &$0) }
     }
 
     func listSchedules() async throws -> Answer {
         let all = try await schedules(id: nil)
         let zones = await call.jobs.zones(Set(all.map(\.schedule.zone)))
-        return Self.list(all) { write($0, zones, to: &$1) }
+        let runs = await latestRuns(of: all)
+        return Self.list(all) { write($0, zones, latest: runs[$0.name], to: &$1) }
     }
 
-    private func write(_ details: ScheduleDetails, _ zones: [String: ZoneRules], to json: inout JSONWriter) {
+    /// The schedules whose latest messages are asked for at once.
+    private static let runsBatchMax = 100
+
+    /// The newest message of each schedule, as far as half of the request's time allows: a list may have thousands.
+    private func latestRuns(of schedules: [ScheduleDetails]) async -> [ScheduleName: JobSummary] {
+        let loop = call.exchange.loop
+        let end = arrivedAt + call.time / 2
+        var runs: [ScheduleName: JobSummary] = [:]
+        var rest = schedules.map(\.name)[...]
+        while !rest.isEmpty, loop.monotonicNow < end, call.exchange.isAnswerable {
+            let names = rest.prefix(Self.runsBatchMax)
+            rest = rest.dropFirst(names.count)
+            let queries = names.map { name in
+                var filter = JobFilter()
+                filter.queue = name.queue
+                filter.tag = QStashName.schedule + name.id
+                return (JobQuery.list(filter, after: nil, limit: 1), call.jobs.partition(of: name.queue))
+            }
+            for (name, reply) in zip(names, await call.jobs.ask(queries, time: end.since(loop.monotonicNow))) {
+                if case .answer(.jobs(let jobs, _)) = reply { runs[name] = jobs.first }
+            }
+        }
+        return runs
+    }
+
+    private func write(
+        _ details: ScheduleDetails, _ zones: [String: ZoneRules], latest: JobSummary?, to json: inout JSONWriter
+    ) {
         let schedule = details.schedule
         let job = details.schedule.job
         json.member("scheduleId", details.name.id)
@@ -91,6 +120,13 @@ extension QStashRequest {
         json.member("isPaused", details.isPaused)
         if case .after(let delay) = job.start { json.member("delay", number: delay.wholeSeconds) }
         if let last = details.lastTick { json.member("lastScheduleTime", number: last.milliseconds) }
+        if let latest {
+            let state = latest.state == .completed ? "SUCCESS" : latest.state.isSettled ? "FAIL" : "IN_PROGRESS"
+            json.object("lastScheduleStates") { json in
+                json.key(QStashName.text(of: latest.id))
+                json.string(state)
+            }
+        }
         if let next = details.ticks(1, after: call.exchange.loop.now, zones).first {
             json.member("nextScheduleTime", number: next.milliseconds)
         }

@@ -10,6 +10,7 @@ struct QStashRequest: Sendable {
     let method: HTTPMethod
     let headers: [PushTarget.Header]
     let body: [UInt8]
+    let arrivedAt: MonotonicTime
     /// The decoded query parameters. A name may appear more than once.
     let query: [(name: String, value: String)]
     /// The path after `/v2/`, split at each slash and not decoded.
@@ -20,6 +21,7 @@ struct QStashRequest: Sendable {
         let head = call.exchange.head
         self.call = call
         self.body = body
+        arrivedAt = call.exchange.loop.monotonicNow
         method = head.method
         rawQuery = String(copying: head.query)
         headers = (0..<head.fieldCount).map {
@@ -73,7 +75,9 @@ struct QStashRequest: Sendable {
         case (.delete, "dlq", 1): return try await deleteDead()
         case (.delete, "dlq", 2): return try await removeDead([try await deadMessage(id)])
         case (.post, "dlq", 2) where id == "retry": return try await retryDead()
-        case (.get, "events", 1), (.get, "logs", 1): return try await listEvents()
+        case (.post, "dlq", 3) where id == "retry": return try await retryDead(action)
+        case (.get, "events", 1): return try await listEvents(as: ["events"])
+        case (.get, "logs", 1): return try await listEvents(as: ["logs", "events"])
         case (.get, "flowControl", 2): return try await flowControl(Self.decoded(id[...]))
         case (.get, "globalParallelism", 1): return try await globalParallelism()
         case (.get, "keys", 1): return try await keys()
