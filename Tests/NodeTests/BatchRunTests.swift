@@ -16,6 +16,17 @@ struct BatchRunTests {
         return (0..<count).map { BatchReplies.microseconds(at: $0, of: count, in: outcome.span) }
     }
 
+    @Test(arguments: [0, 99]) func aReceiptLosesOnlyTheReplyThatIsTooLongForIt(small: Int) throws {
+        var run = BatchRun(isChange: true)
+        for number in 0..<small { _ = run.add(.integer(number), isRead: false, nanoseconds: 0) }
+        _ = run.add(.bytes(Array(repeating: 1, count: 1_200_000)), isRead: false, nanoseconds: 5_000)
+        let whole = run.finish()
+        let abridged = try #require(run.abridged(whole))
+        let replies = try #require(BatchReplies(outcome: abridged)).decoded
+        let expected = (0..<small).map { Reply.integer($0) } + [.error(.outcomeForgotten)]
+        #expect(replies.map(ReplyCodec.encode) == expected.map(ReplyCodec.encode) && whole.count > 1_200_000)
+    }
+
     @Test(arguments: [true, false]) func aPartEndsAfter256KiBOfReplies(isChange: Bool) throws {
         #expect(try answered(isChange: isChange, areReads: !isChange, bytes: 100_000) == [1, 2, 3])
     }

@@ -65,6 +65,22 @@ struct ElementsTests {
         }
     }
 
+    @Test(arguments: [false, true]) func aJournalKeepsOnlyTheLastTextOfASoleElement(isRefilled: Bool) {
+        var elements = Elements()
+        elements.append([1].span)
+        var copy = elements
+        elements.journal = Journal(base: Self.base)
+        if isRefilled {
+            elements.replace(at: 0, with: [2].span)
+            elements.append([3].span)
+            elements.remove(0..<1)
+        }
+        for number: UInt8 in 1...60 { elements.replace(at: 0, with: Array(repeating: number, count: 1_000).span) }
+        let splices = elements.journal!.splices
+        let isApplied = copy.apply(splices: splices.span)
+        #expect(isApplied && copy.flat == elements.flat && (isRefilled || splices.count < 1_010))
+    }
+
     @Test func aSearchFindsThePlaceThatKeepsTheOrder() {
         var random = SeededRandom(seed: 9)
         var (elements, twin) = (Elements(), [[UInt8]]())

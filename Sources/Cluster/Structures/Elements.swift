@@ -119,6 +119,7 @@ package struct Elements: Sendable {
         precondition(index >= 0 && index < count, "replacing \(index) of \(count)")
         root.put(element, at: index, replaces: true)
         finishSplice(at: index)
+        if count == 1 { journal?.forgetSoleReplacement() }
         journal?.note(at: index, removed: 1, inserted: element)
     }
 
@@ -226,6 +227,15 @@ package struct Journal: Hashable, Sendable {
         ElementRun.append(number: index, to: &splices)
         ElementRun.append(number: removed << 1 | 1, to: &splices)
         ElementRun.append(element, to: &splices)
+    }
+
+    /// Empties a journal whose only splice replaces the first element. A JSON document is one element, and a
+    /// transaction would otherwise log its whole text for each change.
+    mutating func forgetSoleReplacement() {
+        guard splices.starts(with: [0, 1 << 1 | 1]),
+            ElementRun.element(in: splices.span, at: 2)?.upperBound == splices.count
+        else { return }
+        splices.removeAll(keepingCapacity: true)
     }
 
     private mutating func hasRoom(for bytes: Int) -> Bool {

@@ -305,7 +305,7 @@ class NaiveCall:
 
     def json_merge(self):
         patch = self.argument(self.dice.value(2))
-        return self.store(lambda old: merged(old, patch))
+        return self.store(lambda old: merged(old, patch) if self.places else patch)
 
     def json_del(self):
         self.rewrite(TYPES, lambda _: ABSENT)

@@ -15,7 +15,8 @@ struct KeyDescription {
     private static let batchBytesMax = 4 << 20
     private static let bytesAssumed = 64 << 10
 
-    var kind: KeyWalk.Kind? { type.text.flatMap(KeyWalk.Kind.init) }
+    /// Upstash calls a document `json`.
+    var kind: KeyWalk.Kind? { type.text.flatMap { $0 == "json" ? .document : KeyWalk.Kind(rawValue: $0) } }
 
     var walk: KeyWalk? { kind.map { KeyWalk(key: key, kind: $0, deadline: deadline, bytes: bytes) } }
 

@@ -1,3 +1,4 @@
+import Reactor
 import RedisCommands
 import Web
 
@@ -42,6 +43,15 @@ struct CommandPlan: BitwiseCopyable {
     /// Whether the first argument is the command's only key.
     @inline(__always)
     var hasOneKey: Bool { keyFirst == 1 && keyLast == 1 && !has(.crossesDatabases) }
+
+    /// Whether the command has to wait while this many of its client's are unanswered. A thousand slow ones in flight
+    /// would stall their primary, and use up their deadlines behind each other.
+    @inline(__always)
+    func waits(behind unanswered: Int, _ arguments: Arguments) -> Bool {
+        has(.readsWholeValue) && unanswered >= Self.wholeReadsMax && !arguments.replacesDocument
+    }
+
+    private static let wholeReadsMax = 32
 
     @inline(__always)
     func has(_ flag: CommandFlags) -> Bool { flags & flag.rawValue != 0 }

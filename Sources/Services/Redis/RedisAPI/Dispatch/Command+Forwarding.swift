@@ -7,6 +7,10 @@ extension Command {
     /// See `Work.isHeavy`.
     var isHeavy: Bool { flags.contains(.heavy) }
 
+    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. Deletions free
+    /// that memory once, and scripts are left to their own time limit.
+    var mayScan: Bool { isMeasured && !isDeletion && !isScript }
+
     /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
     func needsContents(_ arguments: Arguments, in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
         guard !isScript, !flags.contains([.write, .readsStructures]) else { return true }

@@ -10,10 +10,11 @@ extension CommandTable {
             "getbit", arity: 3, [.readonly, .fast], keys: .one, .bitmap, since: "2.2.0",
             "Reads one bit of a value.", .keyed(BitmapCommands.getBit)),
         Command(
-            "bitcount", arity: -2, [.readonly], keys: .one, .bitmap, since: "2.6.0", complexity: "O(N)",
+            "bitcount", arity: -2, [.readonly, .readsWholeValue], keys: .one, .bitmap, since: "2.6.0",
+            complexity: "O(N)",
             "Counts the 1 bits in a value or range.", .keyed(BitmapCommands.count)),
         Command(
-            "bitpos", arity: -3, [.readonly], keys: .one, .bitmap, since: "2.8.7", complexity: "O(N)",
+            "bitpos", arity: -3, [.readonly, .readsWholeValue], keys: .one, .bitmap, since: "2.8.7", complexity: "O(N)",
             "Finds the first 1 or 0 bit.", .keyed(BitmapCommands.position)),
         Command(
             "bitop", arity: -4, [.write, .denyOOM], keys: .fromSecond, .bitmap, since: "2.6.0", complexity: "O(N)",

@@ -10,7 +10,8 @@ extension CommandTable {
         _ name: String, _ arity: Int, _ flags: CommandFlags, _ summary: String, _ handler: @escaping KeyedHandler
     ) -> Command {
         Command(
-            "json." + name, arity: arity, flags, keys: .one, .json, since: "8.0.0", complexity: documentCost, summary,
+            "json." + name, arity: arity, flags.union(.readsWholeValue), keys: .one, .json, since: "8.0.0",
+            complexity: documentCost, summary,
             .keyed(handler))
     }
 

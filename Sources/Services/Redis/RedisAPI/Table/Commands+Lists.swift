@@ -41,19 +41,20 @@ extension CommandTable {
             "lrange", arity: 4, [.readonly], keys: .one, .list, since: "1.0.0", complexity: "O(log N + M)",
             "Returns a range of items.", .keyed(ListCommands.range)),
         Command(
-            "lpos", arity: -3, [.readonly], keys: .one, .list, since: "6.0.6", complexity: "O(N)",
+            "lpos", arity: -3, [.readonly, .readsWholeValue], keys: .one, .list, since: "6.0.6", complexity: "O(N)",
             "Returns the indexes of matching items.", .keyed(ListCommands.positions)),
         Command(
             "lset", arity: 4, [.write, .denyOOM], keys: .one, .list, since: "1.0.0", complexity: "O(log N)",
             "Overwrites the item at an index.", .keyed(ListCommands.set)),
         Command(
-            "linsert", arity: 5, [.write, .denyOOM], keys: .one, .list, since: "2.2.0", complexity: "O(N)",
+            "linsert", arity: 5, [.write, .denyOOM, .readsWholeValue], keys: .one, .list, since: "2.2.0",
+            complexity: "O(N)",
             "Inserts an item before or after another.", .keyed(ListCommands.insert)),
         Command(
             "ltrim", arity: 4, [.write], keys: .one, .list, since: "1.0.0", complexity: "O(log N + M)",
             "Removes the items outside a range.", .keyed(ListCommands.trim)),
         Command(
-            "lrem", arity: 4, [.write], keys: .one, .list, since: "1.0.0", complexity: "O(N)",
+            "lrem", arity: 4, [.write, .readsWholeValue], keys: .one, .list, since: "1.0.0", complexity: "O(N)",
             "Removes matching items.", .keyed(ListCommands.remove)),
     ]
 }

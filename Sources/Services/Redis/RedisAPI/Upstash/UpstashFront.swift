@@ -191,9 +191,11 @@ extension UpstashFront {
         let requester = Requester(mandate(takingOver: exchange), database: database)
         switch step(arguments, exchange, requester) {
         case .reply(let reply, let mayWrite):
-            answer(exchange, reply, format, mayWrite: mayWrite)
+            answer(exchange, reply.atUpstash(to: arguments), format, mayWrite: mayWrite)
         case .later(let command):
+            let mustStore = arguments.isPlainDocumentSet
             executor.run(command, list, requester) { [self] reply in
+                let reply = mustStore ? reply.orMissingParent : reply
                 noteDone(command, reply, in: database)
                 if case .error(let error) = reply { return answerError(exchange, error, under: requester.mandate) }
                 answer(exchange, reply, format, mayWrite: command.mayWrite)
@@ -236,7 +238,8 @@ extension UpstashFront {
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
                 for case .error in replies where mandate.isExpired(at: executor) { return expire(exchange) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.
-                answer(exchange, list: replies, format == .resp2 ? .text : format, mayWrite: mayWrite)
+                let shown = zip(queued, replies).map { $1.atUpstash(to: $0.list.arguments) }
+                answer(exchange, list: shown, format == .resp2 ? .text : format, mayWrite: mayWrite)
             case .refused(let error): answerError(exchange, error, under: mandate)
             case .watchedKeyChanged: preconditionFailure("no key was watched")
             }

@@ -81,20 +81,20 @@ extension JSONCommands {
     package static let merge: KeyedHandler = { keys, arguments throws(CommandError) in
         var access = DocumentAccess(keys)
         let path = try DocumentPath(arguments[2])
-        let patch = MergePatch(try access.value(arguments[3]))
+        let value = try access.value(arguments[3])
+        // As in Redis, a value that the merge creates keeps its nulls.
         guard let document = try access.load(arguments[1], isCounted: false) else {
             guard path.segments.isEmpty else { throw .notAtRoot }
-            try access.save(try patch.applied(to: nil, &access.budget), as: arguments[1], over: nil)
+            try access.save(value.source, as: arguments[1], over: nil)
             return .ok
         }
 
         let matches = try document.matches(path.segments, &access.budget)
         guard matches.isEmpty else {
-            try access.save(
-                try patch.applied(to: matches, of: document, &access), as: arguments[1], over: document.source.count)
+            let text = try MergePatch(value).applied(to: matches, of: document, &access)
+            try access.save(text, as: arguments[1], over: document.source.count)
             return .ok
         }
-        let value = try JSONDocument(text: try patch.applied(to: nil, &access.budget))
         let edit = try document.setting(value, at: path, [], &access.budget)
         try access.save(edit, as: arguments[1])
         return edit.isEmpty ? .null : .ok

@@ -31,8 +31,9 @@ struct MergePatch {
         return try edit.text(bytesMax: bytesMax)
     }
 
-    /// Returns the text of one patched value. `target` is nil if there is no value yet.
-    func applied(to target: (document: JSONDocument, node: Node)?, _ budget: inout DocumentBudget) throws(CommandError)
+    /// Returns the text of one patched value.
+    private func applied(to target: (document: JSONDocument, node: Node), _ budget: inout DocumentBudget)
+        throws(CommandError)
         -> [UInt8]
     {
         var text: [UInt8] = []

@@ -94,9 +94,9 @@ extension Keyspace {
 }
 
 extension ValueKind {
-    /// The kind of this name, in any case.
+    /// The kind of this name, in any case. Upstash calls a document `json`.
     package init?(typeName word: Int, of arguments: Arguments) {
-        let name = arguments.text(word).lowercased()
+        let name = arguments.has("json", at: word) ? "rejson-rl" : arguments.text(word).lowercased()
         guard let kind = Self.allCases.first(where: { $0.typeName.description.lowercased() == name }) else {
             return nil
         }
