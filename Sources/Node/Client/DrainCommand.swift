@@ -21,6 +21,9 @@ package struct DrainCommand: ParsableCommand {
     @Argument(help: "Id of the node.")
     var id: String
 
+    @Flag(help: "Also succeed once every other node is draining, stopping or down. For a hook that runs at each stop.")
+    var unlessAllLeave = false
+
     @OptionGroup var options: ClientOptions
 
     private static let waitDefault = "5m"
@@ -31,37 +34,65 @@ package struct DrainCommand: ParsableCommand {
         try reportingFailures {
             let wait = try ClientOptions.milliseconds(options.timeout ?? Self.waitDefault, of: "--timeout")
             let client = try options.client()
-            let answer = try client.request("POST", "/v1/nodes/\(NodeClient.percentEncoded(id))/drain")
-            var told = ""
-            var causes = ""
+            let answer = try client.ask("POST", "/v1/nodes/\(NodeClient.percentEncoded(id))/drain")
+            if answer.status != 200, try !goesOn(after: answer, client) { throw NodeClient.failure(answer) }
+
+            var told: String?
             let isDone = try Polling(for: wait).until { _ in
-                guard let (needing, waitsFor) = try progress(client) else { return false }
-                causes = waitsFor.isEmpty ? "" : ": " + waitsFor.joined(separator: "; ")
-                let line = "\(needing) partitions still need \(id)\(causes)\n"
-                if needing > 0, line != told, !options.json { HostProcess.writeToStandardError(line) }
-                told = line
-                return needing == 0
+                guard let report = try status(client) else { return false }
+                guard let reason = try obstacle(in: report) else { return true }
+                if !reason.isEmpty, reason != told {
+                    if !options.json { HostProcess.writeToStandardError(reason + "\n") }
+                    told = reason
+                }
+                return false
             }
             guard isDone else {
                 throw CommandFailure(
-                    kind: .negative, message: "partitions still need \(id)\(causes); the drain continues")
+                    kind: .negative, message: "\(told ?? "partitions still need \(id)"); the drain continues")
             }
-            HostProcess.writeToStandardOutput(
-                options.json ? answer.line : Array("\(id) can be stopped\n".utf8))
+
+            var json = JSONWriter()
+            json.object { json in
+                json.member("id", id)
+                json.member("draining", true)
+            }
+            HostProcess.writeToStandardOutput(options.json ? json.bytes + [10] : Array("\(id) can be stopped\n".utf8))
         }
     }
 
-    /// Nil: the node has not looked yet, or does not answer just now.
-    private func progress(_ client: NodeClient) throws(CommandFailure) -> (needing: Int, waitsFor: [String])? {
-        let report = StatusReport(try client.request("GET", "/v1/cluster/status").body)
-        let node = report?.nodes.first { $0.id == id }
-        guard node?.state != "unreachable" else {
+    private func status(_ client: NodeClient) throws(CommandFailure) -> StatusReport? {
+        StatusReport(try client.request("GET", "/v1/cluster/status").body)
+    }
+
+    /// A node that the roster no longer lists refuses the request, but drains by itself. The last node refuses it too.
+    private func goesOn(after refusal: HTTPTransfer.Response, _ client: NodeClient) throws(CommandFailure) -> Bool {
+        guard refusal.status == 404 || refusal.status == 409, let report = try? status(client) else { return false }
+        return refusal.status == 404 ? report.departing?.contains(id) == true : endsWithAll(report)
+    }
+
+    private func endsWithAll(_ report: StatusReport) -> Bool {
+        unlessAllLeave
+            && report.nodes.allSatisfy {
+                $0.id == id || $0.state == "unreachable" || $0.state == "left" || $0.figures?.isLeaving == true
+            }
+    }
+
+    /// Nil if the node can be stopped. Empty if it has not counted its partitions yet, or does not answer just now.
+    private func obstacle(in report: StatusReport) throws(CommandFailure) -> String? {
+        guard !endsWithAll(report) else { return nil }
+        guard let node = report.nodes.first(where: { $0.id == id }) else {
+            return report.departing?.contains(id) == false ? nil : "\(id) was removed, and is still handing over"
+        }
+        guard node.state != "unreachable" else {
             throw CommandFailure(
                 kind: .negative,
                 message: "\(id) is unreachable and cannot hand anything over; copies on other nodes take its place")
         }
-        guard node?.state != "left" else { return (0, []) }
-        return node?.figures.flatMap { figures in figures.needing.map { ($0, figures.waitsFor) } }
+        guard node.state != "left", node.figures?.needing != 0 else { return nil }
+        guard let figures = node.figures, let needing = figures.needing else { return "" }
+        let causes = figures.waitsFor.isEmpty ? "" : ": " + figures.waitsFor.joined(separator: "; ")
+        return "\(needing) partitions still need \(id)\(Terminal.printable(causes))"
     }
 }
 

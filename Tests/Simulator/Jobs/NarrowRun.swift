@@ -3,7 +3,7 @@ import Raft
 import Reactor
 import TestSupport
 
-/// A bulk link of limited bandwidth. Entries wait for their turn on it, while heartbeats take the control link and pass.
+/// A bulk link of limited bandwidth. Entries wait for their turn on it, while heartbeats pass on the control link.
 struct NarrowLink {
     let bytesPerSecond: UInt64
     private(set) var bytesSent = 0

@@ -82,6 +82,7 @@ extension OpenAPIComponent {
         .optional("warnings", .array(.string), "Data at risk, and uses of a single node that a cluster would refuse."),
         .required("nodes", .array(.component(.nodeStatus)), "All nodes in the roster, by id."),
         .required("missing", .array(.string), "Nodes that did not answer in time."),
+        .optional("departing", .array(.string), "Nodes that were removed from the roster, and are still handing over."),
         .required("moving", .integer, "Partitions that are not yet where they belong."),
         .required("generation", .integer, "The roster's generation on the answering node."),
         .required("rosterHash", .string, "The same."),

@@ -23,7 +23,7 @@ package enum BrowserRules {
             case .host:
                 """
                 Host must be an IP address, localhost, a name without dots, or a name of the roster, the certificate \
-                or the setting hostNames.
+                or the setting hostNames (TRIBE_HOSTNAMES).
                 """
             case .origin:
                 """

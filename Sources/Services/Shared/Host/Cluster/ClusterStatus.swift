@@ -1,6 +1,7 @@
 package import Cluster
 package import Reactor
 import Replication
+import Web
 
 /// The state of every node and the cluster's problems, for `/v1/cluster/status`. A pure core.
 package struct ClusterStatus {
@@ -43,6 +44,13 @@ package struct ClusterStatus {
     }
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
+
+    /// The nodes that the roster no longer lists, and that are still handing over. This may be one.
+    private var departing: [NodeID] {
+        let own = view.snapshot.own.id
+        let isDeparting = view.snapshot.roster[own] == nil && view.partitions.needing != 0
+        return view.snapshot.departing.map(\.id).filter { $0 != own } + (isDeparting ? [own] : [])
+    }
 
     /// A nearly full node leaves durable databases to the others until it gets more memory, so waiting for it would not
     /// end. Its warning is the only sign of that which 0.8.0 sends.
@@ -96,6 +104,7 @@ package struct ClusterStatus {
             if !warnings.isEmpty { json.array("warnings") { json in for text in warnings { json.string(text) } } }
             json.array("nodes") { json in for member in snapshot.members { write(member, to: &json) } }
             json.array("missing") { json in for id in missing { json.string(id.text) } }
+            json.member("departing", texts: departing.map(\.text))
             json.member("moving", moving)
             json.member("generation", snapshot.roster.generation)
             json.member("rosterHash", snapshot.roster.hashText)

@@ -39,6 +39,9 @@ package struct NodeFigures: Equatable, Sendable {
     /// See `NodeService.drainObstacles`.
     package var waitsFor: [String] = []
 
+    /// Whether the node is drained or stopping.
+    package var isLeaving: Bool { reasons.contains("serving draining") }
+
     /// The JSON that members exchange. Older nodes ignore figures that they do not know.
     var bytes: [UInt8] {
         var json = JSONWriter()
