@@ -89,7 +89,7 @@ def test_the_first_program_of_the_readme_runs(project):
 
 APPLICATION = """
 import { breaker, cacheWithRefresh, enqueue, processQueue, safeStripeCall, withMetrics } from 'tribe-client'
-import { createTribe, receive, retryJob } from 'tribe-client'
+import { cancelJob, createTribe, listJobs, receive, retryJob } from 'tribe-client'
 import { listen } from 'tribe-client/browser'
 
 interface Mail { to: string }
@@ -110,6 +110,8 @@ export async function use() {
     const shown: string = tried.failure ? tried.failure.message : tried.value.toFixed()
     const event: 'yes' | 'no' | undefined = (await step.waitForAny('a', ['yes', 'no'], '2031-02-28T09:00:00Z'))?.event
     const count: number = (await step.spawn('pay', [{ type: 'payout', payload: 1, delay: '1h' }])).count
+    await step.spawn('more', async () => (await findCaregivers()).map(({ id }) => ({ type: 'payout', payload: id })))
+    for await (const child of listJobs<Mail>({ parent: '1', state: 'dead' })) child.payload.to + child.lastError?.class
     const dead: number | undefined = (await step.join('paid', '1d'))?.dead
     // @ts-expect-error: a child has no unique key.
     await step.spawn('once', [{ type: 'payout', unique: 'a' }])
@@ -129,6 +131,7 @@ declare const variable: string | undefined
 createTribe({ url: variable, browserUrl: variable, token: variable })
 receive({}, { key: variable })
 export const retried: Promise<boolean>[] = [...['1', '2'].map(retryJob), retryJob('3', { safe: true })]
+export const ended: Promise<boolean>[] = [...['1'].map(cancelJob), cancelJob('2', { children: true })]
 // @ts-expect-error: a misspelled safeguard.
 retryJob('4', { save: true })
 // @ts-expect-error: a plain handler of Express returns no promise.

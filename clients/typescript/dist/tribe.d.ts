@@ -213,11 +213,12 @@ export interface Steps {
     } | null>;
     /**
      * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
-     * spawn pages under different names. Not for ordered queues.
+     * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
+     * step is not saved, so later runs do not repeat its query.
      *
      * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
      */
-    spawn(name: string, jobs: readonly ChildJob[]): Promise<{
+    spawn(name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)): Promise<{
         count: number;
     }>;
     /**
@@ -395,7 +396,23 @@ export interface Tribe {
     getJob<Payload = unknown>(id: string, options?: {
         wait?: TimeSpan;
     }): Promise<JobDetails<Payload> | null>;
-    /** Cancels a job. False: it has already ended, or is unknown. */
+    /**
+     * Yields the matching jobs, and fetches them page by page. It throws if a part of the job store does not answer, so a
+     * loop that ends has seen the whole list. In a job with steps, call it inside a step.
+     *
+     * @example for await (const child of listJobs({ parent: job.id, state: 'dead' })) unpaid.push(child.payload)
+     */
+    listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>;
+    /**
+     * With `children`, cancels the job and then its unfinished descendants, even if the job itself has ended. Follow-ups
+     * are spared. If it rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel.
+     *
+     * @example await cancelJob(id, { children: true })
+     */
+    cancelJob(id: string, options: {
+        children?: boolean;
+    } | undefined): Promise<boolean>;
+    /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
     cancelJob(id: string): Promise<boolean>;
     /**
      * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
@@ -494,6 +511,25 @@ export declare class Discard extends Error {
     /** Survives a subclass's own name, and a bundle with two copies of this file. */
     readonly isDiscard = true;
 }
+/** Which jobs `listJobs` yields. A job has to match every member. */
+export interface JobFilter {
+    /** Default: all queues. */
+    queue?: string | undefined;
+    type?: string | undefined;
+    state?: JobDetails['state'] | undefined;
+    tag?: string | undefined;
+    /** The id of a job. Its direct children match, and its follow-ups do not. */
+    parent?: string | undefined;
+}
+/** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts'> {
+    tags: string[];
+    /** Null unless the job is dead or retrying. */
+    lastError: {
+        class: string;
+        message: string;
+    } | null;
+}
 /** A job of a `TestTribe`. */
 export interface TestJob {
     id: string;
@@ -580,6 +616,7 @@ export declare const receive: Tribe['receive'];
 export declare const schedule: Tribe['schedule'];
 export declare const unschedule: Tribe['unschedule'];
 export declare const getJob: Tribe['getJob'];
+export declare const listJobs: Tribe['listJobs'];
 export declare const cancelJob: Tribe['cancelJob'];
 export declare const retryJob: Tribe['retryJob'];
 export declare const notifyJob: Tribe['notifyJob'];

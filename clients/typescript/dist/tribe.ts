@@ -199,11 +199,14 @@ export interface Steps {
     name: string, events: readonly Name[], until: Deadline): Promise<{ event: Name; data: Data } | null>
   /**
    * Enqueues up to 1,000 children and saves this step, both or neither, so no later run adds them again. For more,
-   * spawn pages under different names. Not for ordered queues.
+   * spawn pages under different names. Not for ordered queues. If `jobs` is a function, it is called only while the
+   * step is not saved, so later runs do not repeat its query.
    *
    * @example await step.spawn('pay', ids.map(id => ({ type: 'payout', payload: id })))
    */
-  spawn(name: string, jobs: readonly ChildJob[]): Promise<{ count: number }>
+  spawn(
+    name: string, jobs: readonly ChildJob[] | (() => readonly ChildJob[] | PromiseLike<readonly ChildJob[]>)
+  ): Promise<{ count: number }>
   /**
    * Waits until all children so far have ended, and counts them. `null`: the wait has run out.
    *
@@ -364,7 +367,21 @@ export interface Tribe {
   unschedule(id: string, options?: { queue?: string }): Promise<boolean>
   /** The job with this id; `null` if there is none. `wait`: for up to a minute, until it has ended. */
   getJob<Payload = unknown>(id: string, options?: { wait?: TimeSpan }): Promise<JobDetails<Payload> | null>
-  /** Cancels a job. False: it has already ended, or is unknown. */
+  /**
+   * Yields the matching jobs, and fetches them page by page. It throws if a part of the job store does not answer, so a
+   * loop that ends has seen the whole list. In a job with steps, call it inside a step.
+   *
+   * @example for await (const child of listJobs({ parent: job.id, state: 'dead' })) unpaid.push(child.payload)
+   */
+  listJobs<Payload = unknown>(filter?: JobFilter): AsyncIterableIterator<ListedJob<Payload>>
+  /**
+   * With `children`, cancels the job and then its unfinished descendants, even if the job itself has ended. Follow-ups
+   * are spared. If it rejects, repeat it. False: the job is unknown, or is completed or dead and had none to cancel.
+   *
+   * @example await cancelJob(id, { children: true })
+   */
+  cancelJob(id: string, options: { children?: boolean } | undefined): Promise<boolean>
+  /** Cancels a job, and leaves its children alone. False: it has already ended, or is unknown. It fits `ids.map`. */
   cancelJob(id: string): Promise<boolean>
   /**
    * With `safe`, leaves a job alone if it has completed or is in a wait. Without it, a retry also reruns a completed
@@ -463,6 +480,24 @@ export class Discard extends Error {
   override name = 'Discard'
   /** Survives a subclass's own name, and a bundle with two copies of this file. */
   readonly isDiscard = true
+}
+
+/** Which jobs `listJobs` yields. A job has to match every member. */
+export interface JobFilter {
+  /** Default: all queues. */
+  queue?: string | undefined
+  type?: string | undefined
+  state?: JobDetails['state'] | undefined
+  tag?: string | undefined
+  /** The id of a job. Its direct children match, and its follow-ups do not. */
+  parent?: string | undefined
+}
+
+/** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts'> {
+  tags: string[]
+  /** Null unless the job is dead or retrying. */
+  lastError: { class: string; message: string } | null
 }
 
 /** A job of a `TestTribe`. */
@@ -921,6 +956,10 @@ function describe(error: unknown, length = 1000): { name: string; message: strin
     return { name: 'Error', message: Object.prototype.toString.call(error), detail: '' }
   }
 }
+
+/** Whether a request to Tribe may succeed if it is sent again. */
+const isPassing = (error: unknown) => error instanceof TribeError
+  && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
 
 // ---- The runtime ----
 
@@ -2089,10 +2128,106 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 }
 
+// ---- The order of debounced calls ----
+//
+// The call that reaches a node last sets the payload, and a call that is resent may arrive after a newer one. So each
+// key has only one request under way. Of the calls that wait for it and differ only in their payloads, only the newest
+// is sent, or a burst would take a round trip for each call. Every call sends its own request, because some platforms
+// end a request with the function that made it.
+
+/** Milliseconds that a call waits for those before it. A request that takes longer is presumed to be dropped. */
+const debounceWaitMax = 30_000
+/** Calls that wait for one key. */
+const debounceCallsMax = 100_000
+
+interface Enqueued {
+  id: string
+  duplicate: boolean
+}
+
+/** How a wait ends. `replaces`: the call is to be sent, and stands for these earlier ones too. */
+type DebounceTurn = { replaces: DebouncedCall[] } | { answer: Enqueued } | { error: unknown }
+
+interface DebouncedCall {
+  /** All that the call says besides its payload. Undefined: no other call may stand for it. */
+  options: string | undefined
+  wake(turn: DebounceTurn): void
+  hasGivenUp?: boolean
+}
+
+/** Exists while a request for its key is under way. */
+interface DebounceLine {
+  sentAt: number
+  /** Oldest first. */
+  waiting: DebouncedCall[]
+}
+
+class DebounceOrder {
+  private readonly lines = new Map<string, DebounceLine>()
+
+  /** Calls `request` once the earlier calls with this key have ended, unless a later call stands for this one. */
+  async send(key: string, options: string | undefined, request: () => Promise<Enqueued>): Promise<Enqueued> {
+    const found = this.lines.get(key)
+    const line = found && clock() - found.sentAt < debounceWaitMax ? found : { sentAt: clock(), waiting: [] }
+    this.lines.set(key, line)
+    const turn = line === found ? await this.waitIn(line, options) : { replaces: [] }
+    if ('error' in turn) throw turn.error
+    if ('answer' in turn) return turn.answer
+
+    try {
+      const answer = await request()
+      const later = { id: answer.id, duplicate: true }
+      turn.replaces.forEach((call, index) => call.wake({ answer: index ? { ...later } : answer }))
+      return turn.replaces.length ? later : answer
+    } catch (error) {
+      line.waiting = [...turn.replaces, ...line.waiting]
+      // In an outage each would wait for a time-out of its own. Only the newest call gets another try.
+      const failing = isPassing(error) ? Math.max(line.waiting.length - 1, turn.replaces.length) : 0
+      for (const call of line.waiting.splice(0, failing)) call.wake({ error })
+      throw error
+    } finally {
+      this.wakeNext(key, line)
+    }
+  }
+
+  private waitIn(line: DebounceLine, options: string | undefined): Promise<DebounceTurn> {
+    if (line.waiting.length >= debounceCallsMax) {
+      throw new TribeError(`${debounceCallsMax} calls with this debounce key are already waiting`)
+    }
+    const call: DebouncedCall = { options, wake: () => undefined }
+    line.waiting.push(call)
+    return within<DebounceTurn>(debounceWaitMax, new Promise<DebounceTurn>(resolve => { call.wake = resolve }), () => {
+      call.hasGivenUp = true
+      return { error: new TribeError(`An earlier call with this debounce key had no answer in ${debounceWaitMax} ms`) }
+    })
+  }
+
+  private wakeNext(key: string, line: DebounceLine): void {
+    const waiting = line.waiting.filter(call => !call.hasGivenUp)
+    if (!waiting.length) {
+      if (this.lines.get(key) === line) this.lines.delete(key)
+      return
+    }
+
+    const { options } = waiting[0]!
+    const firstOther = options === undefined ? 1 : waiting.findIndex(call => call.options !== options)
+    const replaces = waiting.splice(0, firstOther < 0 ? waiting.length : firstOther)
+    line.waiting = waiting
+    line.sentAt = clock()
+    replaces.pop()!.wake({ replaces })
+  }
+}
+
 // ---- Jobs ----
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
 const restartTime = 2000
+/** How long a node may take to cancel a family. The `fetch` of Node.js gives up after five minutes. */
+const familyCancelTime = 240_000
+/** How long that request is repeated after its first failure: enough for a new leader to take over. */
+const familyRepeatTime = 15_000
+/** Jobs in a page of `listJobs`. A node reads each of them by itself, within the time of one request. */
+const listPageSize = 200
 
 /** The tag of a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like. */
 const typedTag = 'tribe:typed'
@@ -2109,6 +2244,8 @@ const stepsMax = 1000
 const waitEventsMax = 16
 /** Children that one step can spawn. */
 const spawnJobsMax = 1000
+
+const listFilters = ['queue', 'type', 'state', 'tag', 'parent']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -2136,12 +2273,12 @@ function stepResultOf(value: unknown, warn: (text: string) => void): unknown {
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-const isPassing = (error: unknown) => error instanceof TribeError
-  && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
-
 /** How an older node refuses a member of a request that it does not know. */
 const isUnknownMember = (error: any, name: string): boolean =>
   error?.status === 422 && error.message.includes(` /${name} unknown member`)
+
+const needsNewerNodes = (call: string, consequence = ''): TribeError =>
+  new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
 
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
@@ -2182,6 +2319,11 @@ const idempotencyHeader = (key: string | undefined): Record<string, string> =>
 
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
+
+interface JobPage {
+  items: ListedJob[]
+  next: string | null
+}
 
 type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -2233,6 +2375,52 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
+  const debounceOrder = new DebounceOrder()
+
+  async function add(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+    const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+    const headers = idempotencyHeader(idempotencyKey)
+    const { id, duplicate } = await askQueue(queue, path, job, { headers }).catch(error => {
+      if (!isUnknownMember(error, 'debounce')) throw error
+      throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+    })
+    return { id, duplicate: duplicate === true }
+  }
+
+  function addDebounced(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+    // The caller may change its objects while the call waits.
+    const copy = JSON.parse(JSON.stringify(job))
+    const key = JSON.stringify([queue, copy.type, copy.debounce.key])
+    const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
+    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey))
+  }
+
+  async function listPage(query: string): Promise<JobPage> {
+    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime).catch(error => {
+      const isOlder = error?.code === 'invalid_parameter' && /[:;] with /.test(error.message)
+      throw isOlder ? needsNewerNodes('listJobs') : error
+    })
+    if (!page.missing?.length) return page
+    throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
+  }
+
+  async function cancelFamily(id: string): Promise<boolean> {
+    let failingSince: number | undefined
+    const isLasting = (): boolean => clock() > (failingSince ??= clock()) + familyRepeatTime
+    const path = `/v1/jobs/${segment(id)}/cancel?children=true`
+    const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
+      if (error?.status === 404) return null
+      // Only an older node refuses a job that has ended.
+      if (error?.status === 409) return {}
+      throw error
+    })
+    // An older node ignores the parameter.
+    if (job && job.cancelledChildren === undefined) {
+      throw needsNewerNodes('cancelJob with children', '. The job has ended, but its children were not cancelled')
+    }
+    return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
+  }
+
   async function notify(id: string, content: object): Promise<boolean> {
     return (await askAbout(id, '/notify', content))?.state === 'notified'
   }
@@ -2261,14 +2449,10 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
-      const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-      const headers = idempotencyHeader(idempotencyKey)
       const job = jobOf(type, payload, options, warn)
-      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, job, { headers }).catch(error => {
-        if (!isUnknownMember(error, 'debounce')) throw error
-        throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
-      })
-      return { id, duplicate: duplicate === true }
+      // An imitated node takes each call at once, so none can overtake another.
+      const send = options.debounce != null && !standIn() ? addDebounced : add
+      return send(options.queue ?? 'default', job, idempotencyKey)
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
@@ -2287,7 +2471,28 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
       return job && { ...job, payload: payloadOf(job) }
     },
 
-    cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
+    async *listJobs<Payload>(filter: JobFilter = {}): AsyncIterableIterator<ListedJob<Payload>> {
+      // A filter that was ignored would list jobs that the caller may go on to cancel.
+      if (typeof filter !== 'object' || !filter || Object.keys(filter).some(name => !listFilters.includes(name))) {
+        throw optionError(`listJobs takes an object with any of ${listFilters.join(', ')}`)
+      }
+      const given = Object.entries(filter).filter(([, value]) => value !== undefined)
+      const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
+        .map(([name, value]) => `${name}=${segment(value)}`).join('&')
+
+      // A page may be empty before the end of its list.
+      for (let cursor: string | null = ''; cursor != null;) {
+        const { items, next }: JobPage = await listPage(query + (cursor && `&cursor=${segment(cursor)}`))
+        for (const job of items) yield { ...job, payload: payloadOf(job) as Payload }
+        cursor = next
+      }
+    },
+
+    async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
+      // `ids.map(cancelJob)` passes an index.
+      if (typeof options !== 'number') checkOptions('cancelJob', options ?? {}, 'children')
+      return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
+    },
 
     async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
       // `ids.map(retryJob)` passes an index.
@@ -2532,6 +2737,8 @@ type Stop =
 
 type StepWork = (key: string) => unknown
 
+type ChildList = Parameters<Steps['spawn']>[1]
+
 type StepRoute = 'steps' | 'step' | 'children' | 'wait'
 
 /** What ends a wait early, if not a notification under its own name. */
@@ -2727,8 +2934,9 @@ class Run {
     return value?.[failureMark] ? { failure: value[failureMark] } : { value }
   }
 
-  private spawn(name: string, label: string, children: readonly ChildJob[]): Promise<{ count: number }> {
-    return this.once(label, () => {
+  private spawn(name: string, label: string, list: ChildList): Promise<{ count: number }> {
+    return this.once(label, async () => {
+      const children = typeof list === 'function' ? await this.listChildren(list) : list
       if (!Array.isArray(children) || children.length > spawnJobsMax) {
         this.discard(`The ${label} needs a list of up to ${spawnJobsMax} jobs; spawn more in pages`)
       }
@@ -2736,6 +2944,14 @@ class Run {
         children.map(({ type, payload, ...options }) => jobOf(type, payload, options, this.settings.warn)))
       return this.store('children', label, { name, jobs })
     })
+  }
+
+  private async listChildren(list: Extract<ChildList, () => unknown>): Promise<readonly ChildJob[]> {
+    const children = await list()
+    const error = returnedError(children)
+    if (error) throw error
+    this.checkNotCutShort()
+    return children
   }
 
   /** Returns a step's saved result when it is its turn. If there is none, `perform` has to save one. */
@@ -4291,18 +4507,129 @@ class ImitatedSteps {
   }
 }
 
-// ---- The jobs of the imitated node (docs/jobs.md) ----
+// ---- Which waiting job of the imitated node is next ----
+//
+// Heaps keep a lease from looking at every job, which would make a `drain` quadratic.
 
-/** Jobs that are kept, ended ones included. */
-const imitatedJobsMax = 100_000
-/** Attempts that `getJob` shows. */
-const attemptsShownMax = 10
-/** Milliseconds that `getJob` may wait. */
-const jobWaitMax = 60_000
+/** What decides a job's turn. After a change to any of it, the job has to be put in again. */
+interface Turn {
+  id: string
+  queue: string
+  type: string
+  priority: number
+  runAt: number
+  /** It goes before the jobs of every priority. */
+  keepsPlace: boolean
+}
 
-/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
-let lastSerial = 0
-const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
+type TurnOrder = (a: Turn, b: Turn) => number
+
+const byId: TurnOrder = (a, b) => a.id < b.id ? -1 : 1
+const byTime: TurnOrder = (a, b) => a.runAt - b.runAt || byId(a, b)
+const byTurn: TurnOrder = (a, b) => a.keepsPlace || b.keepsPlace
+  ? Number(b.keepsPlace) - Number(a.keepsPlace) || byId(a, b) : b.priority - a.priority || byTime(a, b)
+
+/** A binary heap from which any turn can be removed. */
+class TurnHeap {
+  private readonly order: TurnOrder
+  private readonly turns: Turn[] = []
+  private readonly indexes = new Map<Turn, number>()
+
+  constructor(order: TurnOrder) {
+    this.order = order
+  }
+
+  get first(): Turn | undefined {
+    return this.turns[0]
+  }
+
+  add(turn: Turn): void {
+    this.settle(turn, this.turns.push(turn) - 1)
+  }
+
+  /** False: the turn is not in this heap. */
+  remove(turn: Turn): boolean {
+    const index = this.indexes.get(turn)
+    if (index === undefined) return false
+    this.indexes.delete(turn)
+    const last = this.turns.pop()!
+    if (last !== turn) this.settle(last, index)
+    return true
+  }
+
+  /** Moves a gap at `index` up or down until the turn fits into it. */
+  private settle(turn: Turn, index: number): void {
+    const { turns, order } = this
+    for (;;) {
+      const parent = (index - 1) >> 1
+      const left = 2 * index + 1
+      const child = left + 1 < turns.length && order(turns[left + 1]!, turns[left]!) < 0 ? left + 1 : left
+      const goesUp = index > 0 && order(turn, turns[parent]!) < 0
+      const goesDown = child < turns.length && order(turns[child]!, turn) < 0
+      if (!goesUp && !goesDown) return this.place(turn, index)
+      const next = goesUp ? parent : child
+      this.place(turns[next]!, index)
+      index = next
+    }
+  }
+
+  private place(turn: Turn, index: number): void {
+    this.turns[index] = turn
+    this.indexes.set(turn, index)
+  }
+}
+
+class ImitatedTurns {
+  private readonly turns = new Map<string, Turn>()
+  /** Those that were not yet due at the last look. */
+  private readonly later = new TurnHeap(byTime)
+  /** By type and queue. No heap is empty. */
+  private readonly due = new Map<string, Map<string, TurnHeap>>()
+
+  put(turn: Turn): void {
+    this.remove(turn.id)
+    this.turns.set(turn.id, turn)
+    this.later.add(turn)
+  }
+
+  remove(id: string): void {
+    const turn = this.turns.get(id)
+    this.turns.delete(id)
+    if (!turn || this.later.remove(turn)) return
+    const queues = this.due.get(turn.type)!
+    const heap = queues.get(turn.queue)!
+    heap.remove(turn)
+    if (!heap.first) queues.delete(turn.queue)
+  }
+
+  /** The id of the next job among the due ones of these types, in one queue or in all. */
+  next(now: number, types: string[], queue?: string): string | undefined {
+    while (this.later.first && this.later.first.runAt <= now) this.makeDue(this.later.first)
+    for (;;) {
+      const [turn] = types.flatMap(type => this.heapsOf(type, queue)).map(heap => heap.first!).sort(byTurn)
+      if (!turn || turn.runAt <= now) return turn?.id
+      // The test has set `Date` back.
+      this.put(turn)
+    }
+  }
+
+  private heapsOf(type: string, queue: string | undefined): TurnHeap[] {
+    const queues = this.due.get(type)
+    if (queue === undefined) return [...queues?.values() ?? []]
+    const heap = queues?.get(queue)
+    return heap ? [heap] : []
+  }
+
+  private makeDue(turn: Turn): void {
+    const queues = this.due.get(turn.type) ?? new Map<string, TurnHeap>()
+    const heap = queues.get(turn.queue) ?? new TurnHeap(byTurn)
+    this.due.set(turn.type, queues.set(turn.queue, heap))
+    this.later.remove(turn)
+    heap.add(turn)
+  }
+}
+
+// ---- One job of the imitated node, and its family ----
 
 interface StoredJob {
   id: string
@@ -4321,6 +4648,8 @@ interface StoredJob {
   parent?: StoredJob
   /** Set by its first spawn, even an empty one. */
   children?: StoredJob[]
+  /** How many of those are in each state. Set with them. */
+  childStates?: Record<StoredJob['state'], number>
   token?: string
   /** The token of the last lease that saved a result. */
   savedWith?: string
@@ -4328,6 +4657,58 @@ interface StoredJob {
   keepsPlace?: boolean
   result?: unknown
 }
+
+const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
+const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+
+const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+function childCountsOf({ childStates }: StoredJob): ChildCounts & { unfinished: number } {
+  const { waiting = 0, leased = 0, completed = 0, dead = 0, cancelled = 0 } = childStates ?? {}
+  return { unfinished: waiting + leased, completed, dead, cancelled }
+}
+
+/** Undefined while a child is unfinished. */
+function joinResultOf(job: StoredJob): ChildCounts | undefined {
+  const { unfinished, ...counts } = childCountsOf(job)
+  return unfinished ? undefined : counts
+}
+
+/** Each comes after its parent. */
+function descendantsOf(job: StoredJob): StoredJob[] {
+  const family = [job]
+  for (const { children = [] } of family) {
+    for (const child of children) family.push(child)
+  }
+  return family.slice(1)
+}
+
+/** A copy for a test to look at, without the marks of the encoding. */
+function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
+  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
+  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
+  const shownOptions = { ...options, ...ownTags?.length && { tags: ownTags } }
+  return { type, payload: payloadOf({ payload, tags }), options: shownOptions }
+}
+
+function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
+  const { type, payload, options } = shownParts(given)
+  const shownOptions = { ...options, ...idempotencyKey && { idempotencyKey } }
+  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt }
+}
+
+// ---- The jobs of the imitated node (docs/jobs.md) ----
+
+/** Jobs that are kept, ended ones included. */
+const imitatedJobsMax = 100_000
+/** Attempts that `getJob` shows. */
+const attemptsShownMax = 10
+/** Milliseconds that `getJob` may wait. */
+const jobWaitMax = 60_000
+
+/** Numbers ids and tokens. It outlasts a reset, so a handler of an earlier test cannot end a later test's job. */
+let lastSerial = 0
+const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
 
 interface ImitatedJobs {
   routes: Routes
@@ -4337,24 +4718,8 @@ interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
-const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
-/** Sorts jobs that are due. Ties stay in the order of their ids. */
-const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
-  ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
-
-const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
-
-function childCountsOf({ children = [] }: StoredJob): ChildCounts {
-  const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
-  return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
-}
-
-/** Undefined while a child is unfinished. */
-const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
-  job.children?.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -4368,20 +4733,10 @@ function retryConditionOf(body: string): { state: string; at?: string } | undefi
   throw new Refusal(422, 'invalid_body', 'unknown member: a condition is called "if"')
 }
 
-/** A copy for a test to look at, without the marks of the encoding. */
-function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
-  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
-  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
-  return { type, payload: payloadOf({ payload, tags }), options: { ...options, ...ownTags?.length && { tags: ownTags } } }
-}
-
-function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
-  const { type, payload, options } = shownParts(given)
-  return { id, type, payload, queue, options: { ...options, ...idempotencyKey && { idempotencyKey } }, runAt: new Date(runAt), attempt }
-}
-
 function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
+  const turns = new ImitatedTurns()
+  const leasedJobs = new Set<StoredJob>()
   const schedules = new Map<string, TestSchedule>()
   /** `until`: the end of a window, and else infinite. */
   const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
@@ -4390,6 +4745,26 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
   /** When the jobs with a `limit.key` have started, within the period of its rate. */
   const limitedStarts = new Map<string, number[]>()
+
+  /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
+  function setState(job: StoredJob, state: StoredJob['state']): void {
+    const { id, queue, given: { type }, runAt, keepsPlace = false, parent } = job
+    if (parent) {
+      parent.childStates![job.state]--
+      parent.childStates![state]++
+    }
+    job.state = state
+
+    if (state === 'waiting') turns.put({ id, queue, type, priority: priorityOf(job), runAt, keepsPlace })
+    else turns.remove(id)
+    if (state === 'leased') leasedJobs.add(job)
+    else leasedJobs.delete(job)
+  }
+
+  function waitUntilDue(job: StoredJob, runAt: number): void {
+    job.runAt = runAt
+    setState(job, 'waiting')
+  }
 
   function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
     const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
@@ -4416,7 +4791,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     job.given.payload = payload
     const { quiet, max } = debounceTimesOf(debounce)
-    if (stateOf(job) === 'scheduled') job.runAt = Math.min(now() + quiet, job.enqueuedAt + max)
+    if (stateOf(job) === 'scheduled') waitUntilDue(job, Math.min(now() + quiet, job.enqueuedAt + max))
     return job
   }
 
@@ -4434,6 +4809,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
+    setState(job, 'waiting')
     if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
     takeUniqueKey(job)
     return job
@@ -4464,26 +4840,22 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     if (!limit) return
     const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
     const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
-    const running = [...jobs.values()].filter(job =>
-      job.state === 'leased' && job.queue === queue && job.given.limit?.key === limit.key)
+    const running = [...leasedJobs].filter(job => job.queue === queue && job.given.limit?.key === limit.key)
     if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
       throw notImitated(`a job that waits for its limit '${limit.key}'`)
     }
     limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
   }
 
-  function due(types: string[], queue?: string): StoredJob[] {
-    const time = now()
-    return [...jobs.values()]
-      .filter(job => job.state === 'waiting' && job.runAt <= time)
-      .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
-      .sort(byTurn)
+  function nextDue(types: string[], queue?: string): StoredJob | undefined {
+    const id = turns.next(now(), types, queue)
+    return id === undefined ? undefined : jobs.get(id)
   }
 
   function lease(job: StoredJob): LeasedJob {
     countAgainstLimit(job)
     freeUniqueKey(job, 'started')
-    job.state = 'leased'
+    setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
@@ -4518,7 +4890,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
-    job.state = state
+    setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
@@ -4529,16 +4901,45 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
+  function cancel(job: StoredJob): void {
+    if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+    end(job, 'cancelled')
+  }
+
   function maybeWake(parent: StoredJob): void {
     if (parent.state === 'completed' || parent.state === 'cancelled') return
     const counts = joinResultOf(parent)
     if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
   }
 
-  function addChild(parent: StoredJob, given: NewJob): StoredJob {
-    const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
-    child.parent = parent
-    return child
+  function addChildren(parent: StoredJob, children: NewJob[]): void {
+    parent.children ??= []
+    parent.childStates ??= { waiting: 0, leased: 0, completed: 0, dead: 0, cancelled: 0 }
+    for (const given of children) {
+      const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
+      child.parent = parent
+      parent.children.push(child)
+      parent.childStates.waiting++
+    }
+  }
+
+  /** Oldest first. */
+  function matching(query: URLSearchParams): StoredJob[] {
+    const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+    const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
+      && (state === undefined || jobStates.includes(state)) && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+    if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
+
+    const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
+    return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
+      && (!state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
+  }
+
+  function listed(job: StoredJob): object {
+    const state = stateOf(job)
+    const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
+    const lastError = error ? { class: error.class, message: error.message } : null
+    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError }
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -4566,10 +4967,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return answerWith(200)
   }
 
-  function putBack(job: StoredJob, milliseconds: number): void {
-    job.state = 'waiting'
-    job.runAt = now() + milliseconds
-  }
+  const putBack = (job: StoredJob, milliseconds: number): void => waitUntilDue(job, now() + milliseconds)
 
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
@@ -4585,7 +4983,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkLease(request)
       const { types, max, wait } = request
       const leased = await waitFor(() => {
-        const next = due(types, queue).slice(0, max).map(lease)
+        const next: LeasedJob[] = []
+        for (let job; next.length < max && (job = nextDue(types, queue));) next.push(lease(job))
         return next.length ? next : undefined
       }, inMilliseconds(wait, 'wait'), signal)
       return answerWith(200, { jobs: leased ?? [] })
@@ -4610,8 +5009,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
-      putBack(job, delay)
       job.keepsPlace = delay === 0 && job.savedWith === job.token
+      putBack(job, delay)
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -4627,7 +5026,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) (parent.children ??= []).push(...children.map((child: NewJob) => addChild(parent, child)))
+      if (isNew) addChildren(parent, children)
       return answerWith(200, step)
     },
 
@@ -4639,7 +5038,8 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
-        Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
+        job.attempt--
+        waitUntilDue(job, step.until!)
       }
       return answerWith(200, step)
     },
@@ -4651,11 +5051,10 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, step)
     },
 
-    // The client searches only by tag.
+    // One page has all jobs. `listJobs` gets the newest first, and `notifyJob` wakes the oldest first.
     'GET /v1/jobs'({ query }) {
-      const found = [...jobs.values()].filter(({ queue, given }) =>
-        given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
-      return answerWith(200, { items: found.map(job => ({ ...fieldsOf(job), state: stateOf(job) })), next: null })
+      const items = matching(query).map(listed)
+      return answerWith(200, { items: query.has('with') ? items.reverse() : items, next: null })
     },
 
     'GET /v1/jobs/*'({ query }, id) {
@@ -4664,19 +5063,21 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
-      const children = { unfinished: job.children?.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        ...job.children && { children },
+        ...job.children && { children: childCountsOf(job) },
       })
     },
 
-    'POST /v1/jobs/*/cancel'(_, id) {
+    'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
-      if (job.state === 'completed' || job.state === 'dead') throw wrongState()
-      if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
-      end(job, 'cancelled')
-      return answerWith(200)
+      const withChildren = query.get('children') === 'true'
+      if (job.state !== 'completed' && job.state !== 'dead') cancel(job)
+      else if (!withChildren) throw wrongState()
+
+      const unfinished = withChildren ? descendantsOf(job).filter(isUnfinished) : []
+      unfinished.forEach(cancel)
+      return answerWith(200, { state: job.state, ...withChildren && { cancelledChildren: unfinished.length } })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
@@ -4713,7 +5114,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
     schedules: () => [...schedules.values()],
     leaseNext(types) {
-      const [job] = due(types)
+      const job = nextDue(types)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
     },
   }
@@ -5056,6 +5457,7 @@ export const receive: Tribe['receive'] = standard.receive
 export const schedule: Tribe['schedule'] = standard.schedule
 export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
+export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob

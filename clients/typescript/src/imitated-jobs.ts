@@ -1,10 +1,13 @@
 import type { TestJob, TestSchedule } from './api-testing.js'
-import type { ChildCounts, JobDetails, TimeSpan } from './api.js'
+import type { JobDetails, TimeSpan } from './api.js'
+import { attemptsMaxOf, childCountsOf, descendantsOf, isUnfinished, joinResultOf } from './imitated-job.js'
+import { priorityOf, shownJob, shownParts, type StoredJob } from './imitated-job.js'
 import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
 import { debounceTimesOf, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
+import { ImitatedTurns } from './imitated-turns.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
-import { isJobName, payloadOf, typedTag, type StoredStep } from './jobs.js'
+import { isJobName, listFilters, type StoredStep } from './jobs.js'
 import type { Answer } from './platform.js'
 import { inMilliseconds } from './time.js'
 import type { LeasedJob } from './workers.js'
@@ -22,31 +25,6 @@ const jobWaitMax = 60_000
 let lastSerial = 0
 export const nextSerial = (): string => (++lastSerial).toString(16).padStart(16, '0')
 
-interface StoredJob {
-  id: string
-  queue: string
-  given: NewJob
-  idempotencyKey?: string | undefined
-  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
-  state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
-  enqueuedAt: number
-  runAt: number
-  /** When it last ended. */
-  finishedAt?: number
-  attempt: number
-  attempts: JobDetails['attempts']
-  steps: ImitatedSteps
-  parent?: StoredJob
-  /** Set by its first spawn, even an empty one. */
-  children?: StoredJob[]
-  token?: string
-  /** The token of the last lease that saved a result. */
-  savedWith?: string
-  /** It is only changing runs, and goes before the jobs of every priority. */
-  keepsPlace?: boolean
-  result?: unknown
-}
-
 export interface ImitatedJobs {
   routes: Routes
   waiting(): TestJob[]
@@ -55,24 +33,8 @@ export interface ImitatedJobs {
   leaseNext(types: string[]): { leased: LeasedJob; shown: TestJob; isDead(): boolean } | undefined
 }
 
-const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
-const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
-/** Sorts jobs that are due. Ties stay in the order of their ids. */
-const byTurn = (a: StoredJob, b: StoredJob): number => a.keepsPlace || b.keepsPlace
-  ? Number(!a.keepsPlace) - Number(!b.keepsPlace) : priorityOf(b) - priorityOf(a) || a.runAt - b.runAt
 /** Keys of all kinds apply within one queue. */
 const keyIn = (queue: string, ...parts: string[]): string => JSON.stringify([queue, ...parts])
-
-const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
-
-function childCountsOf({ children = [] }: StoredJob): ChildCounts {
-  const count = (state: StoredJob['state']): number => children.filter(child => child.state === state).length
-  return { completed: count('completed'), dead: count('dead'), cancelled: count('cancelled') }
-}
-
-/** Undefined while a child is unfinished. */
-const joinResultOf = (job: StoredJob): ChildCounts | undefined =>
-  job.children?.some(isUnfinished) ? undefined : childCountsOf(job)
 
 const jobStates = ['scheduled', 'ready', 'held', 'leased', 'retrying', 'completed', 'dead', 'cancelled']
 
@@ -86,20 +48,10 @@ function retryConditionOf(body: string): { state: string; at?: string } | undefi
   throw new Refusal(422, 'invalid_body', 'unknown member: a condition is called "if"')
 }
 
-/** A copy for a test to look at, without the marks of the encoding. */
-function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
-  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
-  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
-  return { type, payload: payloadOf({ payload, tags }), options: { ...options, ...ownTags?.length && { tags: ownTags } } }
-}
-
-function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
-  const { type, payload, options } = shownParts(given)
-  return { id, type, payload, queue, options: { ...options, ...idempotencyKey && { idempotencyKey } }, runAt: new Date(runAt), attempt }
-}
-
 export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const jobs = new Map<string, StoredJob>()
+  const turns = new ImitatedTurns()
+  const leasedJobs = new Set<StoredJob>()
   const schedules = new Map<string, TestSchedule>()
   /** `until`: the end of a window, and else infinite. */
   const uniqueKeys = new Map<string, { job: StoredJob; until: number }>()
@@ -108,6 +60,26 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   const idempotencyKeys = new Map<string, { body: string; answer: Answer; until: number }>()
   /** When the jobs with a `limit.key` have started, within the period of its rate. */
   const limitedStarts = new Map<string, number[]>()
+
+  /** Every change of a job's state or `runAt` ends here, so that the indexes and its parent's counts follow. */
+  function setState(job: StoredJob, state: StoredJob['state']): void {
+    const { id, queue, given: { type }, runAt, keepsPlace = false, parent } = job
+    if (parent) {
+      parent.childStates![job.state]--
+      parent.childStates![state]++
+    }
+    job.state = state
+
+    if (state === 'waiting') turns.put({ id, queue, type, priority: priorityOf(job), runAt, keepsPlace })
+    else turns.remove(id)
+    if (state === 'leased') leasedJobs.add(job)
+    else leasedJobs.delete(job)
+  }
+
+  function waitUntilDue(job: StoredJob, runAt: number): void {
+    job.runAt = runAt
+    setState(job, 'waiting')
+  }
 
   function uniqueHolder(queue: string, { unique }: NewJob): StoredJob | undefined {
     const held = unique && uniqueKeys.get(keyIn(queue, unique.key))
@@ -134,7 +106,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
 
     job.given.payload = payload
     const { quiet, max } = debounceTimesOf(debounce)
-    if (stateOf(job) === 'scheduled') job.runAt = Math.min(now() + quiet, job.enqueuedAt + max)
+    if (stateOf(job) === 'scheduled') waitUntilDue(job, Math.min(now() + quiet, job.enqueuedAt + max))
     return job
   }
 
@@ -152,6 +124,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       attempt: 0, attempts: [], steps: new ImitatedSteps(),
     }
     jobs.set(job.id, job)
+    setState(job, 'waiting')
     if (given.debounce) debounceKeys.set(keyIn(queue, given.type, given.debounce.key), job)
     takeUniqueKey(job)
     return job
@@ -182,26 +155,22 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     if (!limit) return
     const since = now() - inMilliseconds(limit.rate?.per ?? 0, 'per')
     const starts = (limitedStarts.get(keyIn(queue, limit.key)) ?? []).filter(time => time > since)
-    const running = [...jobs.values()].filter(job =>
-      job.state === 'leased' && job.queue === queue && job.given.limit?.key === limit.key)
+    const running = [...leasedJobs].filter(job => job.queue === queue && job.given.limit?.key === limit.key)
     if (starts.length >= (limit.rate?.count ?? Infinity) || running.length >= (limit.concurrency ?? Infinity)) {
       throw notImitated(`a job that waits for its limit '${limit.key}'`)
     }
     limitedStarts.set(keyIn(queue, limit.key), [...starts, now()])
   }
 
-  function due(types: string[], queue?: string): StoredJob[] {
-    const time = now()
-    return [...jobs.values()]
-      .filter(job => job.state === 'waiting' && job.runAt <= time)
-      .filter(job => types.includes(job.given.type) && job.queue === (queue ?? job.queue))
-      .sort(byTurn)
+  function nextDue(types: string[], queue?: string): StoredJob | undefined {
+    const id = turns.next(now(), types, queue)
+    return id === undefined ? undefined : jobs.get(id)
   }
 
   function lease(job: StoredJob): LeasedJob {
     countAgainstLimit(job)
     freeUniqueKey(job, 'started')
-    job.state = 'leased'
+    setState(job, 'leased')
     job.keepsPlace = false
     job.token = nextSerial()
     job.attempts = [...job.attempts, { number: ++job.attempt, outcome: 'running' }].slice(-attemptsShownMax)
@@ -236,7 +205,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   function end(job: StoredJob, state: 'completed' | 'dead' | 'cancelled', outcome?: object): void {
-    job.state = state
+    setState(job, state)
     job.finishedAt = now()
     job.keepsPlace = false
     freeUniqueKey(job, 'started', 'finished')
@@ -247,16 +216,45 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     add(job.queue, { ...next, payload, tags: [...next.tags ?? [], `parent:${job.id}`] })
   }
 
+  function cancel(job: StoredJob): void {
+    if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
+    end(job, 'cancelled')
+  }
+
   function maybeWake(parent: StoredJob): void {
     if (parent.state === 'completed' || parent.state === 'cancelled') return
     const counts = joinResultOf(parent)
     if (counts && parent.steps.endJoins(counts, now()) && isReleased(parent)) putBack(parent, 0)
   }
 
-  function addChild(parent: StoredJob, given: NewJob): StoredJob {
-    const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
-    child.parent = parent
-    return child
+  function addChildren(parent: StoredJob, children: NewJob[]): void {
+    parent.children ??= []
+    parent.childStates ??= { waiting: 0, leased: 0, completed: 0, dead: 0, cancelled: 0 }
+    for (const given of children) {
+      const child = add(parent.queue, { ...given, tags: [...given.tags ?? [], `parent:${parent.id}`] })
+      child.parent = parent
+      parent.children.push(child)
+      parent.childStates.waiting++
+    }
+  }
+
+  /** Oldest first. */
+  function matching(query: URLSearchParams): StoredJob[] {
+    const [queue, type, state, tag, parent] = listFilters.map(name => query.get(name) ?? undefined)
+    const isValid = [queue, type, tag].every(name => name === undefined || isJobName(name))
+      && (state === undefined || jobStates.includes(state)) && (parent === undefined || /^[0-9a-f]{16}$/.test(parent))
+    if (!isValid) throw new Refusal(422, 'invalid_parameter', 'A filter needs a valid name, state or id.')
+
+    const candidates = parent ? jobs.get(parent)?.children ?? [] : [...jobs.values()]
+    return candidates.filter(job => job.queue === (queue ?? job.queue) && job.given.type === (type ?? job.given.type)
+      && (!state || stateOf(job) === state) && (!tag || job.given.tags?.includes(tag)))
+  }
+
+  function listed(job: StoredJob): object {
+    const state = stateOf(job)
+    const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
+    const lastError = error ? { class: error.class, message: error.message } : null
+    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError }
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -284,10 +282,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     return answerWith(200)
   }
 
-  function putBack(job: StoredJob, milliseconds: number): void {
-    job.state = 'waiting'
-    job.runAt = now() + milliseconds
-  }
+  const putBack = (job: StoredJob, milliseconds: number): void => waitUntilDue(job, now() + milliseconds)
 
   const isReleased = (job: StoredJob): boolean => job.state === 'waiting' && job.attempts.at(-1)?.outcome === 'released'
 
@@ -303,7 +298,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkLease(request)
       const { types, max, wait } = request
       const leased = await waitFor(() => {
-        const next = due(types, queue).slice(0, max).map(lease)
+        const next: LeasedJob[] = []
+        for (let job; next.length < max && (job = nextDue(types, queue));) next.push(lease(job))
         return next.length ? next : undefined
       }, inMilliseconds(wait, 'wait'), signal)
       return answerWith(200, { jobs: leased ?? [] })
@@ -328,8 +324,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     'POST /v1/jobs/*/release': forHolder('released', (job, { retryIn = 0 }) => {
       job.attempt--
       const delay = inMilliseconds(retryIn, 'retryIn')
-      putBack(job, delay)
       job.keepsPlace = delay === 0 && job.savedWith === job.token
+      putBack(job, delay)
     }),
 
     'GET /v1/jobs/*/steps': (_, id) => answerWith(200, { steps: known(id).steps.list() }),
@@ -345,7 +341,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) (parent.children ??= []).push(...children.map((child: NewJob) => addChild(parent, child)))
+      if (isNew) addChildren(parent, children)
       return answerWith(200, step)
     },
 
@@ -357,7 +353,8 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
         : job.steps.wait(name, until, now(), { on })
       if (step.state === 'waiting') {
         job.attempts.at(-1)!.outcome = 'released'
-        Object.assign(job, { state: 'waiting', runAt: step.until, attempt: job.attempt - 1 })
+        job.attempt--
+        waitUntilDue(job, step.until!)
       }
       return answerWith(200, step)
     },
@@ -369,11 +366,10 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, step)
     },
 
-    // The client searches only by tag.
+    // One page has all jobs. `listJobs` gets the newest first, and `notifyJob` wakes the oldest first.
     'GET /v1/jobs'({ query }) {
-      const found = [...jobs.values()].filter(({ queue, given }) =>
-        given.tags?.includes(query.get('tag')!) && queue === (query.get('queue') ?? queue))
-      return answerWith(200, { items: found.map(job => ({ ...fieldsOf(job), state: stateOf(job) })), next: null })
+      const items = matching(query).map(listed)
+      return answerWith(200, { items: query.has('with') ? items.reverse() : items, next: null })
     },
 
     'GET /v1/jobs/*'({ query }, id) {
@@ -382,19 +378,21 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       }
       const job = known(id)
       if (query.has('wait') && isUnfinished(job)) throw notImitated('waiting for a job to end')
-      const children = { unfinished: job.children?.filter(isUnfinished).length, ...childCountsOf(job) }
       return answerWith(200, {
         ...fieldsOf(job), ...stateTimeOf(job), state: stateOf(job), result: job.result, attempts: job.attempts,
-        ...job.children && { children },
+        ...job.children && { children: childCountsOf(job) },
       })
     },
 
-    'POST /v1/jobs/*/cancel'(_, id) {
+    'POST /v1/jobs/*/cancel'({ query }, id) {
       const job = known(id)
-      if (job.state === 'completed' || job.state === 'dead') throw wrongState()
-      if (job.state === 'leased') job.attempts.at(-1)!.outcome = 'cancelled'
-      end(job, 'cancelled')
-      return answerWith(200)
+      const withChildren = query.get('children') === 'true'
+      if (job.state !== 'completed' && job.state !== 'dead') cancel(job)
+      else if (!withChildren) throw wrongState()
+
+      const unfinished = withChildren ? descendantsOf(job).filter(isUnfinished) : []
+      unfinished.forEach(cancel)
+      return answerWith(200, { state: job.state, ...withChildren && { cancelledChildren: unfinished.length } })
     },
 
     'POST /v1/jobs/*/retry'({ body, query }, id) {
@@ -431,7 +429,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     waiting: () => [...jobs.values()].filter(job => job.state === 'waiting').map(shownJob),
     schedules: () => [...schedules.values()],
     leaseNext(types) {
-      const [job] = due(types)
+      const job = nextDue(types)
       return job && { leased: lease(job), shown: shownJob(job), isDead: () => job.state === 'dead' }
     },
   }

@@ -56,6 +56,7 @@ export const receive: Tribe['receive'] = standard.receive
 export const schedule: Tribe['schedule'] = standard.schedule
 export const unschedule: Tribe['unschedule'] = standard.unschedule
 export const getJob: Tribe['getJob'] = standard.getJob
+export const listJobs: Tribe['listJobs'] = standard.listJobs
 export const cancelJob: Tribe['cancelJob'] = standard.cancelJob
 export const retryJob: Tribe['retryJob'] = standard.retryJob
 export const notifyJob: Tribe['notifyJob'] = standard.notifyJob

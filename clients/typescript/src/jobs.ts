@@ -1,5 +1,8 @@
+import type { JobFilter, ListedJob } from './api-lists.js'
 import { TribeError, type EnqueueOptions, type JobDetails, type ScheduleOptions, type TimeSpan } from './api.js'
 import { problemOf, type Connection, type Question } from './connection.js'
+import { DebounceOrder, type Enqueued } from './debounce-order.js'
+import { isPassing } from './failures.js'
 import { notImitated } from './imitation.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
@@ -9,6 +12,12 @@ import { decode, encode, segment, warnOfLosses } from './values.js'
 
 /** How long a node takes to start again: so long a request is tried before it fails. */
 const restartTime = 2000
+/** How long a node may take to cancel a family. The `fetch` of Node.js gives up after five minutes. */
+const familyCancelTime = 240_000
+/** How long that request is repeated after its first failure: enough for a new leader to take over. */
+const familyRepeatTime = 15_000
+/** Jobs in a page of `listJobs`. A node reads each of them by itself, within the time of one request. */
+const listPageSize = 200
 
 /** The tag of a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like. */
 export const typedTag = 'tribe:typed'
@@ -25,6 +34,8 @@ export const stepsMax = 1000
 export const waitEventsMax = 16
 /** Children that one step can spawn. */
 export const spawnJobsMax = 1000
+
+export const listFilters = ['queue', 'type', 'state', 'tag', 'parent']
 
 /** Whether a node takes this as the name of a type, queue, tag or step. */
 export const isJobName = (text: unknown): boolean => typeof text === 'string'
@@ -52,12 +63,12 @@ export function stepResultOf(value: unknown, warn: (text: string) => void): unkn
   return text === undefined ? undefined : JSON.parse(text)
 }
 
-export const isPassing = (error: unknown) => error instanceof TribeError
-  && (error.status >= 500 || error.status === 429 || ['unreachable', 'idempotency_key_in_flight'].includes(error.code))
-
 /** How an older node refuses a member of a request that it does not know. */
 export const isUnknownMember = (error: any, name: string): boolean =>
   error?.status === 422 && error.message.includes(` /${name} unknown member`)
+
+const needsNewerNodes = (call: string, consequence = ''): TribeError =>
+  new TribeError(`${call} needs Tribe 0.9.0 on all nodes${consequence}`, 503, 'upgrade_pending')
 
 /** The option `unique` as a node takes it. Members that the client does not know are left for the node to refuse. */
 function uniqueOf(unique: NonNullable<EnqueueOptions['unique']>): object {
@@ -98,6 +109,11 @@ export const idempotencyHeader = (key: string | undefined): Record<string, strin
 
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
+
+interface JobPage {
+  items: ListedJob[]
+  next: string | null
+}
 
 export type JobRequests = ReturnType<typeof jobRequestsOver>
 
@@ -149,6 +165,52 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     askIfThere(`/v1/jobs/${segment(id)}${rest}`, content, { wait })
   const schedulePath = (id: string, queue = 'default') => `/v1/queues/${segment(queue)}/schedules/${segment(id)}`
 
+  const debounceOrder = new DebounceOrder()
+
+  async function add(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+    const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
+    const headers = idempotencyHeader(idempotencyKey)
+    const { id, duplicate } = await askQueue(queue, path, job, { headers }).catch(error => {
+      if (!isUnknownMember(error, 'debounce')) throw error
+      throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
+    })
+    return { id, duplicate: duplicate === true }
+  }
+
+  function addDebounced(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+    // The caller may change its objects while the call waits.
+    const copy = JSON.parse(JSON.stringify(job))
+    const key = JSON.stringify([queue, copy.type, copy.debounce.key])
+    const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
+    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey))
+  }
+
+  async function listPage(query: string): Promise<JobPage> {
+    const page = await insist(`/v1/jobs?${query}`, undefined, clock() + restartTime).catch(error => {
+      const isOlder = error?.code === 'invalid_parameter' && /[:;] with /.test(error.message)
+      throw isOlder ? needsNewerNodes('listJobs') : error
+    })
+    if (!page.missing?.length) return page
+    throw new TribeError('listJobs would miss some jobs, because their partition does not answer', 503, 'no_quorum')
+  }
+
+  async function cancelFamily(id: string): Promise<boolean> {
+    let failingSince: number | undefined
+    const isLasting = (): boolean => clock() > (failingSince ??= clock()) + familyRepeatTime
+    const path = `/v1/jobs/${segment(id)}/cancel?children=true`
+    const job = await insist(path, {}, Infinity, { wait: familyCancelTime, isLasting }).catch(error => {
+      if (error?.status === 404) return null
+      // Only an older node refuses a job that has ended.
+      if (error?.status === 409) return {}
+      throw error
+    })
+    // An older node ignores the parameter.
+    if (job && job.cancelledChildren === undefined) {
+      throw needsNewerNodes('cancelJob with children', '. The job has ended, but its children were not cancelled')
+    }
+    return job !== null && (job.state === 'cancelled' || job.cancelledChildren > 0)
+  }
+
   async function notify(id: string, content: object): Promise<boolean> {
     return (await askAbout(id, '/notify', content))?.state === 'notified'
   }
@@ -177,14 +239,10 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   return {
     async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
-      const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-      const headers = idempotencyHeader(idempotencyKey)
       const job = jobOf(type, payload, options, warn)
-      const { id, duplicate } = await askQueue(options.queue ?? 'default', path, job, { headers }).catch(error => {
-        if (!isUnknownMember(error, 'debounce')) throw error
-        throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
-      })
-      return { id, duplicate: duplicate === true }
+      // An imitated node takes each call at once, so none can overtake another.
+      const send = options.debounce != null && !standIn() ? addDebounced : add
+      return send(options.queue ?? 'default', job, idempotencyKey)
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
@@ -203,7 +261,28 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
       return job && { ...job, payload: payloadOf(job) }
     },
 
-    cancelJob: async (id: string) => await askAbout(id, '/cancel', {}) !== null,
+    async *listJobs<Payload>(filter: JobFilter = {}): AsyncIterableIterator<ListedJob<Payload>> {
+      // A filter that was ignored would list jobs that the caller may go on to cancel.
+      if (typeof filter !== 'object' || !filter || Object.keys(filter).some(name => !listFilters.includes(name))) {
+        throw optionError(`listJobs takes an object with any of ${listFilters.join(', ')}`)
+      }
+      const given = Object.entries(filter).filter(([, value]) => value !== undefined)
+      const query = [...given, ['with', 'lastError,payload,result'], ['limit', listPageSize]]
+        .map(([name, value]) => `${name}=${segment(value)}`).join('&')
+
+      // A page may be empty before the end of its list.
+      for (let cursor: string | null = ''; cursor != null;) {
+        const { items, next }: JobPage = await listPage(query + (cursor && `&cursor=${segment(cursor)}`))
+        for (const job of items) yield { ...job, payload: payloadOf(job) as Payload }
+        cursor = next
+      }
+    },
+
+    async cancelJob(id: string, options?: { children?: boolean }): Promise<boolean> {
+      // `ids.map(cancelJob)` passes an index.
+      if (typeof options !== 'number') checkOptions('cancelJob', options ?? {}, 'children')
+      return options?.children ? cancelFamily(id) : await askAbout(id, '/cancel', {}) !== null
+    },
 
     async retryJob(id: string, options?: { safe?: boolean }): Promise<boolean> {
       // `ids.map(retryJob)` passes an index.

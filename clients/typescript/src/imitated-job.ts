@@ -1,0 +1,73 @@
+import type { TestJob } from './api-testing.js'
+import type { ChildCounts, JobDetails } from './api.js'
+import { jobDefaults, type NewJob } from './imitated-options.js'
+import type { ImitatedSteps } from './imitated-steps.js'
+import { payloadOf, typedTag } from './jobs.js'
+
+// ---- One job of the imitated node, and its family ----
+
+export interface StoredJob {
+  id: string
+  queue: string
+  given: NewJob
+  idempotencyKey?: string | undefined
+  /** `waiting` is shown as `scheduled`, `retrying` or `ready`, by the clock. */
+  state: 'waiting' | 'leased' | 'completed' | 'dead' | 'cancelled'
+  enqueuedAt: number
+  runAt: number
+  /** When it last ended. */
+  finishedAt?: number
+  attempt: number
+  attempts: JobDetails['attempts']
+  steps: ImitatedSteps
+  parent?: StoredJob
+  /** Set by its first spawn, even an empty one. */
+  children?: StoredJob[]
+  /** How many of those are in each state. Set with them. */
+  childStates?: Record<StoredJob['state'], number>
+  token?: string
+  /** The token of the last lease that saved a result. */
+  savedWith?: string
+  /** It is only changing runs, and goes before the jobs of every priority. */
+  keepsPlace?: boolean
+  result?: unknown
+}
+
+export const priorityOf = (job: StoredJob): number => job.given.priority ?? jobDefaults.priority
+export const attemptsMaxOf = (job: StoredJob): number => job.given.maxAttempts ?? jobDefaults.maxAttempts
+
+export const isUnfinished = (job: StoredJob): boolean => job.state === 'waiting' || job.state === 'leased'
+
+export function childCountsOf({ childStates }: StoredJob): ChildCounts & { unfinished: number } {
+  const { waiting = 0, leased = 0, completed = 0, dead = 0, cancelled = 0 } = childStates ?? {}
+  return { unfinished: waiting + leased, completed, dead, cancelled }
+}
+
+/** Undefined while a child is unfinished. */
+export function joinResultOf(job: StoredJob): ChildCounts | undefined {
+  const { unfinished, ...counts } = childCountsOf(job)
+  return unfinished ? undefined : counts
+}
+
+/** Each comes after its parent. */
+export function descendantsOf(job: StoredJob): StoredJob[] {
+  const family = [job]
+  for (const { children = [] } of family) {
+    for (const child of children) family.push(child)
+  }
+  return family.slice(1)
+}
+
+/** A copy for a test to look at, without the marks of the encoding. */
+export function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'> {
+  const { type, payload = null, queue, tags = [], ...options } = JSON.parse(JSON.stringify(given))
+  const ownTags = tags?.filter((tag: string) => tag !== typedTag)
+  const shownOptions = { ...options, ...ownTags?.length && { tags: ownTags } }
+  return { type, payload: payloadOf({ payload, tags }), options: shownOptions }
+}
+
+export function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
+  const { type, payload, options } = shownParts(given)
+  const shownOptions = { ...options, ...idempotencyKey && { idempotencyKey } }
+  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt }
+}
