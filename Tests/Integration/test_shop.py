@@ -1,6 +1,7 @@
 """examples/shop as its README starts it, on three nodes."""
 import json
 import re
+import socket
 import subprocess
 import threading
 import urllib.error
@@ -84,6 +85,19 @@ def test_with_a_signing_key_mails_and_the_report_come_by_push():
         wait_until(lambda: ask(shop.mail_url)[1][-1]["subject"] == "Bookings so far: 5", "the report")
         queues = cluster.nodes[0].get("/v1/queues")["items"]
         assert {queue["name"] for queue in queues} == {"bookings", "shop-mail"}, "`default` is left to other examples"
+
+
+def test_push_is_set_up_at_the_first_node_that_is_ready():
+    with pushing(1, jobs={"push": {"keysFile": "push.keys", "allow": ["127.0.0.1", "::1"]}}) as cluster, \
+            socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        dead = f"http://127.0.0.1:{refusing.getsockname()[1]}"
+        with Shop(cluster, TRIBE_URL=dead) as shop:
+            assert "/cron/mail" in shop.output()
+        with Shop(cluster, TRIBE_URL=f"{dead},{cluster.nodes[0].url}") as shop:
+            assert f"{cluster.nodes[0].url}/api/health" in shop.output()
+            shop.book(1)
+            wait_until(shop.mails, "the mail is pushed", 30)
 
 
 def test_a_booking_of_a_full_tour_is_refunded(shop):

@@ -71,9 +71,10 @@ export async function findPayouts() {
   return [...payouts.values()]
 }
 
-/** One page of the payouts that have not been transferred, in the order of their keys. */
-export async function findDuePayoutKeys({ after, limit }) {
-  return [...payouts.keys()].filter(key => key > after && !transferredKeys.has(key)).sort().slice(0, limit)
+/** One page of the payouts that have not been transferred, in the order of their keys. `through` is optional. */
+export async function findDuePayoutKeys({ after, through, limit }) {
+  const isInPage = key => key > after && (through === undefined || key <= through)
+  return [...payouts.keys()].filter(key => isInPage(key) && !transferredKeys.has(key)).sort().slice(0, limit)
 }
 
 export async function markTransferred(key) {

@@ -36,18 +36,33 @@ const url = await serve({
   'GET /api/admin/circuit-breakers': shop.admin,
   'POST /api/admin/circuit-breakers': shop.admin,
 }, port)
-const node = process.env.TRIBE_URL.split(',')[0]
 
-/** Does what an operator does once (docs/push.md). False: the cluster has no signing key, or wants a token for this. */
+/** Milliseconds that a node gets for a request of the set-up. */
+const patience = 6000
+const askNode = (address, options) =>
+  fetch(address, { ...options, signal: AbortSignal.timeout(patience) }).catch(() => undefined)
+
+/** The first node that is ready, or else the first of all. */
+async function chooseNode() {
+  const nodes = process.env.TRIBE_URL.split(',').map(address => address.trim())
+  for (const address of nodes) {
+    if ((await askNode(`${address}/readyz`))?.ok) return address
+  }
+  return nodes[0]
+}
+
+const node = await chooseNode()
+
+/** Does what an operator does once (docs/push.md). False: the cluster is down, has no signing key, or wants a token. */
 async function setUpPush() {
-  const keys = await fetch(`${node}/v2/keys`).catch(() => undefined)
+  const keys = await askNode(`${node}/v2/keys`)
   if (!keys?.ok) return false
   process.env.TRIBE_SIGNING_KEY ??= (await keys.json()).current
   // The mail service takes two a second. At that very rate, one slow call would get a later mail refused.
   const queues = { 'shop-mail': { rate: { count: 1, per: '1s' }, breaker: 'email' }, bookings: {} }
   for (const [name, rules] of Object.entries(queues)) {
     const body = new Blob([JSON.stringify({ push: { url: `${url}/api/jobs` }, ...rules })])
-    if (!(await fetch(`${node}/v1/queues/${name}`, { method: 'PUT', body })).ok) return false
+    if (!(await askNode(`${node}/v1/queues/${name}`, { method: 'PUT', body }))?.ok) return false
   }
   await shop.scheduleReport()
   await payouts.scheduleMonthly()

@@ -74,7 +74,7 @@ test('the nightly report mails the owner once, even if its job arrives twice', a
   assert.deepEqual(tribe.jobs.map(job => job.payload.to), ['owner@example.com'])
 })
 
-test('the monthly payout reports after its last transfer, and leaves a failed one for the next month', async () => {
+test('the monthly payout names a failed transfer in its report, and leaves it for the next month', async () => {
   for (let number = 0; number < 1001; number++) await addPayout(`payout ${number}`, {})
   const { length } = await findPayouts()
   await payouts.scheduleMonthly()
@@ -85,7 +85,9 @@ test('the monthly payout reports after its last transfer, and leaves a failed on
   }
 
   await enqueue(type, payload, { queue })
-  await tribe.drain({ ...payouts.handlers, transfer })
+  const { failed } = await tribe.drain({ ...payouts.handlers, transfer })
+  assert.equal(failed[0].options.priority, 1)
+  assert.deepEqual(tribe.jobs[0].payload.text.split('\n').slice(2), ['payout 7: The account is closed.'])
   assert.deepEqual(await mailsAfter(0), [`Payouts: ${length - 1} sent, 1 not sent`])
 
   await enqueue(type, payload, { queue })
