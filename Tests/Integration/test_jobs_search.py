@@ -69,7 +69,7 @@ def test_bad_searches_and_foreign_cursors_are_refused(client):
     queue = new_queue()
     for _ in range(2):
         enqueue(client, queue, payload="ab")
-    for query in ("search=", "search=" + "x" * 513, "search=%ff", "with=payload"):
+    for query in ("search=", "search=" + "x" * 513, "search=%ff", "with=payload,steps"):
         answer = client.request("GET", f"/v1/jobs?{query}")
         assert answer.status == 422 and answer.json()["errors"][0]["parameter"] == query.split("=")[0], query
     cursor = get(client, queue=queue, search="a", limit=1)["next"]

@@ -2,6 +2,7 @@
 import os
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -238,3 +239,28 @@ def test_a_node_that_is_too_small_for_a_database_keeps_no_standby_and_serves_its
             assert figure(small, "tribe_group_standbys") == 0
 
         holds_for(4, has_room)
+
+
+def test_the_drains_of_a_cluster_that_stops_as_a_whole_all_end():
+    with running(3, jobPartitions=1, replicas=3) as cluster, ThreadPoolExecutor() as pool:
+        ends = pool.map(lambda node: run(node, "drain", node.id, "--unless-all-leave", "--timeout", "20s"),
+                        cluster.nodes[:2])
+        wait_until(lambda: all(request(node, "GET", "/readyz").status == 503 for node in cluster.nodes[:2]),
+                   "two nodes are drained")
+        last = cluster.nodes[2]
+        assert run(last, "drain", last.id, "--unless-all-leave", "--timeout", "20s").returncode == 0
+        last.stop()
+        assert [end.returncode for end in ends] == [0, 0]
+
+
+@pytest.mark.parametrize("asks_itself", [True, False])
+def test_a_drain_ends_once_the_roster_has_dropped_its_node_and_the_jobs_have_moved(asks_itself):
+    with running(4, jobPartitions=1, replicas=3) as cluster:
+        leaving, dead, _ = voters(cluster)
+        staying = [node for node in cluster.nodes if node not in (leaving, dead)]
+        assert run(dead, "drain", dead.id, "--timeout", "30s").returncode == 0
+        with Drain(leaving, leaving if asks_itself else staying[0]) as drain:
+            drain.waits_because(f"{dead.id} is leaving too")
+            set_roster(cluster, staying)
+            drain.succeeds()
+        assert leaving.id not in {copy["node"] for copy in groups(staying[0])[0]["copies"] if copy["voter"]}

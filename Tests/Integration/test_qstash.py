@@ -180,7 +180,7 @@ def test_refusals_say_why(sdk, node, target):
         for attempt, words in [
             (lambda: sdk.message.publish(url=forbidden.url), "400.*jobs.push.allow"),
             (lambda: sdk.message.publish(url=target.url, callback=forbidden.url), "400.*jobs.push.allow"),
-            (lambda: sdk.message.publish(url=target.url, headers={"Host": "a"}), "400.*Host"),
+            (lambda: sdk.message.publish(url=target.url, headers={"A(B": "a"}), "400.*header's name"),
             (lambda: sdk.message.publish(url=target.url, body="x" * (2 << 20)), "413"),
             (lambda: sdk.message.publish(url_group="group"), "501.*URL groups"),
             (lambda: sdk.schedule.create(destination=target.url, cron="61 * * * *"), "400.*position 1"),
@@ -249,6 +249,7 @@ def test_the_cursor_leads_through_all_dead_messages_once(sdk, node, target, meth
 @pytest.mark.parametrize("route", ["publish", "enqueue/line", "schedules"])
 def test_options_that_cannot_be_obeyed_are_refused_by_name(node, target, route):
     for query, headers, option in [("?a=1&Upstash-delay=1h", {}, "Upstash-delay"),
+                                   ("?qstash_token=secret", {}, "qstash_token"),
                                    ("", {"Upstash-Header-Forward": "True"}, "Upstash-Header-Forward")]:
         answer = send(node, "POST", f"/v2/{route}/{target.url}/{query}", **headers | {"Upstash-Cron": "@daily"})
         assert answer.status == 400 and option in answer.json()["error"]
@@ -328,3 +329,74 @@ def test_urls_are_called_and_signed_with_percent_encoding(node, target):
     first = target.calls[0]
     qstash.Receiver(KEY, NEXT_KEY).verify(signature=first.headers["upstash-signature"], body="",
                                           url=target.url + first.target)
+
+
+def test_a_message_with_a_cron_is_refused(node, target):
+    cron = {"Upstash-Cron": "@daily"}
+    for answer in (send(node, "POST", f"/v2/publish/{target.url}", **cron),
+                   send(node, "POST", f"/v2/enqueue/line/{target.url}", **cron),
+                   send(node, "POST", "/v2/batch", [{"destination": target.url, "headers": cron}])):
+        assert answer.status == 400 and "/v2/schedules" in answer.json()["error"]
+
+
+def test_a_callback_reports_no_answer_as_minus_one(sdk, target):
+    sdk.message.publish(url=target.url + "/0", retries=0, callback=target.url + "/told",
+                        failure_callback=target.url + "/told")
+    assert [call.json()["status"] for call in calls(target, 2, "/told")] == [-1, -1]
+
+
+def test_a_webhook_is_relayed_with_its_signature_and_without_its_framing(sdk, target):
+    signed = {"webhook-id": "evt_1", "webhook-timestamp": "1700000000", "webhook-signature": "v1,c2lnbmVk"}
+    framing = {"Host": "elsewhere", "Content-Length": "999", "Upstash-Forward-Upstash-Retried": "7"}
+    sdk.message.publish(url=target.url, body="paid", headers=signed | framing)
+    (call,) = calls(target, 1)
+    assert call.body == b"paid" and call.headers.items() >= signed.items()
+    assert (call.headers["host"], call.headers["upstash-retried"]) == (target.url.removeprefix("http://"), "0")
+
+
+@pytest.mark.parametrize(("path", "state"), [("/500", "FAIL"), ("/fine", "SUCCESS")])
+def test_a_schedule_shows_the_state_of_its_newest_message(sdk, node, target, path, state):
+    made = sdk.schedule.create(destination=target.url + path, cron="@every 1s", retries=0)
+    calls(target, 1)
+    sdk.schedule.pause(made)
+
+    def shows_newest() -> bool:
+        newest = "msg_" + node.get(f"/v1/jobs?tag=schedule:{made}")["items"][0]["id"]
+        listed = [each for each in node.get("/v2/schedules") if each["scheduleId"] == made]
+        return [each["lastScheduleStates"] for each in (*listed, node.get(f"/v2/schedules/{made}"))] == [
+            {newest: state}] * 2
+
+    wait_until(shows_newest, f"the schedule shows {state}")
+    sdk.schedule.delete(made)
+
+
+@pytest.mark.parametrize(("headers", "body"), [({}, b'"ada"'), ({"Upstash-Redact-Fields": "body"}, b"REDACTED")])
+def test_events_have_the_body_and_the_next_attempt(sdk, node, target, headers, body):
+    sent = send(node, "POST", f"/v2/publish/{target.url}/500", "ada", **headers | {"Upstash-Retry-Delay": "3600000"})
+    message = sent.json()["messageId"]
+    job_in(node, message.removeprefix("msg_"), "retrying")
+    page = node.get(f"/v2/logs?messageId={message}")
+    assert page["logs"] == page["events"] and {base64.b64decode(event["body"]) for event in page["logs"]} == {body}
+    assert {event["state"]: event.get("nextDeliveryTime") for event in page["logs"]} == {
+        "RETRY": node.get(f"/v2/messages/{message}")["notBefore"], "ERROR": None, "ACTIVE": None, "CREATED": None}
+    sdk.message.cancel(message)
+
+
+def test_a_page_of_events_ends_early_by_its_bytes(sdk, node, target):
+    label = name()
+    sent = [sdk.message.publish(url=target.url, body="x" * 900_000, label=label).message_id for _ in range(2)]
+    for message in sent:
+        job_in(node, message.removeprefix("msg_"), "completed")
+    first = node.get(f"/v2/events?label={label}")
+    rest = node.get(f"/v2/events?label={label}&cursor={first['cursor']}")
+    assert len(first["events"]) == 4
+    assert [(event["messageId"], event["state"]) for event in first["events"] + rest["events"]] == [
+        (message, state) for message in reversed(sent) for state in ("DELIVERED", "ACTIVE", "CREATED")]
+
+
+def test_one_dead_message_is_retried_by_its_path(sdk, node, target):
+    message = sdk.message.publish(url=target.url + "/500", retries=0).message_id
+    job_in(node, message.removeprefix("msg_"), "dead")
+    assert send(node, "POST", f"/v2/dlq/retry/{message}").json() == {"messageId": message}
+    assert {call.headers["upstash-message-id"] for call in calls(target, 2)} == {message}
+    assert send(node, "POST", "/v2/dlq/retry/msg_0000000000000000").status == 404

@@ -1,5 +1,8 @@
 """JSON documents on three nodes: real clients, scripts, transactions, and the ways in which documents are copied."""
 import json
+import socket
+import socketserver
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -8,8 +11,10 @@ import upstash_redis
 from cluster import tribe
 from conftest import AsOneNode
 from durable_groups import ask, durable, group, primary
+from expectations import post_json
+from http_client import Connection
 from redis_contents import contents, run, run_import, url
-from resp_client import OK, Error, NullArray
+from resp_client import OK, Error, Null, NullArray
 from servers import Redis
 
 TOUR = {"name": "Café", "seats": 4, "open": True, "stops": [1, 2], "guide": {"seats": "none"}}
@@ -180,3 +185,83 @@ def test_an_export_names_the_documents_that_its_target_refuses(cluster):
         assert result.returncode == 1, result
         assert '"tour": the target refused it' in result.stdout
         assert contents(target) == {b"plain": b"1"}
+
+
+class AsUpstash(socketserver.BaseRequestHandler):
+    """Passes a connection on to `server.target`, and gives documents the name that Upstash's TYPE has for them."""
+
+    def handle(self):
+        with socket.create_connection(("127.0.0.1", self.server.target)) as far:
+            threading.Thread(target=self.pass_requests, args=[far], daemon=True).start()
+            for line in far.makefile("rb"):
+                self.request.sendall(b"+json\r\n" if line == b"+ReJSON-RL\r\n" else line)
+
+    def pass_requests(self, far):
+        while data := self.request.recv(1 << 16):
+            far.sendall(data)
+        far.shutdown(socket.SHUT_WR)
+
+
+def test_documents_are_also_known_by_the_name_that_upstash_gives_them(cluster, start_cluster):
+    source = start_cluster(1)["n1"]
+    run(source, ("JSON.SET", "cart", "$", '{"seats":2}'), ("SET", "plain", 1))
+    assert run(source, ("SCAN", 0, "TYPE", "json", "COUNT", 100_000)) == [[b"0", [b"cart"]]]
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), AsUpstash) as relay:
+        relay.target = source.resp_port
+        threading.Thread(target=relay.serve_forever, daemon=True).start()
+        imported = run_import(f"redis://127.0.0.1:{relay.server_address[1]}", cluster["n1"], "--database", "11")
+        relay.shutdown()
+    assert imported.returncode == 0, imported
+    assert contents(cluster["n2"], 11) == {b"cart": b'{"seats":2}', b"plain": b"1"}
+
+
+def test_a_merge_that_creates_a_value_keeps_its_nulls(cluster, database, key):
+    merges = [("JSON.MERGE", key, "$", '{"a":{"end":null}}'), ("JSON.MERGE", key, "$.b", '{"end":null}')]
+    assert run(cluster["n1"], *merges, ("JSON.GET", key), ("JSON.MERGE", key, "$", '{"a":null}'), ("JSON.GET", key),
+               database=database) == [OK, OK, b'{"a":{"end":null},"b":{"end":null}}', OK, b'{"b":{"end":null}}']
+
+
+def test_only_over_rest_a_write_below_a_missing_parent_is_an_error(cluster, database, key):
+    write = ["JSON.SET", key, "$.payment.state", "1"]
+    script = ["EVAL", "return redis.call('JSON.SET', KEYS[1], '$.payment.state', '1')", 1, key]
+    run(cluster["n1"], ("JSON.SET", key, "$", "{}"), database=database)
+    for node in cluster.nodes:
+        assert run(node, write, script, database=database) == [Null, Null]
+        with Connection(node.port) as http:
+            commands = [*[write] * 20, [*write, "NX"], [*write, "XX"], script]
+            alone = [post_json(http, f"/db/{database}", command).json() for command in commands]
+            assert all("parent does not exist" in answer["error"] for answer in alone[:20])
+            assert alone[20:] == [{"result": None}] * 3
+            for route in ("pipeline", "multi-exec"):
+                assert post_json(http, f"/db/{database}/{route}", commands).json() == alone
+
+
+def catalogue(tours: int) -> str:
+    return json.dumps([{"id": number, "name": f"tour number {number}", "price": 12} for number in range(tours)])
+
+
+@pytest.mark.parametrize("command", [("JSON.SET", "$[0].price", 13), ("JSON.ARRLEN", "$")])
+def test_a_transaction_that_would_parse_gigabytes_is_refused_whole(cluster, database, key, command):
+    with group(cluster["n1"], database) as redis:
+        assert redis.call("JSON.SET", key, "$", catalogue(25_000)) == OK
+        commands = [("JSON.SET", key, "$[0].price", 14), *[(command[0], key, *command[1:])] * 4_000]
+        assert b"smaller documents" in redis.pipeline([("MULTI",), *commands, ("EXEC",)])[-1].text
+        assert redis.pipeline([("JSON.GET", key, "[0].price"), ("DEL", key)]) == [b"12", 1]
+
+
+def test_growth_within_a_transaction_counts_and_replacing_a_value_does_not(cluster, key):
+    value = json.dumps("x" * 1_000)
+    with group(cluster["n1"]) as redis:
+        def transact(command):
+            return redis.pipeline([("MULTI",), ("JSON.SET", key, "$", "[0]"), *[command] * 3_000, ("EXEC",)])[-1]
+
+        assert b"smaller documents" in transact(("JSON.ARRAPPEND", key, "$", value)).text
+        assert transact(("JSON.SET", key, "$[0]", value)) == transact(("JSON.SET", key, "$", value)) == [OK] * 3_001
+
+
+@pytest.mark.full
+def test_a_long_pipeline_of_changes_to_a_large_cached_document_runs_to_its_end(cluster, key):
+    with group(cluster["n1"], 0) as redis:
+        assert redis.call("JSON.SET", key, "$", catalogue(40_000)) == OK
+        assert redis.pipeline([("JSON.SET", key, f"$[{number}].price", 13) for number in range(1_000)]) == [OK] * 1_000
+        assert redis.call("DEL", key) == 1

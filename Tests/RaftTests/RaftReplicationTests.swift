@@ -1,5 +1,6 @@
 import Cluster
 import Raft
+import Reactor
 import Simulator
 import Testing
 

@@ -22,11 +22,15 @@ final class NaiveLog {
     var seals = 0
     /// Pages of the base that were asked for.
     var baseReads = 0
+    var isOwnCopyBehind = false
 
     func perform(_ request: DurableLogRequest) -> DurableLogAnswer? {
         switch request {
         case .claim: state.epoch += 1
-        case .figures: break
+        case .figures:
+            var answer = DurableLogAnswer(state)
+            answer.isOwnCopyBehind = isOwnCopyBehind
+            return answer
         case .check(let epoch, let last): guard (epoch, last) == (state.epoch, state.last) else { return nil }
         case .page(let epoch, let lane, let from):
             if lane == .base { baseReads += 1 }

@@ -51,6 +51,18 @@ struct DurableStandbyTests {
         try primary.put(0, 1, log)
     }
 
+    @Test(arguments: [true, false]) func aStandbyWaitsForItsNodesCopyOfTheLogButNotForEver(arrives: Bool) throws {
+        try primary.put(0, 1, log)
+        let reads = log.baseReads
+        log.isOwnCopyBehind = true
+        for _ in 0..<20 { standby.look(log) }
+        #expect(log.baseReads == reads && standby.core.fitness(now: standby.time) == .cold)
+
+        log.isOwnCopyBehind = !arrives
+        for _ in 0..<(arrives ? 1 : 11) { standby.look(log) }
+        #expect(standby.report.isStandby && standby.contents() == primary.contents())
+    }
+
     @Test func aStandbyThatSawALogOfAnotherNameRewrittenDoesNotRewriteItAgain() throws {
         let (renamed, follower) = (try DatabaseNode(seed: 2), try DatabaseNode(seed: 2))
         (follower.core.home, follower.core.isOwner) = (.away, true)

@@ -38,6 +38,13 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         #expect(status.issues.isEmpty && status.warnings == ["versions differ: 0.9.0 still runs on n2"])
     }
 
+    @Test func aRemovedNodeIsDepartingWhileJobsCountOnIt() throws {
+        var status = status(try makeView())
+        #expect(try #require(StatusReport(text(status))).departing == [])
+        status.holders = Set(["n1", "n4"].compactMap { NodeID($0) })
+        #expect(try #require(StatusReport(text(status))).departing == ["n4"])
+    }
+
     @Test func aHomeThatANearlyFullNodeDeclinesIsNotMoving() throws {
         var view = try makeView()
         let owners = view.snapshot.members.prefix(2).map(\.id)

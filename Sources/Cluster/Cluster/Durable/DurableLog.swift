@@ -109,6 +109,8 @@ package struct DurableLogAnswer: Hashable, Sendable {
     package var isDiskShort = false
     /// The number of disks that hold an append.
     package var copies = 1
+    /// The asking node is still receiving its own copy of the log. That node sets this, and it is not sent.
+    package var isOwnCopyBehind = false
 
     package static let chunksMax = 4_096
 

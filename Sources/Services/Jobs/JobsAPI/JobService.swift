@@ -128,6 +128,8 @@ package actor JobService: NodeService {
         return Set(parts.held.views.flatMap(parts.drainObstacles)).map(\.description).sorted()
     }
 
+    package var holders: Set<NodeID> { Set(parts?.held.views.flatMap(\.members.voters).map(\.id) ?? []) }
+
     package var holdsOnlyCopies: Bool {
         parts.map { parts in parts.held.views.contains { $0.homes == [parts.held.own.id] } } ?? false
     }
@@ -199,7 +201,7 @@ extension JobService.Parts {
         held.outrankedBy = keeper.outrankedBy
         calls.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
-        cluster.node.live.hasJobManifest = held.manifest != nil
+        cluster.node.live.hasJobManifest = held.manifest != nil && !keeper.isUnconfirmed
 
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {

@@ -55,7 +55,7 @@ package final class LiveSettings: Sendable {
         set { durableDatabases.store(newValue, ordering: .sequentiallyConsistent) }
     }
 
-    /// Whether this node knows where the cluster's jobs are, which shows that the cluster has once admitted it.
+    /// Whether this node has a job manifest that another node has confirmed, or under which it has stored data.
     package var hasJobManifest: Bool {
         get { jobManifest.load(ordering: .relaxed) }
         set { jobManifest.store(newValue, ordering: .relaxed) }

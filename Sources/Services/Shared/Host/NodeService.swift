@@ -35,6 +35,9 @@ package protocol NodeService: LoopActor {
     /// What other nodes have to do, or stop doing, before `needing` can fall to 0. A phrase for each cause.
     var drainObstacles: [String] { get }
 
+    /// The nodes that its partitions count on, whether the roster lists them or not.
+    var holders: Set<NodeID> { get }
+
     /// Whether it holds data that has no other copy, and that a drain does not move.
     var holdsOnlyCopies: Bool { get }
 
@@ -93,6 +96,7 @@ extension NodeService {
     package func adopt(_ settings: NodeSettings) {}
     package var needing: Int { 0 }
     package var drainObstacles: [String] { [] }
+    package var holders: Set<NodeID> { [] }
     package var holdsOnlyCopies: Bool { false }
     package var findings: [Finding] { [] }
     package var comparedTexts: [NodeFigures.Compared: String] { [:] }

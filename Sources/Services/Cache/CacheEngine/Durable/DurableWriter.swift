@@ -102,6 +102,8 @@ package struct DurableLimits {
     /// for a database smaller than `coldBytesMin`.
     var coldTimeMax = Interval.minutes(1)
     var coldBytesMin = 4 << 20
+    /// The longest that such a standby waits for its node's copy of the log, before it reads the leader's.
+    var ownCopyTimeMax = Interval.minutes(5)
     /// The most keys that are dropped in one turn of the loop when the database is unloaded.
     package var dropKeysMax = 16_384
 

@@ -14,7 +14,7 @@ final class JobForwarder {
 
     private struct Call {
         let partition: JobPartitionID
-        let work: Work
+        var work: Work
         let began: MonotonicTime
         /// Receives nil if a lease request has to be split; see `lease`.
         let completion: (JobReply?) -> Void
@@ -223,8 +223,12 @@ extension JobForwarder {
             bytes = JobMessage(.query, number: number, call.partition).bytes { $0.append(raw: query.bytes) }
         case .lease(var lease):
             lease.waited = UInt32(clamping: loop.monotonicNow.since(call.began).milliseconds)
-            let kind: JobMessage.Kind = lease.onlyWatches && knowsWatches(node) ? .watch : .lease
-            bytes = JobMessage(kind, number: number, call.partition).bytes { $0.append(raw: lease.bytes) }
+            // Once a call may have been granted, it stays a lease: only that repeats the grant.
+            lease.onlyWatches = lease.onlyWatches && knowsWatches(node)
+            calls[number]?.work = .lease(lease)
+            bytes = JobMessage(lease.onlyWatches ? .watch : .lease, number: number, call.partition).bytes {
+                $0.append(raw: lease.bytes)
+            }
         }
 
         guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {

@@ -117,8 +117,13 @@ final class LeaseSearch {
         guard completion != nil, var watch = announced.first else { return }
         let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: watch.parts)
         let number = calls.lease(call, time: time) { [self] reply in
-            if case .answer(.leased([])) = reply, deadline > loop.monotonicNow {
-                // Another worker was faster.
+            // Another worker was faster, or the leader has failed.
+            let findsNothing =
+                switch reply {
+                case .answer(.leased([])), .late, .unavailable: true
+                default: false
+                }
+            if findsNothing, deadline > loop.monotonicNow {
                 watch.id = calls.makeRequestID()
                 wait(watch)
             } else {

@@ -146,12 +146,12 @@ extension WaitingLeases {
         let waiter = call.waits ? id : nil
         let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
         watchGate()
-        run(call, LeaseCall.Part(part.partition, request)) { [self] answer in
-            // A watching worker returns its turn, and takes it again with the lease that follows.
-            let taken: [LeasedJob]? =
-                if case .leased(let jobs) = answer { jobs } else { answer == .hasReadyJobs ? [] : nil }
-            if let taken, !turns.isEmpty {
-                for next in waiters.call(gate.settle(turns, taken: taken)) { look(next, in: 0) }
+        // A turn at a half-open breaker is used at once, or watching workers would pass it round and none would get it.
+        var admitted = call
+        admitted.onlyWatches = call.onlyWatches && turns.isEmpty
+        run(admitted, LeaseCall.Part(part.partition, request)) { [self] answer in
+            if case .leased(let jobs) = answer, !turns.isEmpty {
+                for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
             }
             looked(id, call.id, place, answer)
         }

@@ -45,10 +45,11 @@ extension QStashRequest {
     private func draftOnce(to destination: String, queue: String?, _ headers: [PushTarget.Header], _ body: [UInt8])
         throws -> Draft
     {
+        let draft = try draft(to: destination, queue: queue, headers, body)
         guard QStashOptions(headers)["Cron"] == nil else {
             throw Problem.invalid("A message is sent once. For Upstash-Cron, use POST /v2/schedules/DESTINATION.")
         }
-        return try draft(to: destination, queue: queue, headers, body)
+        return draft
     }
 
     func draft(to destination: String, queue name: String?, _ headers: [PushTarget.Header], _ body: [UInt8]) throws

@@ -7,9 +7,9 @@ extension Command {
     /// See `Work.isHeavy`.
     var isHeavy: Bool { flags.contains(.heavy) }
 
-    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. Deletions free
-    /// that memory once, and scripts are left to their own time limit.
-    var mayScan: Bool { isMeasured && !isDeletion && !isScript }
+    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. A deletion frees
+    /// that memory only once.
+    var mayScan: Bool { isMeasured && !isDeletion }
 
     /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.
     func needsContents(_ arguments: Arguments, in keyspace: ShardKeyspace, hasBase: Bool) -> Bool {
@@ -25,4 +25,11 @@ extension Command {
         }
         return !hasBase || keys.places(in: arguments).contains { keyspace.facts(of: arguments[$0]) == nil }
     }
+}
+
+extension [QueuedCommand] {
+    /// A transaction has at most this many scans in flight, unless they are in one partition. They are then heavy.
+    static var scansMax: Int { 100 }
+
+    var scanCount: Int { count { $0.command.mayScan && !$0.list.arguments.replacesDocument } }
 }

@@ -35,7 +35,8 @@ struct ParsingEstimate {
     private mutating func add(_ command: Command, _ arguments: Arguments, keyAt place: Int, to document: inout Document)
     {
         guard !arguments.replacesDocument else {
-            document = Document(length: arguments[3].count)
+            // With NX, the old document may stay.
+            document = Document(length: max(arguments[3].count, arguments.count > 4 ? document.length : 0))
             return
         }
         bytes += document.length
@@ -47,8 +48,9 @@ struct ParsingEstimate {
             return
         }
 
-        let path = arguments.bytes(place + 1)
-        let growth = path.count + arguments[place + 2].count - (document.setLengths[path] ?? 0)
+        // Another patch at the same path may add other members.
+        let path = arguments.bytes(place + 1) + (command.name == "json.merge" ? arguments.bytes(place + 2) : [])
+        let growth = arguments[place + 1].count + arguments[place + 2].count - (document.setLengths[path] ?? 0)
         guard growth > 0 else { return }
         document.length += growth
         document.setLengths[path, default: 0] += growth
@@ -62,6 +64,6 @@ extension Arguments {
 
 extension CommandError {
     static let tooMuchParsing = CommandError(
-        "ERR the transaction would stall its node: each JSON command reads its whole document, here over 3 GB in all. "
-            + "Use smaller documents, or fewer commands at a time. Nothing was done")
+        "ERR these commands were not run, because they would stall their node: each JSON command reads its whole "
+            + "document, here over 3 GB in all. Use smaller documents, or fewer commands in a transaction")
 }

@@ -57,17 +57,26 @@ final class PartedTransaction: @unchecked Sendable {
 
     func run() { runRound(0) }
 
-    private func runRound(_ number: Int) {
+    /// - Parameter start: how many of the round's parts have run.
+    private func runRound(_ number: Int, from start: Int = 0) {
         guard number < plan.rounds.count, goesOn, !hasWatchedKeyChanged else { return endRounds() }
         switch plan.rounds[number] {
-        case .parts(let parts):
+        case .parts(let all):
+            // Thousands of scans at once would stall every node that has some of their keys (Cache rule 39).
+            var scans = 0
+            let fitting = all[start...].prefix {
+                scans += plan.parts[$0].commands.scanCount
+                return scans <= [QueuedCommand].scansMax
+            }
+            let parts = all[start...].prefix(max(1, fitting.count))
+            let next = parts.endIndex < all.count ? (number, parts.endIndex) : (number + 1, 0)
             let countdown = Countdown(from: parts.count) { [self] in
                 // Deferred, so that rounds which finish synchronously do not grow the stack.
-                executor.loop.execute { [self] in runRound(number + 1) }
+                executor.loop.execute { [self] in runRound(next.0, from: next.1) }
             }
             for index in parts {
                 let part = plan.parts[index]
-                run(part, under: number == 0 ? requester.mandate : .unlimited) { [self] reply in
+                run(part, under: number == 0 && start == 0 ? requester.mandate : .unlimited) { [self] reply in
                     received(reply, of: part)
                     countdown.arrive()
                 }

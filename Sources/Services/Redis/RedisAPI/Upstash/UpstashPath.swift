@@ -61,7 +61,6 @@ extension Caller {
 extension CommandError {
     private static let databaseURL = "URL with /8"
 
-    /// Nodes of 0.6.0 give other advice, but end it with the same words.
     private static let databasePurpose = "to use one of the databases 8 to 15"
 
     /// Ends every error that a durable database would avoid.

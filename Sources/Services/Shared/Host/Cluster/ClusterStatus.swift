@@ -10,6 +10,8 @@ package struct ClusterStatus {
     package let figures: [NodeID: NodeFigures]
     /// Those of the node that was asked.
     var findings: [Finding] = []
+    /// See `NodeService.holders`.
+    var holders: Set<NodeID> = []
 
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] {
@@ -45,11 +47,14 @@ package struct ClusterStatus {
 
     var missing: [NodeID] { view.snapshot.members.map(\.id).filter { figures[$0] == nil } }
 
-    /// The nodes that the roster no longer lists, and that are still handing over. This may be one.
-    private var departing: [NodeID] {
+    /// The nodes that the roster no longer lists, and that have not handed everything over. This may be one. So may a
+    /// node that has died meanwhile, for as long as its jobs count on it.
+    var departing: [NodeID] {
         let own = view.snapshot.own.id
-        let isDeparting = view.snapshot.roster[own] == nil && view.partitions.needing != 0
-        return view.snapshot.departing.map(\.id).filter { $0 != own } + (isDeparting ? [own] : [])
+        let others = holders.union(view.snapshot.departing.map(\.id)).subtracting([own])
+        return (others.sorted() + (view.partitions.needing == 0 ? [] : [own])).filter {
+            view.snapshot.roster[$0] == nil
+        }
     }
 
     /// A nearly full node leaves durable databases to the others until it gets more memory, so waiting for it would not

@@ -189,7 +189,8 @@ package final class NodeCluster: @unchecked Sendable {
         var figures = Dictionary(uniqueKeysWithValues: others.answers)
         figures[view.snapshot.own.id] = await NodeFigures.gather(node, on: loop)
         return ClusterStatus(
-            view: view, figures: figures, findings: node.services.findings)
+            view: view, figures: figures, findings: node.services.findings,
+            holders: Set(node.services.enterEach { $0.holders }.joined()))
     }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
