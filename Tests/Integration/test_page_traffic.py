@@ -156,6 +156,32 @@ def test_a_parent_shows_its_children_and_its_join(owner, sign_in, axe):
     page.wait(f"{rows('Jobs')}.map((row) => row.lastChild.textContent).join() === '{dead['id']}'", "it is listed")
 
 
+def test_a_parent_is_cancelled_alone_or_with_its_children(owner, sign_in, axe):
+    def start_family() -> str:
+        enqueue(owner, "families", "month")
+        [parent] = lease(owner, "families", types=["month"])
+        assert settle(owner, parent, "children", name="pay", jobs=[{"type": "payout"}] * 3).status == 200
+        return parent["id"]
+
+    alone, together = start_family(), start_family()
+    page = sign_in(f"jobs/{together}")
+    click(page, "Cancel…")
+    wait_for_text(page, "month has 3 unfinished children.", "dialog")
+    assert page.evaluate(f"{axe}; {JUDGE}") == []
+    fill(page, scope="family")
+    click(page, "Cancel the job")
+    wait_for_text(page, "Cancelled month and 3 descendants.", ".news")
+    assert look(owner, together)["children"]["cancelled"] == 3
+
+    show(page, f"jobs/{alone}")
+    wait_for_text(page, alone, ".details")
+    confirm(page, "Cancel…")
+    wait_for_text(page, "Cancel children…", ".details")
+    assert look(owner, alone)["children"]["unfinished"] == 3
+    confirm(page, "Cancel children…")
+    wait_for_text(page, "3 cancelled", ".children")
+
+
 def test_a_queue_is_deleted_once_it_is_empty(owner, sign_in):
     enqueue(owner, "mial")
     page = sign_in("queue/mial")

@@ -96,7 +96,12 @@ function actions(job, back, changed) {
     if (question && !(await ask(question))) return
     await act(retryJob, `${found.type} will run again.`)
   }
-  const cancel = () => act(cancelJob, `${found.type} was cancelled.`)
+  const cancel = async () => {
+    const answer = found.children ? await ask(cancelQuestion(found)) : { scope: 'job' }
+    if (!answer) return
+    if (answer.scope === 'job') return act(cancelJob, `${found.type} was cancelled.`)
+    await act(cancelFamily, familyNews)
+  }
   const remove = async () => {
     const text = `1 dead job, ${found.type}, is deleted with its payload and attempts.`
     if (!(await ask({ title: 'Delete this job?', text, action: 'Delete', tone: 'danger' }))) return
@@ -111,7 +116,8 @@ function actions(job, back, changed) {
   const over = isOver(found.state)
   return [
     canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
-    !over && offer('Cancel', cancel, 'danger'),
+    !over && offer(found.children ? 'Cancel…' : 'Cancel', cancel, 'danger'),
+    over && found.children?.unfinished > 0 && offer('Cancel children…', cancel, 'danger'),
     found.state === 'dead' && offer('Delete…', remove, 'danger'),
     canCopy(found) && offer('Enqueue a copy…', () => enqueueCopy(found, changed))
   ]
@@ -269,6 +275,33 @@ function children({ id, queue, children: counts }) {
     h.p({ class: 'legend' }, kinds.map(entry))
   )
 }
+
+const countOf = (count, one, several) => `${exact(count)} ${count === 1 ? one : several}`
+
+/** It is asked even if all children have finished, because they may have unfinished children of their own. */
+function cancelQuestion({ type, state: now, children: { unfinished } }) {
+  const text =
+    `${type} has ${countOf(unfinished, 'unfinished child', 'unfinished children')}. ` +
+    'Cancelling the children also cancels their own children, but no follow-ups. Keep this page open until it ends.'
+  if (isOver(now)) return { title: 'Cancel the children?', text, action: 'Cancel the children', tone: 'danger' }
+
+  const options = [
+    ['job', 'Only this job'],
+    ['family', 'This job and its children']
+  ]
+  const fields = [{ name: 'scope', label: 'What to cancel', options }]
+  return { title: 'Cancel this job?', text, fields, action: 'Cancel the job', tone: 'danger' }
+}
+
+async function cancelFamily({ id }) {
+  const job = await post(`/v1/jobs/${id}/cancel?children=true`)
+  // Behind a load balancer, a node of 0.8.0 may get the request. It ignores the parameter.
+  if (job.cancelledChildren === undefined) throw new Error('The children were not cancelled. Upgrade all nodes first.')
+  return job
+}
+
+const familyNews = ({ type, state: now, cancelledChildren }) =>
+  `Cancelled ${now === 'cancelled' ? `${type} and ` : ''}${countOf(cancelledChildren, 'descendant', 'descendants')}.`
 
 // MARK: Copies
 
