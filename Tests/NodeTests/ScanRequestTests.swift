@@ -36,7 +36,10 @@ import Testing
         #expect(request.filter.pattern == nil && request.filter.kinds == nil && request.count == 9)
     }
 
-    @Test(arguments: [("string", [ValueKind.bytes]), ("STRING", [.bytes]), ("hash", [.hash]), ("json", []), ("", [])])
+    @Test(arguments: [
+        ("string", [ValueKind.bytes]), ("STRING", [.bytes]), ("hash", [.hash]), ("json", [.document]), ("tree", []),
+        ("", []),
+    ])
     func aTypeThatThereIsNotMatchesNothing(name: String, kinds: [ValueKind]) throws {
         let list = ArgumentList(["SCAN", "0", "TYPE", name].map { Array($0.utf8) })
         let request = try ScanRequest(list.arguments, loops: 1)

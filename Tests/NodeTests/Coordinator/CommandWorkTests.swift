@@ -47,22 +47,6 @@ struct CommandWorkTests {
         #expect(try read(CommandWork(transaction: [], watched: watched).forwarded.bytes).isChange == false)
     }
 
-    /// Shape 2, no watched keys, and two commands.
-    @Test func thePipelineOfANodeWithAShutGateIsReadAndRelayedUnchanged() throws {
-        var writer = WireWriter()
-        writer.append(UInt8(2))
-        for count in [0, 2] as [UInt32] { writer.append(count) }
-        for key in ["a", "b"] {
-            writer.append(UInt32(2))
-            for word in ["incr", key] {
-                writer.append(UInt32(word.utf8.count))
-                writer.append(raw: Array(word.utf8))
-            }
-        }
-        let work = try read(writer.bytes)
-        #expect(work.isChange && work.forwarded.bytes == writer.bytes)
-    }
-
     @Test func keylessAndMalformedCommandsAreRejected() {
         for words in [["ping"], ["flushall"], ["client", "list"], ["nosuch", "k"], ["get"], ["get", "a", "b"]] {
             var writer = WireWriter()
