@@ -267,24 +267,25 @@ hasChanged(e);remember(e,r,s.ttl);return a||!i()},del:e=>remove(`/v1/cache/${seg
 "invalidate",e,"tag prefix");const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[
 t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(n.map(e=>remove(
 `/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}const debounceWaitMax=3e4;const debounceCallsMax=1e5;
-class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s&&clock(
-)-s.sentAt<debounceWaitMax?s:{sentAt:clock(),waiting:[]};this.lines.set(e,r);const a=r===s?await this.waitIn(r,t):{
-replaces:[]};if("error"in a)throw a.error;if("answer"in a)return a.answer;try{const i=await n();const o={id:i.id,
-duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...o}:i}));return a.replaces.length?o:i}catch(e){r.waiting=[
-...a.replaces,...r.waiting];const c=isPassing(e)?Math.max(r.waiting.length-1,a.replaces.length):0;for(
-const u of r.waiting.splice(0,c))u.wake({error:e});throw e}finally{this.wakeNext(e,r)}}waitIn(e,t){if(
-e.waiting.length>=debounceCallsMax){throw new TribeError(
-`${debounceCallsMax} calls with this debounce key are already waiting`)}const n={options:t,wake:()=>undefined};
-e.waiting.push(n);return within(debounceWaitMax,new Promise(e=>{n.wake=e}),()=>{n.hasGivenUp=true;return{
-error:new TribeError(`An earlier call with this debounce key had no answer in ${debounceWaitMax} ms`)}})}wakeNext(e,t){
-const n=t.waiting.filter(e=>!e.hasGivenUp);if(!n.length){if(this.lines.get(e)===t)this.lines.delete(e);return}const{
-options:s}=n[0];const r=s===undefined?1:n.findIndex(e=>e.options!==s);const a=n.splice(0,r<0?n.length:r);t.waiting=n;
-t.sentAt=clock();a.pop().wake({replaces:a})}}const restartTime=2e3;const familyCancelTime=24e4;
-const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";const payloadOf=({payload:e,tags:t}
-)=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;const nameBytesMax=512;const stepsMax=1e3;
-const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue","type","state","tag","parent"];
-const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e)&&(new TextEncoder).encode(e
-).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
+class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s??{sentAt:clock(),replaces:[],
+waiting:[]};this.lines.set(e,r);const a=s?await this.waitIn(e,r,t):{replaces:r.replaces};if("error"in a)throw a.error;
+if("answer"in a)return a.answer;const i=()=>r.replaces===a.replaces;try{const o=await n();const c={id:o.id,
+duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:o}));return a.replaces.length?c:o}catch(e){if(!i()
+)throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e}finally{if(i()
+)this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
+t.waiting.length>=debounceCallsMax&&s()>0){throw new TribeError(
+`${debounceCallsMax} calls with this debounce key are already waiting`)}const r=new Promise(e=>{t.waiting.push({
+options:n,wake:e})});for(;;){if(s()<=0){const i=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
+this.failOlderCalls(t,new TribeError(i));this.wakeNext(e,t)}const a=await within(s(),r,()=>undefined);if(a)return a}}
+failOlderCalls({replaces:e,waiting:t},n){const s=t.at(-1)?.options;let r=t.length-1;while(s!==undefined&&t[r-1
+]?.options===s)r--;for(const a of[...e,...t.splice(0,r)])a.wake({error:n})}wakeNext(e,t){const{waiting:n}=t;const s=n[0
+]?.options;const r=s===undefined?1:n.findIndex(e=>e.options!==s);t.replaces=n.splice(0,r<0?n.length:r);t.sentAt=clock();
+const a=t.replaces.pop();if(a)a.wake({replaces:t.replaces});else this.lines.delete(e)}}const restartTime=2e3;
+const familyCancelTime=24e4;const familyRepeatTime=15e3;const listPageSize=200;const typedTag="tribe:typed";
+const payloadOf=({payload:e,tags:t})=>t?.includes(typedTag)?decode(JSON.stringify(e)):e;const resultMax=65536;
+const nameBytesMax=512;const stepsMax=1e3;const waitEventsMax=16;const spawnJobsMax=1e3;const listFilters=["queue",
+"type","state","tag","parent"];const isJobName=e=>typeof e==="string"&&/^[^\x00-\x1f\x7f-\x9f\ud800-\udfff]+$/u.test(e
+)&&(new TextEncoder).encode(e).length<=nameBytesMax;const areEventsOf=(e,t)=>Array.isArray(t)&&t.every(isJobName
 )&&t.length>=1&&t.length<=waitEventsMax&&new Set([e,...t]).size===t.length+1;function stepResultOf(e,t){const{text:n
 }=encode(e,true,t);return n===undefined?undefined:JSON.parse(n)}const isUnknownMember=(e,t
 )=>e?.status===422&&e.message.includes(` /${t} unknown member`);const needsNewerNodes=(e,t="")=>new TribeError(
@@ -301,20 +302,20 @@ unique:uniqueOf(a)},...i!=null&&{debounce:debounceOf(i)}}}const idempotencyHeade
 async function insist(e,t,n,s={}){const r=t&&{body:JSON.stringify(t)};for(let t=100;;t=Math.min(t*2,2e3)){try{
 const a=await i(s.method??(r?"POST":"GET"),e,{patience:5e3,...s,...r,insist:true});if(a.status>=300)throw problemOf(a);
 return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clock()+t>n||s.signal?.aborted)throw e}
-await sleep(t*(.5+Math.random()/2))}}async function askQueue(t,e,n,s){try{const r=await insist(e,n,clock()+(o.has(t
-)?0:restartTime),s);o.delete(t);return r}catch(e){const a=e instanceof TribeError&&e.code==="upgrade_pending";if(
-isPassing(e)&&!a)o.add(t);throw e}}return{insist:insist,askQueue:askQueue}}function jobsOver({warn:l,checkOptions:a,
-standIn:f},{insist:h,askQueue:o}){const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[
-404,409].includes(e.status))return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});
-const p=(e,t="default")=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;
-async function add(e,t,n){const s=`/v1/jobs${n?"":"?keyFor=10m"}`;const r=idempotencyHeader(n);const{id:a,duplicate:i
-}=await o(e,s,t,{headers:r}).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError(
-"debounce needs Tribe 0.8.0 on all nodes",503,"upgrade_pending")});return{id:a,duplicate:i===true}}
-function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce.key]);
-const a=n?undefined:JSON.stringify({...s,payload:undefined});return c.send(r,a,()=>add(e,s,n))}async function listPage(e
-){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime).catch(e=>{
-const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?needsNewerNodes("listJobs"):e});if(
-!t.missing?.length)return t;throw new TribeError(
+await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{
+const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){
+const i=e instanceof TribeError&&e.code==="upgrade_pending";if(isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,
+askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:c,hasOutage:o}){
+const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
+)return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
+)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const u=new DebounceOrder;async function add(e,t,n,s){
+const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const{id:i,duplicate:o}=await c(e,r,t,{headers:a},s
+).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError("debounce needs Tribe 0.8.0 on all nodes",503
+,"upgrade_pending")});return{id:i,duplicate:o===true}}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t))
+const r=JSON.stringify([e,s.type,s.debounce.key]);const a=n?undefined:JSON.stringify({...s,payload:undefined});
+const i=!o(e);return u.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,
+clock()+restartTime).catch(e=>{const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);
+throw t?needsNewerNodes("listJobs"):e});if(!t.missing?.length)return t;throw new TribeError(
 "listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
 ){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
 const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;if(

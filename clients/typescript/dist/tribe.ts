@@ -2135,7 +2135,7 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
 // is sent, or a burst would take a round trip for each call. Every call sends its own request, because some platforms
 // end a request with the function that made it.
 
-/** Milliseconds that a call waits for those before it. A request that takes longer is presumed to be dropped. */
+/** Milliseconds that calls wait for one request. A request that takes longer is presumed to be dropped. */
 const debounceWaitMax = 30_000
 /** Calls that wait for one key. */
 const debounceCallsMax = 100_000
@@ -2152,12 +2152,13 @@ interface DebouncedCall {
   /** All that the call says besides its payload. Undefined: no other call may stand for it. */
   options: string | undefined
   wake(turn: DebounceTurn): void
-  hasGivenUp?: boolean
 }
 
 /** Exists while a request for its key is under way. */
 interface DebounceLine {
   sentAt: number
+  /** The earlier calls that this request stands for. Each request has its own array. */
+  replaces: DebouncedCall[]
   /** Oldest first. */
   waiting: DebouncedCall[]
 }
@@ -2168,53 +2169,63 @@ class DebounceOrder {
   /** Calls `request` once the earlier calls with this key have ended, unless a later call stands for this one. */
   async send(key: string, options: string | undefined, request: () => Promise<Enqueued>): Promise<Enqueued> {
     const found = this.lines.get(key)
-    const line = found && clock() - found.sentAt < debounceWaitMax ? found : { sentAt: clock(), waiting: [] }
+    const line = found ?? { sentAt: clock(), replaces: [], waiting: [] }
     this.lines.set(key, line)
-    const turn = line === found ? await this.waitIn(line, options) : { replaces: [] }
+    const turn = found ? await this.waitIn(key, line, options) : { replaces: line.replaces }
     if ('error' in turn) throw turn.error
     if ('answer' in turn) return turn.answer
 
+    // The line goes on without a request that is presumed to be dropped.
+    const isAwaited = (): boolean => line.replaces === turn.replaces
     try {
       const answer = await request()
       const later = { id: answer.id, duplicate: true }
       turn.replaces.forEach((call, index) => call.wake({ answer: index ? { ...later } : answer }))
       return turn.replaces.length ? later : answer
     } catch (error) {
-      line.waiting = [...turn.replaces, ...line.waiting]
-      // In an outage each would wait for a time-out of its own. Only the newest call gets another try.
-      const failing = isPassing(error) ? Math.max(line.waiting.length - 1, turn.replaces.length) : 0
-      for (const call of line.waiting.splice(0, failing)) call.wake({ error })
+      if (!isAwaited()) throw error
+      if (isPassing(error)) this.failOlderCalls(line, error)
+      else line.waiting = [...turn.replaces, ...line.waiting]
       throw error
     } finally {
-      this.wakeNext(key, line)
+      if (isAwaited()) this.wakeNext(key, line)
     }
   }
 
-  private waitIn(line: DebounceLine, options: string | undefined): Promise<DebounceTurn> {
-    if (line.waiting.length >= debounceCallsMax) {
+  private async waitIn(key: string, line: DebounceLine, options: string | undefined): Promise<DebounceTurn> {
+    const timeLeft = (): number => line.sentAt + debounceWaitMax - clock()
+    if (line.waiting.length >= debounceCallsMax && timeLeft() > 0) {
       throw new TribeError(`${debounceCallsMax} calls with this debounce key are already waiting`)
     }
-    const call: DebouncedCall = { options, wake: () => undefined }
-    line.waiting.push(call)
-    return within<DebounceTurn>(debounceWaitMax, new Promise<DebounceTurn>(resolve => { call.wake = resolve }), () => {
-      call.hasGivenUp = true
-      return { error: new TribeError(`An earlier call with this debounce key had no answer in ${debounceWaitMax} ms`) }
-    })
+    const woken = new Promise<DebounceTurn>(wake => { line.waiting.push({ options, wake }) })
+    for (;;) {
+      if (timeLeft() <= 0) {
+        const message = `A call with this debounce key had no answer in ${debounceWaitMax} ms`
+        this.failOlderCalls(line, new TribeError(message))
+        this.wakeNext(key, line)
+      }
+      const turn = await within<DebounceTurn | undefined>(timeLeft(), woken, () => undefined)
+      if (turn) return turn
+    }
+  }
+
+  /** In an outage each call would wait for a time-out of its own. Only the newest stays, with those it stands for. */
+  private failOlderCalls({ replaces, waiting }: DebounceLine, error: unknown): void {
+    const options = waiting.at(-1)?.options
+    let failing = waiting.length - 1
+    while (options !== undefined && waiting[failing - 1]?.options === options) failing--
+    for (const call of [...replaces, ...waiting.splice(0, failing)]) call.wake({ error })
   }
 
   private wakeNext(key: string, line: DebounceLine): void {
-    const waiting = line.waiting.filter(call => !call.hasGivenUp)
-    if (!waiting.length) {
-      if (this.lines.get(key) === line) this.lines.delete(key)
-      return
-    }
-
-    const { options } = waiting[0]!
+    const { waiting } = line
+    const options = waiting[0]?.options
     const firstOther = options === undefined ? 1 : waiting.findIndex(call => call.options !== options)
-    const replaces = waiting.splice(0, firstOther < 0 ? waiting.length : firstOther)
-    line.waiting = waiting
+    line.replaces = waiting.splice(0, firstOther < 0 ? waiting.length : firstOther)
     line.sentAt = clock()
-    replaces.pop()!.wake({ replaces })
+    const next = line.replaces.pop()
+    if (next) next.wake({ replaces: line.replaces })
+    else this.lines.delete(key)
   }
 }
 
@@ -2347,10 +2358,15 @@ function jobRequestsOver({ ask, onReset }: Connection) {
     }
   }
 
-  /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
-  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking) {
+  const hasOutage = (queue: string): boolean => outages.has(queue)
+
+  /**
+   * The first caller in an outage waits for its end; those after it hear at once that there is one. `isEarly`: the call
+   * was made before the outage was known, and has waited for its turn since.
+   */
+  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking, isEarly = false) {
     try {
-      const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
+      const answer = await insist(path, content, clock() + (hasOutage(queue) && !isEarly ? 0 : restartTime), question)
       outages.delete(queue)
       return answer
     } catch (error) {
@@ -2361,10 +2377,10 @@ function jobRequestsOver({ ask, onReset }: Connection) {
     }
   }
 
-  return { insist, askQueue }
+  return { insist, askQueue, hasOutage }
 }
 
-function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
+function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -2377,10 +2393,10 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+  async function add(queue: string, job: object, idempotencyKey?: string, isEarly?: boolean): Promise<Enqueued> {
     const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = idempotencyHeader(idempotencyKey)
-    const { id, duplicate } = await askQueue(queue, path, job, { headers }).catch(error => {
+    const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
       if (!isUnknownMember(error, 'debounce')) throw error
       throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
     })
@@ -2392,7 +2408,8 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     const copy = JSON.parse(JSON.stringify(job))
     const key = JSON.stringify([queue, copy.type, copy.debounce.key])
     const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
-    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey))
+    const isEarly = !hasOutage(queue)
+    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey, isEarly))
   }
 
   async function listPage(query: string): Promise<JobPage> {

@@ -137,10 +137,15 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
     }
   }
 
-  /** The first caller in an outage waits for its end; those after it hear at once that there is one. */
-  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking) {
+  const hasOutage = (queue: string): boolean => outages.has(queue)
+
+  /**
+   * The first caller in an outage waits for its end; those after it hear at once that there is one. `isEarly`: the call
+   * was made before the outage was known, and has waited for its turn since.
+   */
+  async function askQueue(queue: string, path: string, content: object | undefined, question: Asking, isEarly = false) {
     try {
-      const answer = await insist(path, content, clock() + (outages.has(queue) ? 0 : restartTime), question)
+      const answer = await insist(path, content, clock() + (hasOutage(queue) && !isEarly ? 0 : restartTime), question)
       outages.delete(queue)
       return answer
     } catch (error) {
@@ -151,10 +156,10 @@ export function jobRequestsOver({ ask, onReset }: Connection) {
     }
   }
 
-  return { insist, askQueue }
+  return { insist, askQueue, hasOutage }
 }
 
-export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue }: JobRequests) {
+export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueue, hasOutage }: JobRequests) {
   /** Null: it is unknown, or not in a state for this. */
   const askIfThere = (path: string, content?: object, question?: Asking) =>
     insist(path, content, clock() + restartTime, question).catch(error => {
@@ -167,10 +172,10 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+  async function add(queue: string, job: object, idempotencyKey?: string, isEarly?: boolean): Promise<Enqueued> {
     const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
     const headers = idempotencyHeader(idempotencyKey)
-    const { id, duplicate } = await askQueue(queue, path, job, { headers }).catch(error => {
+    const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
       if (!isUnknownMember(error, 'debounce')) throw error
       throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
     })
@@ -182,7 +187,8 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     const copy = JSON.parse(JSON.stringify(job))
     const key = JSON.stringify([queue, copy.type, copy.debounce.key])
     const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
-    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey))
+    const isEarly = !hasOutage(queue)
+    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey, isEarly))
   }
 
   async function listPage(query: string): Promise<JobPage> {

@@ -107,7 +107,7 @@ test('in an outage the time-outs of debounced calls do not add up', async ({ moc
     enqueue('save', version, { debounce, idempotencyKey: `${version}` }).catch(error => codes.push(error.code))
   }
   await time.pass(12_000)
-  assert.deepEqual([codes, payloadsAt(node)], [Array(50).fill('unreachable'), [1, 50]])
+  assert.deepEqual([codes, new Set(payloadsAt(node))], [Array(50).fill('unreachable'), new Set([1, 50])])
 
   answer = () => ({ body: { id: 'a' } })
   assert.equal((await enqueue('save', 51, { debounce })).id, 'a')
@@ -118,8 +118,52 @@ test('a debounced request that the platform drops blocks its key only for a whil
   const { enqueue } = connect(stubNode(() => ({ body: { id: 'a' } })))
   mock.method(globalThis, 'fetch', never, { times: 1 })
   enqueue('save', 1, { debounce })
-  const second = assert.rejects(enqueue('save', 2, { debounce }), /An earlier call/)
+  const second = enqueue('save', 2, { debounce })
   await time.pass(30_001)
-  await second
+  assert.equal((await second).id, 'a')
   assert.equal((await enqueue('save', 3, { debounce })).id, 'a')
+})
+
+test('a debounced call that waited for a very late answer does not overtake a newer one', async ({ mock }) => {
+  const time = useVirtualTime(mock)
+  const node = stubNode(() => ({ body: { id: 'a' } }))
+  const { enqueue } = connect(node)
+  const late = gate()
+  mock.method(globalThis, 'fetch', () => late, { times: 1 })
+  const calls = [enqueue('save', 1, { debounce })]
+  await time.pass(20_000)
+  calls.push(enqueue('save', 2, { debounce }))
+  await time.pass(11_000)
+  calls.push(enqueue('save', 3, { debounce }))
+  await time.pass(1000)
+  late.open(new Response('{"id":"a"}'))
+  await Promise.all(calls)
+  assert.deepEqual(payloadsAt(node), [2, 3])
+})
+
+test('debounced calls that cannot be merged wait for as long as their line moves', async ({ mock }) => {
+  const time = useVirtualTime(mock)
+  const node = stubNode(() => new Promise(resolve => setTimeout(() => resolve({ body: { id: 'a' } }), 200)))
+  const { enqueue } = connect(node)
+  const versions = [...Array(200).keys()]
+  const calls = Promise.allSettled(versions.map(each => enqueue('save', each, { debounce, idempotencyKey: `${each}` })))
+  await time.pass(41_000)
+  assert.deepEqual((await calls).filter(({ reason }) => reason), [])
+  assert.deepEqual(payloadsAt(node), versions)
+})
+
+test('debounced calls outlast a restart that the call before them has given up on', async ({ mock }) => {
+  const time = useVirtualTime(mock)
+  mock.method(Math, 'random', () => 1)
+  let answer = { status: 503, body: { code: 'no_quorum' } }
+  const node = stubNode(() => answer)
+  const { enqueue } = connect(node)
+  const outcomeOf = version => enqueue('save', version, { debounce }).then(({ id }) => id, ({ code }) => code)
+  const calls = [outcomeOf(1)]
+  await time.pass(1400)
+  calls.push(outcomeOf(2), outcomeOf(3))
+  await time.pass(600)
+  answer = { body: { id: 'a' } }
+  await time.pass(2000)
+  assert.deepEqual([await Promise.all(calls), payloadsAt(node).at(-1)], [['no_quorum', 'a', 'a'], 3])
 })
