@@ -49,7 +49,7 @@ def run_manual(code: str, count: int) -> object:
     section = (REPOSITORY / "docs/steps-reference.md").read_text().split("\n## Children")[1].split("\n## ")[0]
     first, second = re.findall(r"```ts\n(.*?)```", section, re.DOTALL)
     with Application() as application:
-        blocks = re.sub(r": (string(\[\])?|Job)", "", first + second)
+        blocks = re.sub(r": (string(\[\])?|Job)| as const", "", first + second)
         return application.run("const crypto = await import('node:crypto')" + PAYOUTS + blocks + code, count=count)
 
 
@@ -89,7 +89,23 @@ def test_the_manuals_report_names_the_unpaid_and_joins_again() -> None:
         await tribe.notifyJob(id, 'mended 1')
         await test.drain(handlers)
         return [mails, due[1], (await tribe.getJob(id)).state, transfers.size]""", 3)
-    assert (mails, state, transfers) == ([f"1 payouts failed:\n{unpaid}: closed"], "completed", 3)
+    assert (mails, state, transfers) == ([f"Some payouts are unpaid.\n{unpaid}: closed"], "completed", 3)
+
+
+@pytest.mark.parametrize(("options", "reason"), [("{}", "cancelled"), ("{ maxAttempts: 100 }", "down")])
+def test_the_manuals_report_names_a_payout_that_is_cancelled_or_keeps_failing(options: str, reason: str) -> None:
+    assert run_manual(f"""
+        worker('month', async (_, job) => {{
+          await job.step.spawn('pay', [{{ type: 'payout', payload: 'a', ...{options} }}])
+          await reportUnpaid(job)
+        }})
+        worker('payout', () => {{ throw new Error('down') }})
+        await tribe.enqueue('month', null)
+        await test.drain(handlers)
+        if ('{reason}' === 'cancelled') await tribe.cancelJob(test.jobs.find(job => job.type === 'payout').id)
+        else test.advance('1d')
+        await test.drain(handlers)
+        return mails""", 0) == [f"Some payouts are unpaid.\na: {reason}"]
 
 
 def test_children_are_listed_with_payload_result_and_error_but_without_follow_ups(run: Run) -> None:
