@@ -7,8 +7,8 @@ import Web
 /// `POST /v1/jobs/{id}/cancel?children=true`: cancels a job, and then its unfinished descendants (Job rule 81).
 ///
 /// Each job is cancelled by an entry of its own, before its children are listed. So no job spawns children that the
-/// walk misses, and none is woken by the end of its children. The walk keeps no state: a repeated request passes through
-/// the jobs that have finished, and finds the rest.
+/// walk misses, and none is woken by the end of its children. The walk keeps no state: a repeated request passes
+/// through the jobs that have finished, and finds the rest.
 struct FamilyCancellation {
     private let call: JobExchange
     /// A family lives in one queue, and so in one partition.

@@ -98,8 +98,8 @@ extension Operation {
             job,
             .query(
                 "children", .boolean,
-                "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time limit "
-                    + "then applies to each batch, and repeating the request finishes an interrupted one."),
+                "true: also cancel its unfinished descendants, even if it has finished. Follow-ups stay. The time "
+                    + "limit then applies to each batch, and repeating the request finishes an interrupted one."),
         ],
         answers: [Answer(200, "The job as it is now.", [.json(.component(.jobSummary))])],
         problems: [.notFound, .conflict] + jobProblems)

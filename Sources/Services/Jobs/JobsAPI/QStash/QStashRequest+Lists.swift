@@ -64,8 +64,8 @@ extension QStashRequest {
     /// Each event repeats its message's body, so a page ends once the bodies exceed this.
     private static let eventBytesMax = 4 << 20
 
-    /// Lists events grouped by message, newest first, under each of `names`. A page may end in the middle of a message's
-    /// events.
+    /// Lists events grouped by message, newest first, under each of `names`. A page may end in the middle of a
+    /// message's events.
     func listEvents(as names: [String]) async throws -> Answer {
         let filter = try QStashFilter(self, idsName: "messageIds", takesState: true)
         let (messages, next) = try await page(filter, nil, after: filter.after, limit: filter.pageSize)

@@ -44,14 +44,9 @@ struct CommandPlan: BitwiseCopyable {
     @inline(__always)
     var hasOneKey: Bool { keyFirst == 1 && keyLast == 1 && !has(.crossesDatabases) }
 
-    /// Whether the command has to wait while this many of its client's are unanswered. A thousand slow ones in flight
-    /// would stall their primary, and use up their deadlines behind each other.
+    /// Whether a pipeline has only a few such commands in flight (Cache rule 39).
     @inline(__always)
-    func waits(behind unanswered: Int, _ arguments: Arguments) -> Bool {
-        has(.readsWholeValue) && unanswered >= Self.wholeReadsMax && !arguments.replacesDocument
-    }
-
-    private static let wholeReadsMax = 32
+    func readsWholeValue(_ arguments: Arguments) -> Bool { has(.readsWholeValue) && !arguments.replacesDocument }
 
     @inline(__always)
     func has(_ flag: CommandFlags) -> Bool { flags & flag.rawValue != 0 }

@@ -7,8 +7,8 @@ extension Command {
     /// See `Work.isHeavy`.
     var isHeavy: Bool { flags.contains(.heavy) }
 
-    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. A deletion frees
-    /// that memory only once.
+    /// Whether its time may follow the size of a stored value, so that many of them together are heavy. A deletion
+    /// frees that memory only once.
     var mayScan: Bool { isMeasured && !isDeletion }
 
     /// See `Work.needsContents`. Changes of structures are left to `StructureGate`, which always demands the lease.

@@ -1,0 +1,40 @@
+import Testing
+
+@testable import RedisAPI
+
+struct PipelineWindowTests {
+    private func run(_ window: inout PipelineWindow, count: Int, time: UInt64 = 1_000, bytes: Int = 10) -> Int {
+        for _ in 0..<count { window.began(at: 5_000_000_000, weight: 1 << 20) }
+        window.ended(at: 5_000_000_000 + time, weight: 1 << 20 + bytes)
+        return window.size
+    }
+
+    @Test func onlyFullRoundsDoubleIt() {
+        var window = PipelineWindow()
+        let sizes = [0, 1, 1, 2, 4, 8, 1, 16, 32, 64].map { run(&window, count: $0) }
+        #expect(sizes == [1, 2, 2, 4, 8, 16, 16, 32, 64, 64])
+    }
+
+    @Test(arguments: [
+        (100_000, [4, 8, 16, 32, 64, 64]), (5_000_000, [4, 8, 16, 4, 8, 16]), (90_000_000, [4, 4, 4, 4, 4, 4]),
+    ])
+    func aRoundOfWholeReadsFollowsTheirTime(nanoseconds: UInt64, sizes: [Int]) {
+        var window = PipelineWindow.forWholeReads
+        var now: UInt64 = 0
+        for size in sizes {
+            var count = 0
+            while window.admit(isIdle: count == 0, at: now) { count += 1 }
+            now += nanoseconds * UInt64(count)
+            #expect(count == size)
+        }
+    }
+
+    @Test func aSlowRoundOrALongReplyClosesIt() {
+        var window = PipelineWindow()
+        let sizes = [
+            run(&window, count: 1), run(&window, count: 2, time: 1_000_000_000),
+            run(&window, count: 1), run(&window, count: 2, bytes: 1 << 20),
+        ]
+        #expect(sizes == [2, 1, 2, 1])
+    }
+}
