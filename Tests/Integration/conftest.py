@@ -146,6 +146,13 @@ def shared_cluster():
     nodes.end()
 
 
+@pytest.fixture(scope="session")
+def run_folder(request, tmp_path_factory) -> Path:
+    """A temporary folder that all worker processes of this run share."""
+    own = tmp_path_factory.getbasetemp()
+    return own.parent if hasattr(request.config, "workerinput") else own
+
+
 @pytest.fixture
 def client(node):
     with Connection(node.port) as connection:
