@@ -1,10 +1,8 @@
-"""The files of scripts/deploy for Compose, Kubernetes and HAProxy."""
+"""The file of scripts/deploy for HAProxy. test_containers.py has those for containers."""
 import http.client
 import json
 import os
 import re
-import shutil
-import subprocess
 from contextlib import ExitStack
 
 import pytest
@@ -13,24 +11,13 @@ from cluster import tribe
 from http_client import Connection, render_request
 from job_clusters import planned
 from resp_client import RESPConnection
-from servers import REPOSITORY, TRIBE, Server, Tribe, free_port
+from servers import REPOSITORY, Server, Tribe, free_port
 from waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the recipes are for root")
 DEPLOY = REPOSITORY / "scripts/deploy"
 # HAProxy's limits are divided by this.
 SCALE = 1000
-
-
-@pytest.mark.parametrize("name", ["compose", "kubernetes"])
-def test_the_settings_for_containers_pass_with_the_secrets_of_the_manual(tmp_path, name):
-    settings = shutil.copytree(DEPLOY / name, tmp_path / name) / "cluster.json"
-    recipe = re.search(r"```sh\n(.*?)```", (REPOSITORY / "docs/containers.md").read_text(), re.DOTALL)[1]
-    printed = subprocess.check_output(["bash", "-ec", f'tribe() {{ {TRIBE} "$@"; }}\n{recipe}'], cwd=settings.parent)
-    assert printed.count(b"TRIBE_TOKEN=") == 2
-    for node in json.loads(settings.read_text())["nodes"]:
-        checked = tribe("config", "check", str(settings), "--node", node["id"], TRIBE_LISTEN="0.0.0.0")
-        assert checked.returncode == 0, checked.stderr
 
 
 class HAProxy(Server):

@@ -28,48 +28,55 @@ kind: StatefulSet
 metadata: {name: tribe}
 spec:
   serviceName: tribe-peers
-  replicas: 3
+  # No node is ready alone, so with OrderedReady the second would never start.
   podManagementPolicy: Parallel
-  # A ready node may still lack copies. Delete one pod at a time, and run `tribe status --wait all` in between.
-  updateStrategy: {type: OnDelete}
   selector: {matchLabels: {app: tribe}}
   template:
     metadata: {labels: {app: tribe}}
     spec:
-      # Otherwise the service sets variables such as TRIBE_PORT, which a node would take for settings.
+      automountServiceAccountToken: false
+      # Otherwise the Service sets variables such as TRIBE_PORT, which look like settings.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 120
-      securityContext: {runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
+      # 13 minutes for the preStop hook, and two for the node to stop. Most stops take seconds.
+      terminationGracePeriodSeconds: 900
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - {labelSelector: {matchLabels: {app: tribe}}, topologyKey: topology.kubernetes.io/zone, maxSkew: 1,
+           whenUnsatisfiable: ScheduleAnyway}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {labelSelector: {matchLabels: {app: tribe}}, topologyKey: kubernetes.io/hostname}
       containers:
         - name: tribe
-          image: registry.example.com/tribe:0.9.0
-          args: [start, --config, /etc/tribe/cluster.json, --node, "$(POD)"]
+          image: tribe
+          args: [node, "$(POD)"]
+          envFrom: [{secretRef: {name: tribe}}]
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: TRIBE_LISTEN, value: 0.0.0.0}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # Every name with dots under which clients reach the nodes. Add that of your Ingress.
+            - name: TRIBE_HOSTNAMES
+              value: tribe.$(NAMESPACE),tribe.$(NAMESPACE).svc,tribe.$(NAMESPACE).svc.cluster.local
+          # Kubernetes stops a pod as soon as the last one is ready, or several at once when the set shrinks. So the pod
+          # waits here until the others can spare it, which may take a new cluster.json and the moving of its jobs.
+          lifecycle:
+            preStop:
+              exec: {command: [sh, -c, 'tribe drain "$POD" --timeout 13m --unless-all-leave']}
+          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           resources: {requests: {cpu: "1"}, limits: {memory: 2Gi}}
           startupProbe: {httpGet: {path: /livez, port: 8080}, periodSeconds: 2, failureThreshold: 300}
-          livenessProbe: {httpGet: {path: /livez, port: 8080}, timeoutSeconds: 5}
+          livenessProbe: {httpGet: {path: /livez, port: 8080}, timeoutSeconds: 5, terminationGracePeriodSeconds: 30}
+          # Ready means "send me requests". If it meant "all is well", one dead pod would empty the Service.
           readinessProbe: {httpGet: {path: "/readyz?majority", port: 8080}, periodSeconds: 2}
           volumeMounts:
-            - {name: settings, mountPath: /etc/tribe, readOnly: true}
+            - {name: settings, mountPath: /etc/tribe/settings, readOnly: true}
             - {name: data, mountPath: /var/lib/tribe}
-      volumes:
-        - name: settings
-          projected:
-            defaultMode: 0440
-            sources:
-              - configMap: {name: tribe}
-              - secret:
-                  name: tribe
-                  items:
-                    - {key: secret, path: secrets/secret}
-                    - {key: tokens.json, path: secrets/tokens.json}
-                    - {key: push.keys, path: secrets/push.keys}
+      volumes: [{name: settings, configMap: {name: tribe}}]
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}
