@@ -144,6 +144,13 @@ jobs:
           docker build -f scripts/deploy/Containerfile -t "tribe:$version" .
           test "$(docker run --rm "tribe:$version" --version)" = "$version"
           docker save --output "tribe-$version-${{ matrix.architecture }}-image.tar" "tribe:$version"
+      - name: Start three nodes with Compose
+        working-directory: scripts/deploy/compose
+        run: |
+          trap 'docker compose logs; docker compose down --volumes' EXIT
+          docker tag "tribe:${GITHUB_REF_NAME#v}" tribe
+          docker compose up --detach --wait --wait-timeout 120
+          docker compose exec -T n1 tribe status --wait all
       - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.architecture }}
