@@ -9,6 +9,7 @@ import soak_damage
 import soak_differential
 import soak_everything
 import soak_fuzz
+import soak_kubernetes
 import soak_membership
 import soak_operators
 import soak_outage
@@ -26,7 +27,7 @@ SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
-    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade}
+    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes}
 
 
 def parse_arguments() -> argparse.Namespace:
