@@ -264,3 +264,5 @@ def test_a_drain_ends_once_the_roster_has_dropped_its_node_and_the_jobs_have_mov
             set_roster(cluster, staying)
             drain.succeeds()
         assert leaving.id not in {copy["node"] for copy in groups(staying[0])[0]["copies"] if copy["voter"]}
+        assert run(leaving, "drain", leaving.id, "--unless-all-leave", "--timeout", "30s").returncode == 0
+        assert run(staying[0], "drain", "n9", "--unless-all-leave").returncode == 1

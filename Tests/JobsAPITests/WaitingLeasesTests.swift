@@ -14,6 +14,7 @@ struct WaitingLeasesTests {
         lazy var leases = WaitingLeases(self, breakers: nil)
         var looks: [JobStore.Completion] = []
         var watches: [JobStore.Completion] = []
+        var onWatch: (() -> Void)?
         var released: [JobID] = []
         var answers: [JobAnswer?] = []
 
@@ -27,7 +28,10 @@ struct WaitingLeasesTests {
             if case .settle(let all) = command { released += all.map(\.id) } else { looks.append(completion) }
         }
 
-        func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) { watches.append(completion) }
+        func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
+            watches.append(completion)
+            onWatch.take()?()
+        }
 
         func watch(as number: UInt64) {
             let part = LeaseCall.Part(partition, LeaseRequest(queues: ["mail"]))
@@ -90,7 +94,7 @@ struct WaitingLeasesTests {
             leader.watches.removeFirst()(.hasReadyJobs)
             #expect(leader.watches.isEmpty && leader.looks.isEmpty)
 
-            while leader.watches.isEmpty { await loop.sleep(for: .milliseconds(5)) }
+            await awaitCallback { done in leader.onWatch = { done(()) } }
             leader.watches.removeFirst()(.hasReadyJobs)
             leader.leases.close()
             answers.withLock { $0 = leader.answers }

@@ -18,13 +18,13 @@ struct PipelineWindowTests {
     @Test(arguments: [
         (100_000, [4, 8, 16, 32, 64, 64]), (5_000_000, [4, 8, 16, 4, 8, 16]), (90_000_000, [4, 4, 4, 4, 4, 4]),
     ])
-    func aRoundOfWholeReadsFollowsTheirTime(nanoseconds: UInt64, sizes: [Int]) {
+    func aRoundOfWholeReadsFollowsTheirTime(nanoseconds: Int, sizes: [Int]) {
         var window = PipelineWindow.forWholeReads
         var now: UInt64 = 0
         for size in sizes {
             var count = 0
             while window.admit(isIdle: count == 0, at: now) { count += 1 }
-            now += nanoseconds * UInt64(count)
+            now += UInt64(nanoseconds * count)
             #expect(count == size)
         }
     }

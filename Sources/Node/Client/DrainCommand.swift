@@ -68,7 +68,15 @@ package struct DrainCommand: ParsableCommand {
     /// A node that the roster no longer lists refuses the request, but drains by itself. The last node refuses it too.
     private func goesOn(after refusal: HTTPTransfer.Response, _ client: NodeClient) throws(CommandFailure) -> Bool {
         guard refusal.status == 404 || refusal.status == 409, let report = try? status(client) else { return false }
-        return refusal.status == 404 ? report.departing?.contains(id) == true : endsWithAll(report)
+        guard refusal.status == 404 else { return endsWithAll(report) }
+        return report.departing.map { $0.contains(id) || (unlessAllLeave && isRemoved(client)) } ?? false
+    }
+
+    /// Whether the roster lacks the node that is asked. A hook asks its own node, which may have handed over already.
+    private func isRemoved(_ client: NodeClient) -> Bool {
+        guard let answer = try? client.request("GET", "/v1/cluster"), let document = try? JSONDocument(answer.body)
+        else { return false }
+        return document.root.member("conditions")?.member("roster_without_node") != nil
     }
 
     private func endsWithAll(_ report: StatusReport) -> Bool {

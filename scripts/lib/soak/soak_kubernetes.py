@@ -21,7 +21,7 @@ from container_clients import (
 )
 from container_image import DEPLOY, built_image
 from containers import Options, running_engine
-from kubelet import Kubelet, Stop, running_kubelet
+from kubelet import Kubelet, running_kubelet
 from kubernetes_api import running_kubernetes
 from privileges import require_root
 
@@ -83,7 +83,7 @@ def prove_current_files(kubelet: Kubelet, copy: Path, has_hook: bool) -> str:
     expect(not application.refusals, f"{len(application.refusals)} requests were refused: {application.refusals[:3]}")
     expect_nothing_lost(application)
 
-    removed = stop_removed_node(kubelet, copy)
+    stop_removed_node(kubelet, copy)
     say("all pods stop together, and start again")
     stop_all(kubelet)
     kubelet.kubectl("apply", "-k", copy)
@@ -92,8 +92,7 @@ def prove_current_files(kubelet: Kubelet, copy: Path, has_hook: bool) -> str:
 
     for stop in kubelet.stops:
         say(f"{stop.pod} stopped in {stop.seconds:.0f} s: {stop.hook_output.splitlines()[-1:]}")
-    # Once a removed node has handed over, `tribe drain` no longer knows it and fails. The pod stops all the same.
-    unclean = [stop for stop in kubelet.stops if stop.code != 0 or (stop.hook_code and stop is not removed)]
+    unclean = [stop for stop in kubelet.stops if stop.code != 0 or stop.hook_code]
     expect(not unclean, f"pods did not stop cleanly: {unclean}")
     return f"{len(application.jobs) + len(application.keys):,} writes; none was refused or lost."
 
@@ -122,7 +121,7 @@ def operate(kubelet: Kubelet, copy: Path) -> None:
     expect(any(backups.glob("tribe/*.backup")), "the backup is not in its volume")
 
 
-def stop_removed_node(kubelet: Kubelet, copy: Path) -> Stop:
+def stop_removed_node(kubelet: Kubelet, copy: Path) -> None:
     """The hook must not hold up a node that the roster no longer lists. The new pod reuses a volume."""
     say("four pods, of which one leaves the roster before it stops")
     resize(kubelet, copy, nodes=4, pods=4)
@@ -131,7 +130,6 @@ def stop_removed_node(kubelet: Kubelet, copy: Path) -> Stop:
     kubelet.wait_until(lambda: "tribe-3" not in kubelet.ready, "the removed node is not ready")
     resize(kubelet, copy, nodes=3, pods=3)
     wait_for_pods(kubelet, 3)
-    return kubelet.stops[-1]
 
 
 def prove_released_files(kubelet: Kubelet, copy: Path) -> None:
