@@ -158,6 +158,16 @@ import Testing
         #expect(try clients[2].ask(["EXISTS"] + names) == ":200")
     }
 
+    @Test func aTransactionWithHundredsOfScansRunsEachCommandOnce() throws {
+        let client = try clients()[0]
+        let names = (0..<250).map { "scanned-\($0)" }
+        let commands =
+            names.map { ["APPEND", $0, "a"] } + [["DEL", "scanned"]]
+            + names.flatMap { [["APPEND", $0, "a"], ["BITCOUNT", $0]] }
+        let expected = ["*751"] + names.map { _ in ":1" } + [":0"] + names.flatMap { _ in [":2", ":6"] }
+        #expect(try exec(client, commands, lines: 752) == expected)
+    }
+
     /// A command that cannot run atomically with the rest is refused before more commands are queued.
     @Test func keysThatNoTransactionCanHaveTogetherAreRefusedWhenTheyAreQueued() throws {
         let client = try clients()[0]

@@ -64,12 +64,12 @@ final class PartedTransaction: @unchecked Sendable {
         case .parts(let all):
             // Thousands of scans at once would stall every node that has some of their keys (Cache rule 39).
             var scans = 0
-            let fitting = all[start...].prefix {
+            let fitting = all.dropFirst(start).prefix {
                 scans += plan.parts[$0].commands.scanCount
                 return scans <= [QueuedCommand].scansMax
             }
-            let parts = all[start...].prefix(max(1, fitting.count))
-            let next = parts.endIndex < all.count ? (number, parts.endIndex) : (number + 1, 0)
+            let parts = all.dropFirst(start).prefix(max(1, fitting.count))
+            let next = start + parts.count < all.count ? (number, start + parts.count) : (number + 1, 0)
             let countdown = Countdown(from: parts.count) { [self] in
                 // Deferred, so that rounds which finish synchronously do not grow the stack.
                 executor.loop.execute { [self] in runRound(next.0, from: next.1) }
