@@ -180,7 +180,6 @@ def test_refusals_say_why(sdk, node, target):
         for attempt, words in [
             (lambda: sdk.message.publish(url=forbidden.url), "400.*jobs.push.allow"),
             (lambda: sdk.message.publish(url=target.url, callback=forbidden.url), "400.*jobs.push.allow"),
-            (lambda: sdk.message.publish(url=target.url, headers={"A(B": "a"}), "400.*header's name"),
             (lambda: sdk.message.publish(url=target.url, body="x" * (2 << 20)), "413"),
             (lambda: sdk.message.publish(url_group="group"), "501.*URL groups"),
             (lambda: sdk.schedule.create(destination=target.url, cron="61 * * * *"), "400.*position 1"),
@@ -190,6 +189,8 @@ def test_refusals_say_why(sdk, node, target):
                 attempt()
     assert send(node, "POST", f"/v2/publish/{target.url}", **{"Upstash-Workflow-RunId": "1"}).status == 501
     assert send(node, "DELETE", "/v2/messages", {"url": target.url}).status == 400
+    misnamed = send(node, "POST", "/v2/batch", [{"destination": target.url, "headers": {"Upstash-Forward-A(B": "a"}}])
+    assert misnamed.status == 400 and b"header's name" in misnamed.body
     assert not target.calls and forbidden.connections == 0
 
 
