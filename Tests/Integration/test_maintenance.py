@@ -15,6 +15,7 @@ from network import Network
 from node_jobs import enqueue, post
 from node_requests import connect, request, run
 from node_status import condition
+from receiver import Receiver, Reply
 from resp_client import OK
 from servers import TRIBE
 from waiting import wait_until
@@ -251,6 +252,23 @@ def test_the_drains_of_a_cluster_that_stops_as_a_whole_all_end():
         assert run(last, "drain", last.id, "--unless-all-leave", "--timeout", "20s").returncode == 0
         last.stop()
         assert [end.returncode for end in ends] == [0, 0]
+
+
+def test_the_drain_of_a_hook_waits_through_failed_requests():
+    with running(2, jobPartitions=1, replicas=1) as cluster:
+        node = cluster["n1"]
+        failures = [Reply(status=0), Reply(status=0), Reply(status=503)]
+
+        def relay(call):
+            if call.method == "GET" and failures:
+                return failures.pop()
+            answer = request(node, call.method, call.target)
+            return Reply(answer.status, answer.body)
+
+        with Receiver(relay) as proxy:
+            command = [TRIBE, "drain", node.id, "--unless-all-leave", "--timeout", "30s", "--url", proxy.url]
+            end = subprocess.run(command, check=False, capture_output=True, text=True, timeout=60)
+        assert (end.returncode, end.stdout, failures) == (0, "n1 can be stopped\n", []), end.stderr
 
 
 @pytest.mark.parametrize("asks_itself", [True, False])

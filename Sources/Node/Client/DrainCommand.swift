@@ -27,6 +27,8 @@ package struct DrainCommand: ParsableCommand {
     @OptionGroup var options: ClientOptions
 
     private static let waitDefault = "5m"
+    /// Each look has every node report its figures.
+    private static let pauseMilliseconds = 100
 
     package init() {}
 
@@ -38,8 +40,8 @@ package struct DrainCommand: ParsableCommand {
             if answer.status != 200, try !goesOn(after: answer, client) { throw NodeClient.failure(answer) }
 
             var told: String?
-            let isDone = try Polling(for: wait).until { _ in
-                guard let report = try status(client) else { return false }
+            let isDone = try Polling(for: wait, every: Self.pauseMilliseconds).until { _ in
+                guard let report = try statusWhileWaiting(client) else { return false }
                 guard let reason = try obstacle(in: report) else { return true }
                 if !reason.isEmpty, reason != told {
                     if !options.json { HostProcess.writeToStandardError(reason + "\n") }
@@ -63,6 +65,16 @@ package struct DrainCommand: ParsableCommand {
 
     private func status(_ client: NodeClient) throws(CommandFailure) -> StatusReport? {
         StatusReport(try client.request("GET", "/v1/cluster/status").body)
+    }
+
+    /// A hook that fails has its node stopped at once, so it waits through an outage.
+    private func statusWhileWaiting(_ client: NodeClient) throws(CommandFailure) -> StatusReport? {
+        do {
+            return try status(client)
+        } catch {
+            guard unlessAllLeave, error.isOutage || error.kind == .unreachable else { throw error }
+            return nil
+        }
     }
 
     /// A node that the roster no longer lists refuses the request, but drains by itself. The last node refuses it too.
