@@ -115,6 +115,18 @@ def test_a_weak_secret_is_refused(engine, secrets, token):
     assert "TRIBE_APP_TOKEN needs 32 or more characters" in output and "xxxx" not in output
 
 
+@pytest.mark.parametrize("name, value, words", [
+    ("TRIBE_APP_TOKEN", "x" * 40 + "," + "y" * 40, "is one token"),
+    ("TRIBE_ADMIN_TOKEN", "'" + "x" * 40 + "'", "is one token"),
+    ("TRIBE_SIGNING_KEY", "x" * 40, "must start with whsec_"),
+], ids=["two-tokens", "quoted", "no-prefix"])
+def test_a_secret_that_would_fail_later_is_refused(engine, secrets, name, value, words):
+    code, output = engine.run_to_end(
+        Options(mounts=[engine.docker_volume("data")], environment=secrets | {name: value}))
+    assert code == WRONG_SETTINGS
+    assert f"{name} {words}" in output and "xxxx" not in output
+
+
 @pytest.mark.parametrize("platform", ["docker", "root-and-ipv6", "any-user-with-fsgroup"])
 def test_one_node_has_tokens_and_its_data_outlives_a_kill(engine, secrets, platform):
     def options() -> Options:

@@ -59,6 +59,8 @@ spec:
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # With an empty secrets.env, each pod would make its own secrets. This line has Kubernetes name the fault.
+            - {name: TRIBE_PEER_SECRET, valueFrom: {secretKeyRef: {name: tribe, key: TRIBE_PEER_SECRET}}}
             # Every name with dots under which clients reach the nodes. Add that of your Ingress.
             - name: TRIBE_HOSTNAMES
               value: tribe.$(NAMESPACE),tribe.$(NAMESPACE).svc,tribe.$(NAMESPACE).svc.cluster.local

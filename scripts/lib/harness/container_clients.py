@@ -120,6 +120,7 @@ class Application:
         thread.start()
         try:
             yield
+            assert thread.is_alive(), "the writer ended early, so later refusals would have gone unseen"
         finally:
             is_over.set()
             thread.join()
