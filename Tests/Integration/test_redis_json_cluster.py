@@ -14,7 +14,7 @@ from durable_groups import ask, durable, group, primary
 from expectations import post_json
 from http_client import Connection
 from redis_contents import contents, run, run_import, url
-from resp_client import OK, Error, Null, NullArray
+from resp_client import OK, Error, NullArray
 from servers import Redis
 
 TOUR = {"name": "Café", "seats": 4, "open": True, "stops": [1, 2], "guide": {"seats": "none"}}
@@ -226,7 +226,7 @@ def test_only_over_rest_a_write_below_a_missing_parent_is_an_error(cluster, data
     script = ["EVAL", "return redis.call('JSON.SET', KEYS[1], '$.payment.state', '1')", 1, key]
     run(cluster["n1"], ("JSON.SET", key, "$", "{}"), database=database)
     for node in cluster.nodes:
-        assert run(node, write, script, database=database) == [Null, Null]
+        assert run(node, write, script, database=database) == [None, None]
         with Connection(node.port) as http:
             commands = [*[write] * 20, [*write, "NX"], [*write, "XX"], script]
             alone = [post_json(http, f"/db/{database}", command).json() for command in commands]
