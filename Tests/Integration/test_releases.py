@@ -25,6 +25,7 @@ from releases import (
     redis_output,
 )
 from support_files import SUPPORT
+from waiting import wait_until
 
 pytestmark = pytest.mark.full
 
@@ -76,6 +77,7 @@ def test_data_directories_open(file, expected, started):
         expect_contents(cluster, expected)
         if "events" in expected:
             expect_events_to_resume(cluster, *expected["events"])
+        expect_newest_tables(cluster)
 
 
 @each_release_with("backup.xz")
@@ -188,3 +190,10 @@ def expect_events_to_resume(cluster: Cluster, first: str, *later: str):
         for number, position in enumerate(later, start=1):
             assert listener.next() == ("news", {"n": number, "name": "Zoë"})
             assert listener.position == position
+
+
+def expect_newest_tables(cluster):
+    """Old jobs can be read without the later migrations. A debounced job needs them all."""
+    jobs = [{"type": "t", "queue": f"new-{number}", "debounce": {"key": "k", "for": "1h"}} for number in range(16)]
+    wait_until(lambda: all(send(cluster["n1"], "POST", "/v1/jobs", job).status in (200, 202) for job in jobs),
+               "the migrated partitions take debounced jobs", 20, 0.1)
