@@ -46,7 +46,7 @@ def run(application: Application, key: str) -> Run:
 
 def run_manual(code: str, count: int) -> object:
     """Runs `code` after both blocks of the section "Children", without their types."""
-    section = (REPOSITORY / "docs/steps-reference.md").read_text().split("\n## Children")[1].split("\n## ")[0]
+    section = (REPOSITORY / "docs/steps.md").read_text().split("\n## Children")[1].split("\n## ")[0]
     first, second = re.findall(r"```ts\n(.*?)```", section, re.DOTALL)
     with Application() as application:
         blocks = re.sub(r": (string(\[\])?|Job)| as const", "", first + second)

@@ -86,7 +86,7 @@ final class ListInvariants {
         return version == ancestor
     }
 
-    /// The losses that edge-cases.md lists: a second node was out, or clocks were too far apart to order writes.
+    /// The losses in cache-reference.md: a second node was out, or clocks were too far apart to order writes.
     private func isExcused(
         _ change: Change, _ version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
     ) -> Bool {

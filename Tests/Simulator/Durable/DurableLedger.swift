@@ -97,7 +97,7 @@ struct DurableLedger {
 
     private func replay(_ operation: Operation, _ reply: DurableReply, on value: inout Value?) {
         switch operation.request.action {
-        // The exception of docs/edge-cases.md: a key that only `EXISTS` has seen as expired can return.
+        // The exception of docs/durable-databases.md: a key that only `EXISTS` has seen as expired can return.
         case .peek: break
         case .read:
             guard reply.found == 0 else { return }

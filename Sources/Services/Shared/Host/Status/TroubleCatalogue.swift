@@ -63,7 +63,7 @@ extension Trouble {
         .warns,
         "has used over …% of its memory for never-evicted entries, and refuses additions with OOM when that "
             + "is full: remove keys, or raise cache.memory", sets: .keptMemoryFull,
-        note: "90 % of [that memory](operations.md#memory-and-file-descriptors), counting all durable databases")
+        note: "90 % of [that memory](memory.md#what-is-evicted), counting all durable databases")
     package static let versionsAhead = Trouble(
         .warns,
         "has cache versions from a clock that was ahead: restart no node before …, or old values can come "
