@@ -84,6 +84,8 @@ export interface EnqueueOptions {
     onDead?: FollowUp;
     /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
     idempotencyKey?: string;
+    /** With `traceJobs`, `false` makes the job begin a new trace. For a job that enqueues itself. */
+    trace?: boolean;
 }
 export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
     type: string;
@@ -91,7 +93,7 @@ export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts
     payload?: unknown;
 }
 /** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey'> {
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey' | 'trace'> {
     type: string;
     payload?: unknown;
     /** Up to 8. The node adds `parent:ID`. */
@@ -128,7 +130,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
     /** A line of the nodes' `jobs.push.keysFile`. Default: the variable `TRIBE_SIGNING_KEY`. */
     key?: string | undefined;
 }
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'trace'> {
     /** A name like `'Europe/Brussels'`. Default: UTC. */
     timeZone?: string;
     /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -145,6 +147,8 @@ export interface Job {
     type: string;
     /** 1 for the first attempt. */
     attempt: number;
+    /** The context in which it was enqueued; see `traceJobs`. */
+    trace?: TraceContext;
     /**
      * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
      * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
@@ -246,6 +250,8 @@ export interface JobDetails<Payload = unknown> {
     attempt: number;
     maxAttempts: number;
     enqueuedAt: string;
+    /** The context in which it was enqueued; see `traceJobs`. */
+    trace?: TraceContext;
     /** For a job that has spawned some. */
     children?: ChildCounts & {
         unfinished: number;
@@ -522,7 +528,7 @@ export interface JobFilter {
     parent?: string | undefined;
 }
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
-export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts'> {
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace'> {
     tags: string[];
     /** Null unless the job is dead or retrying. */
     lastError: {
@@ -543,6 +549,8 @@ export interface TestJob {
     runAt: Date;
     /** Attempts so far. */
     attempt: number;
+    /** The context in which it was enqueued; see `traceJobs`. */
+    trace?: TraceContext;
 }
 export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 'queue' | 'options'> {
     cron: string;
@@ -595,6 +603,50 @@ export interface TestTribe {
     /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
     restore(): void;
 }
+/** The headers by which a tracer continues a trace, such as `traceparent`, `sentry-trace` and `baggage`. */
+export declare type TraceContext = Record<string, string>;
+/** A span that the client asks its `Tracer` for. */
+export interface SpanRequest {
+    /** `send`: a call of `enqueue`. `process`: one run of a handler. `step`: the function of a step. */
+    kind: 'send' | 'process' | 'step';
+    name: string;
+    /** By OpenTelemetry's conventions for messaging. */
+    attributes: Record<string, string | number>;
+    /** For `process`: the context in which the job was enqueued. Without one, the span begins a new trace. */
+    from?: TraceContext | undefined;
+}
+export interface OpenSpan {
+    /** Adds an attribute. */
+    set(name: string, value: string): void;
+    /** Marks the span as failed, although its work resolves. */
+    fail(error: unknown): void;
+}
+/** Connects `traceJobs` to a tracing library. An error in a tracer never affects a job. */
+export interface Tracer {
+    /** The context of the active span, or `{}`. */
+    context(): TraceContext;
+    /** Calls `work` at once, with a new span active, and ends that span when the promise of `work` settles. */
+    span<Value>(request: SpanRequest, work: (span: OpenSpan) => Promise<Value>): Promise<Value>;
+}
+/**
+ * Makes each job continue the trace in which it was enqueued, for all clients in this process. Call it once, both where
+ * jobs are enqueued and where they run. `undefined` turns tracing off.
+ *
+ * @example traceJobs(sentryTracer(Sentry))
+ */
+declare function traceJobs(tracer: Tracer | undefined): void;
+/**
+ * A tracer for `traceJobs`. `api` is the module `@opentelemetry/api`.
+ *
+ * @example import * as api from '@opentelemetry/api'; traceJobs(openTelemetryTracer(api))
+ */
+declare function openTelemetryTracer(api: any): Tracer;
+/**
+ * A tracer for `traceJobs`. `Sentry` is the module of any of its SDKs.
+ *
+ * @example import * as Sentry from '@sentry/node'; traceJobs(sentryTracer(Sentry))
+ */
+declare function sentryTracer(Sentry: any): Tracer;
 /** A client with settings of its own. The functions below are those of one that is configured by variables. */
 export declare function createTribe(settings?: Settings): Tribe;
 /**
@@ -604,6 +656,7 @@ export declare function createTribe(settings?: Settings): Tribe;
  * @example const tribe = useTestTribe(); await signUp('ada@example.com'); await tribe.drain({ send_email: send })
  */
 export declare function useTestTribe(options?: TestOptions): TestTribe;
+export { openTelemetryTracer, sentryTracer, traceJobs };
 export declare const cacheWithRefresh: Tribe['cacheWithRefresh'];
 export declare const get: Tribe['get'];
 export declare const set: Tribe['set'];

@@ -266,13 +266,39 @@ const n=t?.status===200?t.text:recall(e);return n===undefined?null:decode(n)},as
 hasChanged(e);remember(e,r,s.ttl);return a||!i()},del:e=>remove(`/v1/cache/${segment(e)}`,e),async invalidate(e){l(
 "invalidate",e,"tag prefix");const t=e.prefix===undefined?[]:[`prefix=${segment(e.prefix)}`];const n=e.tag===undefined?[
 t]:[...new Set([e.tag].flat())].map(e=>[`tag=${segment(e)}`,...t]);const s=await Promise.all(n.map(e=>remove(
-`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}const debounceWaitMax=3e4;const debounceCallsMax=1e5;
-class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s??{sentAt:clock(),replaces:[],
-waiting:[]};this.lines.set(e,r);const a=s?await this.waitIn(e,r,t):{replaces:r.replaces};if("error"in a)throw a.error;
-if("answer"in a)return a.answer;const i=()=>r.replaces===a.replaces;try{const o=await n();const c={id:o.id,
-duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:o}));return a.replaces.length?c:o}catch(e){if(!i()
-)throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e}finally{if(i()
-)this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
+`/v1/cache?${e.join("&")}`)));return s.every(e=>e)}}}const traceHeaderName="Tribe-Trace";const traceBytesMax=1e3;
+const tracerKey=Symbol.for("tribe.tracer");const tracerHome=globalThis;function traceJobs(e){tracerHome[tracerKey]=e}
+const fitsTraceHeader=e=>e.length<=traceBytesMax&&!/[^ -~]/.test(e);function traceHeader(){try{const e=tracerHome[
+tracerKey]?.context()??{};const{baggage:t,tracestate:n,...s}=e;const r=[e,s].map(e=>JSON.stringify(e)).find(
+fitsTraceHeader);return r&&r!=="{}"?{[traceHeaderName]:r}:{}}catch{return{}}}function messagingSpan(e,t,n,s={}){
+const r={"messaging.system":"tribe","messaging.operation.name":e,"messaging.operation.type":e,
+"messaging.destination.name":n,...s};return{kind:e,name:`${e} ${t}`,attributes:r}}const sendSpanOf=(e,t)=>messagingSpan(
+"send",e,t);function processSpanOf(e){const t={"messaging.message.id":e.id,"messaging.message.retry.count":e.attempt-1};
+return{...messagingSpan("process",e.type,e.queue,t),from:e.trace}}function guardSpan(n){function ignoreErrors(e){try{e()
+}catch{}}return{set:(e,t)=>ignoreErrors(()=>n?.set(e,t)),fail:e=>ignoreErrors(()=>n?.fail(e))}}async function runInSpan(
+e,t){const n=tracerHome[tracerKey];let s;const r=e=>s??=t(guardSpan(e));try{if(n)await n.span(e,r)}catch{}return r()}
+class StepSpans{open=new Map;failure;async runStep(e,t){if(!tracerHome[tracerKey])return t();let n;let s=()=>undefined;
+const r=new Promise(e=>{s=e});const a={kind:"step",name:`step ${e.split(" ")[0]}`,attributes:{}};const i=runInSpan(a,
+e=>{n=t();return Promise.race([n,r.then(()=>this.failure&&e.fail(this.failure.error))])}).catch(()=>undefined);
+this.open.set(i,s);await i;this.open.delete(i);return n}async endAll(e){this.failure=e;for(const t of this.open.values()
+)t();await Promise.all(this.open.keys())}}function openTelemetryTracer(d){return{context(){const e={};
+d.propagation.inject(d.context.active(),e);return e},span({kind:e,name:t,attributes:n,from:s},r){const a=e==="process";
+const i=a?d.propagation.extract(d.ROOT_CONTEXT,s??{}):d.context.active();const o=a?[i,d.context.active()].map(
+e=>d.trace.getSpanContext(e)):[];const c={send:d.SpanKind.PRODUCER,process:d.SpanKind.CONSUMER,step:d.SpanKind.INTERNAL}
+const u={kind:c[e],attributes:n,links:o.filter(Boolean).map(e=>({context:e}))};return d.trace.getTracer("tribe"
+).startActiveSpan(t,u,i,n=>{function fail(e){n.recordException(e??"failed");n.setStatus({code:d.SpanStatusCode.ERROR})}
+return r({set:(e,t)=>n.setAttribute(e,t),fail:fail}).catch(e=>{fail(e);throw e}).finally(()=>n.end())})}}}
+const sentryErrorStatus=2;function sentryTracer(c){return{context:()=>c.getTraceData(),span({kind:e,name:t,attributes:n,
+from:s},r){const a={send:"queue.publish",process:"queue.process",step:"function"}[e];const i=()=>c.startSpan({name:t,
+op:a,attributes:n},n=>r({set:(e,t)=>n.setAttribute(e,t),fail:()=>n.setStatus({code:sentryErrorStatus})}));if(
+e!=="process")return i();const o=()=>c.continueTrace({sentryTrace:s["sentry-trace"],baggage:s.baggage},i);
+return c.withIsolationScope(()=>c.startNewTrace(s?.["sentry-trace"]?o:i))}}}const debounceWaitMax=3e4;
+const debounceCallsMax=1e5;class DebounceOrder{lines=new Map;async send(e,t,n){const s=this.lines.get(e);const r=s??{
+sentAt:clock(),replaces:[],waiting:[]};this.lines.set(e,r);const a=s?await this.waitIn(e,r,t):{replaces:r.replaces};if(
+"error"in a)throw a.error;if("answer"in a)return a.answer;const i=()=>r.replaces===a.replaces;try{const o=await n();
+const c={id:o.id,duplicate:true};a.replaces.forEach((e,t)=>e.wake({answer:t?{...c}:o}));return a.replaces.length?c:o
+}catch(e){if(!i())throw e;if(isPassing(e))this.failOlderCalls(r,e);else r.waiting=[...a.replaces,...r.waiting];throw e
+}finally{if(i())this.wakeNext(e,r)}}async waitIn(e,t,n){const s=()=>t.sentAt+debounceWaitMax-clock();if(
 t.waiting.length>=debounceCallsMax&&s()>0){throw new TribeError(
 `${debounceCallsMax} calls with this debounce key are already waiting`)}const r=new Promise(e=>{t.waiting.push({
 options:n,wake:e})});for(;;){if(s()<=0){const i=`A call with this debounce key had no answer in ${debounceWaitMax} ms`;
@@ -305,17 +331,18 @@ return JSON.parse(a.text||"{}")}catch(e){if(!isPassing(e)||s.isLasting?.(e)||clo
 await sleep(t*(.5+Math.random()/2))}}const c=e=>o.has(e);async function askQueue(t,e,n,s,r=false){try{
 const a=await insist(e,n,clock()+(c(t)&&!r?0:restartTime),s);o.delete(t);return a}catch(e){
 const i=e instanceof TribeError&&e.code==="upgrade_pending";if(isPassing(e)&&!i)o.add(t);throw e}}return{insist:insist,
-askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:c,hasOutage:o}){
+askQueue:askQueue,hasOutage:c}}function jobsOver({warn:l,checkOptions:a,standIn:f},{insist:h,askQueue:d,hasOutage:o}){
 const r=(e,t,n)=>h(e,t,clock()+restartTime,n).catch(e=>{if(e instanceof TribeError&&[404,409].includes(e.status)
 )return null;throw e});const i=(e,t,n,s=0)=>r(`/v1/jobs/${segment(e)}${t}`,n,{wait:s});const p=(e,t="default"
-)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const u=new DebounceOrder;async function add(e,t,n,s){
-const r=`/v1/jobs${n?"":"?keyFor=10m"}`;const a=idempotencyHeader(n);const{id:i,duplicate:o}=await c(e,r,t,{headers:a},s
-).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError("debounce needs Tribe 0.8.0 on all nodes",503
-,"upgrade_pending")});return{id:i,duplicate:o===true}}function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t))
-const r=JSON.stringify([e,s.type,s.debounce.key]);const a=n?undefined:JSON.stringify({...s,payload:undefined});
-const i=!o(e);return u.send(r,a,()=>add(e,s,n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,
-clock()+restartTime).catch(e=>{const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);
-throw t?needsNewerNodes("listJobs"):e});if(!t.missing?.length)return t;throw new TribeError(
+)=>`/v1/queues/${segment(t)}/schedules/${segment(e)}`;const c=new DebounceOrder;async function add(e,t,n,s){const{
+idempotencyKey:r,trace:a}=n;const i=`/v1/jobs${r?"":"?keyFor=10m"}`;const o={...idempotencyHeader(r),...a};const{id:c,
+duplicate:u}=await d(e,i,t,{headers:o},s).catch(e=>{if(!isUnknownMember(e,"debounce"))throw e;throw new TribeError(
+"debounce needs Tribe 0.8.0 on all nodes",503,"upgrade_pending")});return{id:c,duplicate:u===true}}
+function addDebounced(e,t,n){const s=JSON.parse(JSON.stringify(t));const r=JSON.stringify([e,s.type,s.debounce.key]);
+const a=n.idempotencyKey?undefined:JSON.stringify({...s,payload:undefined});const i=!o(e);return c.send(r,a,()=>add(e,s,
+n,i))}async function listPage(e){const t=await h(`/v1/jobs?${e}`,undefined,clock()+restartTime).catch(e=>{
+const t=e?.code==="invalid_parameter"&&/[:;] with /.test(e.message);throw t?needsNewerNodes("listJobs"):e});if(
+!t.missing?.length)return t;throw new TribeError(
 "listJobs would miss some jobs, because their partition does not answer",503,"no_quorum")}async function cancelFamily(e
 ){let t;const n=()=>clock()>(t??=clock())+familyRepeatTime;const s=`/v1/jobs/${segment(e)}/cancel?children=true`;
 const r=await h(s,{},Infinity,{wait:familyCancelTime,isLasting:n}).catch(e=>{if(e?.status===404)return null;if(
@@ -327,20 +354,21 @@ const i=`tag=${segment(t)}${n?`&queue=${segment(n)}`:""}${e&&`&cursor=${segment(
 undefined,clock()+restartTime);await Promise.all(o.items.map(async({id:e,state:t})=>{const n=await notify(e,s);r.push({
 isFinished:["completed","dead","cancelled"].includes(t),isNotified:n})}));a||=o.missing?.length>0;e=o.next}if(a
 )throw new TribeError(`Some queues could not be searched for the tag '${t}'`,503,"no_quorum");const e=r.filter(
-e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,...s}={}){
-const r=jobOf(e,t,s,l);const a=s.debounce!=null&&!f()?addDebounced:add;return a(s.queue??"default",r,n)},async schedule(
-e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;const u={cron:t,timeZone:i,misfire:o,job:jobOf(n,s,c,l)};const{
-next:d}=await h(p(e,a),u,clock()+restartTime,{method:"PUT"});return f()?{get next(){throw notImitated(
-"the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={})=>await r(p(e,t.queue),undefined,{method:"DELETE"}
-)!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(t.wait??0,"wait"),0);const s=e?await i(e,
-n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,payload:payloadOf(s)}},async*listJobs(e={}){if(
-typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))){throw optionError(
-`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter(([,e])=>e!==undefined
-);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t])=>`${e}=${segment(t)}`).join("&")
-for(let e="";e!=null;){const{items:s,next:r}=await listPage(n+(e&&`&cursor=${segment(e)}`));for(const a of s)yield{...a,
-payload:payloadOf(a)};e=r}},async cancelJob(e,t){if(typeof t!=="number")a("cancelJob",t??{},"children");
-return t?.children?cancelFamily(e):await i(e,"/cancel",{})!==null},async retryJob(e,t){if(typeof t!=="number")a(
-"retryJob",t??{},"safe");const n=e?await i(e,""):null;if(!n||n.state==="leased")return false;if(
+e=>!e.isFinished);return(e.length?e:r).some(e=>e.isNotified)}return{async enqueue(e,t,{idempotencyKey:n,trace:s,...r}={}
+){const a=jobOf(e,t,r,l);const i=r.queue??"default";const o=r.debounce!=null&&!f()?addDebounced:add;return runInSpan(
+sendSpanOf(e,i),async e=>{const t=await o(i,a,{idempotencyKey:n,trace:s===false?{}:traceHeader()});e.set(
+"messaging.message.id",t.id);return t})},async schedule(e,t,n,s,r={}){const{queue:a,timeZone:i,misfire:o,...c}=r;
+const u={cron:t,timeZone:i,misfire:o,job:jobOf(n,s,c,l)};const{next:d}=await h(p(e,a),u,clock()+restartTime,{
+method:"PUT"});return f()?{get next(){throw notImitated("the ticks of a schedule")}}:{next:d}},unschedule:async(e,t={}
+)=>await r(p(e,t.queue),undefined,{method:"DELETE"})!==null,async getJob(e,t={}){const n=Math.max(inMilliseconds(
+t.wait??0,"wait"),0);const s=e?await i(e,n?`?wait=${spanText(n)}`:"",undefined,n):null;return s&&{...s,
+payload:payloadOf(s)}},async*listJobs(e={}){if(typeof e!=="object"||!e||Object.keys(e).some(e=>!listFilters.includes(e))
+){throw optionError(`listJobs takes an object with any of ${listFilters.join(", ")}`)}const t=Object.entries(e).filter((
+[,e])=>e!==undefined);const n=[...t,["with","lastError,payload,result"],["limit",listPageSize]].map(([e,t]
+)=>`${e}=${segment(t)}`).join("&");for(let e="";e!=null;){const{items:s,next:r}=await listPage(n+(e&&`&cursor=${segment(
+e)}`));for(const a of s)yield{...a,payload:payloadOf(a)};e=r}},async cancelJob(e,t){if(typeof t!=="number")a("cancelJob"
+,t??{},"children");return t?.children?cancelFamily(e):await i(e,"/cancel",{})!==null},async retryJob(e,t){if(
+typeof t!=="number")a("retryJob",t??{},"safe");const n=e?await i(e,""):null;if(!n||n.state==="leased")return false;if(
 n.state==="ready"||n.state==="held")return true;const s={if:{state:n.state,at:n.runAt??n.finishedAt}};
 const r=`/v1/jobs/${segment(e)}/retry${t?.safe?"?safe=true":""}`;return h(r,s,clock()+restartTime).then(()=>true,e=>{if(
 !(e instanceof TribeError&&[404,409].includes(e.status)))throw e;return e.status===409&&e.code!=="job_spared"})},
@@ -417,10 +445,11 @@ const t=this.orDiscard(`The ${s} has an invalid job`,()=>e.map(({type:e,payload:
 if(n)throw n;this.checkNotCutShort();return t}async once(e,t){const n=await this.find(e);const s=n??await this.start(e,t
 );await this.order.turnOf(n?.place);return resultOf(s)}async start(e,t){await this.order.afterReplay();
 const n=this.end.maybePause();if(n)await n;this.checkGoesOn();if(!this.end.isReached)return this.end.track(e,t);
-this.stop={word:"release"};throw stopped}async perform(e,t,n,s){const r=s?this.settings.beginTry(e):undefined;let a;try{
-a=await n(`${this.settings.id}:${segment(e)}`);const i=returnedError(a);if(i)throw i}catch(i){if(s&&this.isFinalFailure(
-i,s))return this.saveFailure(e,t,i,r);throw i}this.checkNotCutShort();r?.succeed();if(a?.[failureMark])this.discard(
-`The result of the ${t} has the reserved member '${failureMark}'`);return this.save(e,t,a)}isFinalFailure(e,t){const{
+this.stop={word:"release"};throw stopped}async perform(n,t,s,r){const a=r?this.settings.beginTry(n):undefined;let e;try{
+e=await this.settings.spans.runStep(n,async()=>{const e=await s(`${this.settings.id}:${segment(n)}`);
+const t=returnedError(e);if(t)throw t;return e})}catch(e){if(r&&this.isFinalFailure(e,r))return this.saveFailure(n,t,e,a
+);throw e}this.checkNotCutShort();a?.succeed();if(e?.[failureMark])this.discard(
+`The result of the ${t} has the reserved member '${failureMark}'`);return this.save(n,t,e)}isFinalFailure(e,t){const{
 attempt:n,maxAttempts:s,controller:r,waitsForBreakers:a}=this.settings;if(!this.maySaveFailures||r.signal.aborted
 )return false;if(isSignal(e)||isNotImitated(e)||a&&isBreakerOpen(e))return false;return isDiscard(e)||(
 this.end.hasSaved?1:n)>=Math.min(t,s)}async saveFailure(e,t,n,s){const{detail:r,...a}=describe(n);
@@ -446,15 +475,15 @@ this.stored??=this.ask("steps",e).then(({steps:e})=>new Map(e.map((e,t)=>[stepLa
 place:t}])));const t=await this.stored;if(t.has(e))return t.get(e);this.newCount++;if(t.size+this.newCount>stepsMax
 )this.discard(`The ${e} cannot be kept; a job has up to ${stepsMax} steps`);return undefined}async ask(t,n,s){const{
 id:e,token:r,lease:a,controller:i,insist:o,warn:c}=this.settings;const u=this.hasLostTrack?0:clock()+a;
-const d=e=>missingUpgrade(e,t,s)!==undefined;try{return await o(`/v1/jobs/${segment(e)}/${t}`,s&&{token:r,...s},u,{
-isLasting:d})}catch(e){if(d(e)){c(`${missingUpgrade(e,t,s)} on all nodes; until then its job tries again each minute`);
-this.stop??={word:"release",report:{retryIn:"1m"}};throw stopped}const{status:l,code:f}=Object(e);if(s&&(
-f==="conflict"||[400,413,422].includes(l))){this.discard(`The ${n} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(
-s)this.sources.set(e,n);this.fail(e);if([404,409].includes(l))i.abort(e);throw stopped}}checkGoesOn(){const{signal:e
-}=this.settings.controller;if(e.aborted)this.fail(e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()
-}catch(e){return this.discard(t,{cause:e})}}discard(e,t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n
-);throw n}}const planOf=(e,t)=>({...t,handler:e,lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(
-t.timeout??Infinity,"timeout")});
+const d=e=>missingUpgrade(e,t,s)!==undefined;const l={isLasting:d,headers:t==="children"?traceHeader():{}};try{
+return await o(`/v1/jobs/${segment(e)}/${t}`,s&&{token:r,...s},u,l)}catch(e){if(d(e)){c(`${missingUpgrade(e,t,s
+)} on all nodes; until then its job tries again each minute`);this.stop??={word:"release",report:{retryIn:"1m"}};
+throw stopped}const{status:f,code:h}=Object(e);if(s&&(h==="conflict"||[400,413,422].includes(f))){this.discard(
+`The ${n} cannot be kept`,{cause:e})}this.hasLostTrack=true;if(s)this.sources.set(e,n);this.fail(e);if([404,409
+].includes(f))i.abort(e);throw stopped}}checkGoesOn(){const{signal:e}=this.settings.controller;if(e.aborted)this.fail(
+e.reason);if(this.stop)throw stopped}orDiscard(t,e){try{return e()}catch(e){return this.discard(t,{cause:e})}}discard(e,
+t){const n=new Discard(e,t);this.maySaveFailures=false;this.fail(n);throw n}}const planOf=(e,t)=>({...t,handler:e,
+lease:inMilliseconds(t.lease??"30s","lease"),timeout:inMilliseconds(t.timeout??Infinity,"timeout")});
 const workOptions="queue concurrency lease timeout isFailure keepResult waitsForBreakers onError";const pushLease=15e3;
 const pauseMax=1e4;const blockedTimeMax=5e3;function holdWatch(a,r,i,o){let c;async function firstJob(t){for(
 let e="";e!=null;){const n=new URLSearchParams({queue:a,...t,limit:"1",...e&&{cursor:e}});const s=await i(
@@ -468,21 +497,23 @@ return s?.type===r?undefined:s}return async function isHeldBack(){const e=c;c=un
 c=e?.id===n.id?e:{id:n.id,since:clock()};const s=inMilliseconds(t.rate?.per??0,"rate");if(clock(
 )-c.since<s+blockedTimeMax)return true;const r=`they wait for job ${n.id}, and no worker takes '${n.type}'`;o(
 `jobs are left in the ordered queue '${a}': ${r}`,`blocked ${a} ${n.type}`);return false}}function workersOver(e,{
-insist:O,askQueue:T},w){const{warn:v,checkOptions:a,standIn:x,inBackground:y}=e;const i=e=>v(
+insist:O,askQueue:T},y){const{warn:v,checkOptions:a,standIn:x,inBackground:g}=e;const i=e=>v(
 `the result of a job is not kept: ${describe(e).message}`);function kept(e){try{const t=plainJSON(e)??"null";if((
 new TextEncoder).encode(t).length>resultMax)throw new Error("it has more than 64 KiB");warnOfLosses(e,v);return{
-result:JSON.parse(t)}}catch(e){i(e);return{}}}async function attempt(t,n,e){const{token:s,payload:r,...a}=t;const{
-lease:i,timeout:o,waitsForBreakers:c=false,isWorkerEnding:u=()=>false}=n;function callOnError(e){const{onError:t}=n;if(t
-)y((async()=>t(e,{...a}))())}const d=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:s,lease:i,
-timeout:o,waitsForBreakers:c,isWorkerEnding:u,endsAfterEachStep:x()?.replay??false,controller:e,insist:O,warn:v,
-beginTry:e=>w.beginStep(t.type,e),onSavedFailure:callOnError});const l=()=>n.handler(payloadOf(t),{...a,get signal(){
-return d.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},step:d.step});try{
-const f=await limited(o,e,()=>d.follow(l)).catch(e=>d.timeOut(e));if(f.word==="fail")throw f.error;if(
-f.word!=="complete")return f;const h=returnedError(f.result,n.isFailure);if(h)throw h;d.checkNotCutShort();return{
-word:"complete",report:n.keepResult?kept(f.result):{}}}catch(h){if(isSignal(h)){v(
+result:JSON.parse(t)}}catch(e){i(e);return{}}}function attempt(r,a,i){return runInSpan(processSpanOf(r),async e=>{
+const t=new StepSpans;const n=await runHandler(r,a,i,t);const s=n.word==="fail"?{error:n.error}:undefined;
+await t.endAll(s);if(s)e.fail(s.error);return n})}async function runHandler(t,n,e,s){const{token:r,payload:a,...i}=t;
+const{lease:o,timeout:c,waitsForBreakers:u=false,isWorkerEnding:d=()=>false}=n;function callOnError(e){const{onError:t
+}=n;if(t)g((async()=>t(e,{...i}))())}const l=new Run({id:t.id,attempt:t.attempt,maxAttempts:t.maxAttempts,token:r,
+lease:o,timeout:c,waitsForBreakers:u,isWorkerEnding:d,endsAfterEachStep:x()?.replay??false,controller:e,spans:s,
+insist:O,warn:v,beginTry:e=>y.beginStep(t.type,e),onSavedFailure:callOnError});const f=()=>n.handler(payloadOf(t),{...i,
+get signal(){return l.readSignal()},set signal(e){Object.defineProperty(this,"signal",{value:e,writable:true})},
+step:l.step});try{const h=await limited(c,e,()=>l.follow(f)).catch(e=>l.timeOut(e));if(h.word==="fail")throw h.error;if(
+h.word!=="complete")return h;const p=returnedError(h.result,n.isFailure);if(p)throw p;l.checkNotCutShort();return{
+word:"complete",report:n.keepResult?kept(h.result):{}}}catch(p){if(isSignal(p)){v(
 `the handler of '${t.type}' ended with a signal of Next.js, so its job stays in the queue`);return{word:"release",
-report:{retryIn:"1m"},error:h}}const{name:p,...m}=d.describe(h);if(isBreakerOpen(h)&&c){return{word:"release",report:{
-retryIn:"5s"}}}callOnError(h);return{word:"fail",report:{error:{class:p,...m},...isDiscard(h)&&{retry:false}},error:h}}}
+report:{retryIn:"1m"},error:p}}const{name:m,...w}=l.describe(p);if(isBreakerOpen(p)&&u){return{word:"release",report:{
+retryIn:"5s"}}}callOnError(p);return{word:"fail",report:{error:{class:m,...w},...isDiscard(p)&&{retry:false}},error:p}}}
 async function perform(e,t){const{token:n}=e;const{lease:s}=t;const r=`/v1/jobs/${segment(e.id)}`;
 const a=new AbortController;let i=clock();const o=setInterval(()=>{O(`${r}/extend`,{token:n,lease:spanText(s)},clock(
 )+s/3).then(()=>{i=clock()},e=>{if([404,409].includes(e.status)||clock()>i+s)a.abort()})},s/3);const c=await attempt(e,t
@@ -705,6 +736,14 @@ const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.ma
 backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
 jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
 }=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
+const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.startsWith("{")||!fitsTraceHeader(e))return undefined;
+try{const t=JSON.parse(e);return Object.values(t).every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
+function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=e.tags??[];return{...e,
+...r.length+Number(n)<jobTagsMax&&{tags:[traceTagPrefix+s,...r]},...e.onComplete&&{onComplete:withTrace(e.onComplete,t,
+true)},...e.onDead&&{onDead:withTrace(e.onDead,t,true)}}}function splitTrace(e){const t=e.tags??[];const n=t[0
+]?.startsWith(traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}
+}function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{
+tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}
 const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(
 409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");function endWaitWith(e,t){
 t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}
@@ -753,26 +792,26 @@ function joinResultOf(e){const{unfinished:t,...n}=childCountsOf(e);return t?unde
 const t=[e];for(const{children:n=[]}of t){for(const s of n)t.push(s)}return t.slice(1)}function shownParts(e){const{
 type:t,payload:n=null,queue:s,tags:r=[],...a}=JSON.parse(JSON.stringify(e));const i=r?.filter(e=>e!==typedTag);const o={
 ...a,...i?.length&&{tags:i}};return{type:t,payload:payloadOf({payload:n,tags:r}),options:o}}function shownJob({id:e,
-queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,options:c}=shownParts(n);const u={...c,
-...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:u,runAt:new Date(r),attempt:a}}
-const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;let lastSerial=0;const nextSerial=()=>(
-++lastSerial).toString(16).padStart(16,"0");const keyIn=(e,...t)=>JSON.stringify([e,...t]);const jobStates=["scheduled",
-"ready","held","leased","retrying","completed","dead","cancelled"];const isCondition=e=>jobStates.includes(e?.state
-)&&Object.keys(e).every(e=>e==="state"||e==="at");function retryConditionOf(e){const t=JSON.parse(e);if(
-"if"in t||!Object.values(t).some(isCondition))return t.if;throw new Refusal(422,"invalid_body",
-'unknown member: a condition is called "if"')}function imitatedJobs({now:l,waitFor:c}){const u=new Map;
-const d=new ImitatedTurns;const f=new Set;const h=new Map;const s=new Map;const o=new Map;const p=new Map;
-const a=new Map;function setState(e,t){const{id:n,queue:s,given:{type:r},runAt:a,keepsPlace:i=false,parent:o}=e;if(o){
-o.childStates[e.state]--;o.childStates[t]++}e.state=t;if(t==="waiting")d.put({id:n,queue:s,type:r,priority:priorityOf(e
-),runAt:a,keepsPlace:i});else d.remove(n);if(t==="leased")f.add(e);else f.delete(e)}function waitUntilDue(e,t){e.runAt=t
-setState(e,"waiting")}function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,t.key));return n&&l(
-)<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(e.queue,e.given))return;
-const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{job:e,until:n})}
-function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue,e.given)!==e
-)return;s.delete(keyIn(e.queue,n.key))}function maybeDebounce(e,{type:t,payload:n,debounce:s}){const r=s&&o.get(keyIn(e,
-t,s.key));if(!r||r.attempts.length||r.finishedAt!==undefined)return undefined;r.given.payload=n;const{quiet:a,max:i
-}=debounceTimesOf(s);if(stateOf(r)==="scheduled")waitUntilDue(r,Math.min(l()+a,r.enqueuedAt+i));return r}
-function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}
+queue:t,given:n,idempotencyKey:s,runAt:r,attempt:a}){const{type:i,payload:o,options:c}=shownParts(withoutTrace(n));
+const{trace:u}=splitTrace(n);const d={...c,...s&&{idempotencyKey:s}};return{id:e,type:i,payload:o,queue:t,options:d,
+runAt:new Date(r),attempt:a,...u&&{trace:u}}}const imitatedJobsMax=1e5;const attemptsShownMax=10;const jobWaitMax=6e4;
+let lastSerial=0;const nextSerial=()=>(++lastSerial).toString(16).padStart(16,"0");const keyIn=(e,...t)=>JSON.stringify(
+[e,...t]);const jobStates=["scheduled","ready","held","leased","retrying","completed","dead","cancelled"];
+const isCondition=e=>jobStates.includes(e?.state)&&Object.keys(e).every(e=>e==="state"||e==="at");
+function retryConditionOf(e){const t=JSON.parse(e);if("if"in t||!Object.values(t).some(isCondition))return t.if;
+throw new Refusal(422,"invalid_body",'unknown member: a condition is called "if"')}function imitatedJobs({now:l,
+waitFor:c}){const u=new Map;const d=new ImitatedTurns;const f=new Set;const h=new Map;const s=new Map;const o=new Map;
+const p=new Map;const a=new Map;function setState(e,t){const{id:n,queue:s,given:{type:r},runAt:a,keepsPlace:i=false,
+parent:o}=e;if(o){o.childStates[e.state]--;o.childStates[t]++}e.state=t;if(t==="waiting")d.put({id:n,queue:s,type:r,
+priority:priorityOf(e),runAt:a,keepsPlace:i});else d.remove(n);if(t==="leased")f.add(e);else f.delete(e)}
+function waitUntilDue(e,t){e.runAt=t;setState(e,"waiting")}function uniqueHolder(e,{unique:t}){const n=t&&s.get(keyIn(e,
+t.key));return n&&l()<n.until?n.job:undefined}function takeUniqueKey(e){const{unique:t}=e.given;if(!t||uniqueHolder(
+e.queue,e.given))return;const n=e.enqueuedAt+inMilliseconds(t.window??Infinity,"window");s.set(keyIn(e.queue,t.key),{
+job:e,until:n})}function freeUniqueKey(e,...t){const{unique:n}=e.given;if(!n||!t.includes(n.until)||uniqueHolder(e.queue
+,e.given)!==e)return;s.delete(keyIn(e.queue,n.key))}function maybeDebounce(e,{type:t,payload:n,debounce:s}){
+const r=s&&o.get(keyIn(e,t,s.key));if(!r||r.attempts.length||r.finishedAt!==undefined)return undefined;r.given.payload=n
+const{quiet:a,max:i}=debounceTimesOf(s);if(stateOf(r)==="scheduled")waitUntilDue(r,Math.min(l()+a,r.enqueuedAt+i));
+return r}function checkRoomFor(e){if(u.size+e>imitatedJobsMax)throw notImitated(`more than ${imitatedJobsMax} jobs`)}
 function add(e,t,n){checkRoomFor(1);const s=l();const r=inMilliseconds(t.debounce?.for??t.delay??0,"delay");
 const a=t.runAt?Date.parse(t.runAt):s+r;const i={id:nextSerial(),queue:e,given:t,idempotencyKey:n,state:"waiting",
 enqueuedAt:s,runAt:Math.max(a,s),attempt:0,attempts:[],steps:new ImitatedSteps};u.set(i.id,i);setState(i,"waiting");if(
@@ -781,16 +820,16 @@ query:n}){const s=JSON.parse(e);checkJob(s,l());const r=s.queue??jobDefaults.que
 !isJobName(a))throw new Refusal(422,"invalid_parameter","An Idempotency-Key has 1 to 512 bytes.");const i=p.get(keyIn(r,
 a));if(i&&l()<i.until){if(i.body===e)return i.answer;throw new Refusal(422,"idempotency_key_reused",
 "This Idempotency-Key was already used with a different body.")}const o=n.get("keyFor");const c=uniqueHolder(r,s
-)??maybeDebounce(r,s);const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,s,o?undefined:a).id});
-p.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(o??"24h","keyFor")});return u}function countAgainstLimit({
-queue:t,given:{limit:n}}){if(!n)return;const s=l()-inMilliseconds(n.rate?.per??0,"per");const e=(a.get(keyIn(t,n.key)
-)??[]).filter(e=>e>s);const r=[...f].filter(e=>e.queue===t&&e.given.limit?.key===n.key);if(e.length>=(
-n.rate?.count??Infinity)||r.length>=(n.concurrency??Infinity)){throw notImitated(
+)??maybeDebounce(r,s);const u=c?answerWith(200,{id:c.id,duplicate:true}):answerWith(202,{id:add(r,withTrace(s,t),
+o?undefined:a).id});p.set(keyIn(r,a),{body:e,answer:u,until:l()+inMilliseconds(o??"24h","keyFor")});return u}
+function countAgainstLimit({queue:t,given:{limit:n}}){if(!n)return;const s=l()-inMilliseconds(n.rate?.per??0,"per");
+const e=(a.get(keyIn(t,n.key))??[]).filter(e=>e>s);const r=[...f].filter(e=>e.queue===t&&e.given.limit?.key===n.key);if(
+e.length>=(n.rate?.count??Infinity)||r.length>=(n.concurrency??Infinity)){throw notImitated(
 `a job that waits for its limit '${n.key}'`)}a.set(keyIn(t,n.key),[...e,l()])}function nextDue(e,t){const n=d.next(l(),e
 ,t);return n===undefined?undefined:u.get(n)}function lease(e){countAgainstLimit(e);freeUniqueKey(e,"started");setState(e
 ,"leased");e.keepsPlace=false;e.token=nextSerial();e.attempts=[...e.attempts,{number:++e.attempt,outcome:"running"}
 ].slice(-attemptsShownMax);return JSON.parse(JSON.stringify({...r(e),token:e.token}))}const r=e=>({id:e.id,
-queue:e.queue,type:e.given.type,payload:e.given.payload??null,tags:e.given.tags??[],attempt:e.attempt,
+queue:e.queue,type:e.given.type,payload:e.given.payload??null,...splitTrace(e.given),attempt:e.attempt,
 maxAttempts:attemptsMaxOf(e),priority:priorityOf(e),enqueuedAt:new Date(e.enqueuedAt)});function stateOf(e){if(
 e.state!=="waiting")return e.state;return e.runAt<=l()?"ready":e.attempts.at(-1
 )?.outcome==="failed"?"retrying":"scheduled"}function stateTimeOf(e){if(["ready","leased"].includes(stateOf(e)))return{}
@@ -810,12 +849,12 @@ e.childStates.waiting++}}function matching(t){const[n,s,r,a,e]=listFilters.map(e
 )?.children??[]:[...u.values()];return o.filter(e=>e.queue===(n??e.queue)&&e.given.type===(s??e.given.type)&&(
 !r||stateOf(e)===r)&&(!a||e.given.tags?.includes(a)))}function listed(e){const t=stateOf(e);
 const n=t==="dead"||t==="retrying"?e.attempts.at(-1)?.error:undefined;const s=n?{class:n.class,message:n.message}:null;
-return{...r(e),...stateTimeOf(e),state:t,result:e.result,lastError:s}}function saveStep(e,t,n){const s=e.steps.save(t,n)
-if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}function heldWith(e,t){const n=known(t);
-if(n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost","The lease has ended.");return n}const e=(r,a)=>({
-body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{
-error:n.error});a(s,n);return answerWith(200)};const m=(e,t)=>waitUntilDue(e,l()+t);
-const w=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const y=e=>stateOf(e
+return{...r(e),...stateTimeOf(e),state:t,result:e.result,lastError:s,trace:undefined}}function saveStep(e,t,n){
+const s=e.steps.save(t,n);if(s.isNew){e.attempt=1;e.attempts.at(-1).number=1;e.savedWith=e.token}return s}
+function heldWith(e,t){const n=known(t);if(n.state!=="leased"||n.token!==e)throw new Refusal(409,"lease_lost",
+"The lease has ended.");return n}const e=(r,a)=>({body:e},t)=>{const n=JSON.parse(e);const s=heldWith(n.token,t);
+Object.assign(s.attempts.at(-1),{outcome:r},n.error&&{error:n.error});a(s,n);return answerWith(200)};const m=(e,t
+)=>waitUntilDue(e,l()+t);const w=e=>e.state==="waiting"&&e.attempts.at(-1)?.outcome==="released";const y=e=>stateOf(e
 )==="scheduled"&&e.steps.hasOpenWait(l());const i=()=>new Refusal(409,"conflict",
 "The job's current state does not allow this.");const t={"POST /v1/jobs":enqueueOnce,async"POST /v1/queues/*/lease"({
 body:e,signal:t},n){const s=JSON.parse(e);checkLease(s);const{types:r,max:a,wait:i}=s;const o=await c(()=>{const t=[];
@@ -827,43 +866,44 @@ n===false||e.attempt>=attemptsMaxOf(e))end(e,"dead",{error:t});else m(e,pauseAft
 "POST /v1/jobs/*/release":e("released",(e,{retryIn:t=0})=>{e.attempt--;const n=inMilliseconds(t,"retryIn");
 e.keepsPlace=n===0&&e.savedWith===e.token;m(e,n)}),"GET /v1/jobs/*/steps":(e,t)=>answerWith(200,{steps:known(t
 ).steps.list()}),"POST /v1/jobs/*/step"({body:e},t){const{token:n,name:s,result:r}=JSON.parse(e);return answerWith(200,
-saveStep(heldWith(n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e},t){const{token:n,name:s,jobs:r}=JSON.parse(e);
-const a=heldWith(n,t);checkChildren(r,a.queue,l());checkRoomFor(r.length);const{step:i,isNew:o}=saveStep(a,s,{
-count:r.length});if(o)addChildren(a,r);return answerWith(200,i)},"POST /v1/jobs/*/wait"({body:e},t){const{token:n,
-name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(n,t);const u=a?Date.parse(a):l()+inMilliseconds(r
-,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(s,u,l(),{on:i});if(d.state==="waiting"){
-c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}return answerWith(200,d)},
-"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];const{step:a,endsWait:i
-}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&w(n))m(n,0);return answerWith(200,a)},
-"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has("with")?t.reverse():t,
-next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){throw new Refusal(422,
-"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(n))throw notImitated(
-"waiting for a job to end");return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),result:n.result,
-attempts:n.attempts,...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){const n=known(t)
-const s=e.get("children")==="true";if(n.state!=="completed"&&n.state!=="dead")cancel(n);else if(!s)throw i();
-const r=s?descendantsOf(n).filter(isUnfinished):[];r.forEach(cancel);return answerWith(200,{state:n.state,...s&&{
-cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);const r=known(n);
-if(r.state==="leased"||s&&!isAsSeen(r,s))throw i();if(t.get("safe")==="true"&&(r.state==="completed"||y(r))){
-throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}if(w(r))r.steps.endOpenWaits();
-if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}m(r,0);return answerWith(200)},
-"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:i}=JSON.parse(e);checkSchedule(
-i,a,l());const{type:o,payload:c,options:u}=shownParts(i);h.set(keyIn(t,n),{id:n,cron:s,timeZone:r,type:o,payload:c,
-queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},"DELETE /v1/queues/*/schedules/*":(e,t,n
-)=>answerWith(h.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[...u.values()].filter(e=>e.state==="waiting"
-).map(shownJob),schedules:()=>[...h.values()],leaseNext(e){const t=nextDue(e);return t&&{leased:lease(t),shown:shownJob(
-t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;const eventKeyBytesMax=512;const eventKeyTime=864e5;
-const grantChannelsMax=32;const grantTimeMax=36e5;const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){
-const c=[];const a=[];const s=[];const u=new Map;function record(e,t){const n=c.length+a.length+s.length;if(
-n>=imitatedRecordsMax)throw notImitated(`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);
-return`${Math.floor(o())}-${n}`}const e={"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"]
-if(utf8Of(e).length>eventBytesMax){throw new Refusal(413,"payload_too_large",
-`The event has more than ${eventBytesMax} bytes.`)}if(s.length>eventKeyBytesMax){throw new Refusal(422,
-"invalid_parameter",`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);
-const a=u.get(r);if(a&&o()<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused",
-"This key was used with other data.");return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});
-u.set(r,{id:i,body:e,until:o()+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t
-)=>answerWith(200,{id:record(s,t)}),"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);
-const s=inMilliseconds(n,"ttl");if(t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
+saveStep(heldWith(n,t),s,r).step)},"POST /v1/jobs/*/children"({body:e,headers:t},n){const{token:s,name:r,jobs:a
+}=JSON.parse(e);const i=heldWith(s,n);checkChildren(a,i.queue,l());checkRoomFor(a.length);const{step:o,isNew:c
+}=saveStep(i,r,{count:a.length});if(c)addChildren(i,a.map(e=>withTrace(e,t,true)));return answerWith(200,o)},
+"POST /v1/jobs/*/wait"({body:e},t){const{token:n,name:s,delay:r,runAt:a,on:i,children:o}=JSON.parse(e);const c=heldWith(
+n,t);const u=a?Date.parse(a):l()+inMilliseconds(r,"delay");const d=o?c.steps.join(s,u,l(),joinResultOf(c)):c.steps.wait(
+s,u,l(),{on:i});if(d.state==="waiting"){c.attempts.at(-1).outcome="released";c.attempt--;waitUntilDue(c,d.until)}
+return answerWith(200,d)},"POST /v1/jobs/*/notify"({body:e},t){const[n,{name:s,result:r}]=[known(t),JSON.parse(e)];
+const{step:a,endsWait:i}=n.steps.notify(s,r,l(),["completed","cancelled"].includes(n.state));if(i&&w(n))m(n,0);
+return answerWith(200,a)},"GET /v1/jobs"({query:e}){const t=matching(e).map(listed);return answerWith(200,{items:e.has(
+"with")?t.reverse():t,next:null})},"GET /v1/jobs/*"({query:e},t){if(inMilliseconds(e.get("wait")??0,"wait")>jobWaitMax){
+throw new Refusal(422,"invalid_parameter","wait may be up to a minute")}const n=known(t);if(e.has("wait")&&isUnfinished(
+n))throw notImitated("waiting for a job to end");return answerWith(200,{...r(n),...stateTimeOf(n),state:stateOf(n),
+result:n.result,attempts:n.attempts,...n.children&&{children:childCountsOf(n)}})},"POST /v1/jobs/*/cancel"({query:e},t){
+const n=known(t);const s=e.get("children")==="true";if(n.state!=="completed"&&n.state!=="dead")cancel(n);else if(!s
+)throw i();const r=s?descendantsOf(n).filter(isUnfinished):[];r.forEach(cancel);return answerWith(200,{state:n.state,
+...s&&{cancelledChildren:r.length}})},"POST /v1/jobs/*/retry"({body:e,query:t},n){const s=retryConditionOf(e);
+const r=known(n);if(r.state==="leased"||s&&!isAsSeen(r,s))throw i();if(t.get("safe")==="true"&&(
+r.state==="completed"||y(r))){throw new Refusal(409,"job_spared","The job has completed, or is in one of its waits.")}
+if(w(r))r.steps.endOpenWaits();if(r.state!=="waiting"){r.attempt=0;r.result=undefined;takeUniqueKey(r)}m(r,0);
+return answerWith(200)},"PUT /v1/queues/*/schedules/*"({body:e},t,n){const{cron:s,timeZone:r="UTC",misfire:a,job:i
+}=JSON.parse(e);checkSchedule(i,a,l());const{type:o,payload:c,options:u}=shownParts(i);h.set(keyIn(t,n),{id:n,cron:s,
+timeZone:r,type:o,payload:c,queue:t,options:{...u,...a&&{misfire:a}}});return answerWith(200)},
+"DELETE /v1/queues/*/schedules/*":(e,t,n)=>answerWith(h.delete(keyIn(t,n))?204:404)};return{routes:t,waiting:()=>[
+...u.values()].filter(e=>e.state==="waiting").map(shownJob),schedules:()=>[...h.values()],leaseNext(e){const t=nextDue(e
+);return t&&{leased:lease(t),shown:shownJob(t),isDead:()=>t.state==="dead"}}}}const eventBytesMax=16<<10;
+const eventKeyBytesMax=512;const eventKeyTime=864e5;const grantChannelsMax=32;const grantTimeMax=36e5;
+const imitatedRecordsMax=1e5;function imitatedChannels({now:o}){const c=[];const a=[];const s=[];const u=new Map;
+function record(e,t){const n=c.length+a.length+s.length;if(n>=imitatedRecordsMax)throw notImitated(
+`more than ${imitatedRecordsMax} events, grants and revocations`);e.push(t);return`${Math.floor(o())}-${n}`}const e={
+"POST /v1/channels/*/events"({body:e,headers:t},n){const s=t["Idempotency-Key"];if(utf8Of(e).length>eventBytesMax){
+throw new Refusal(413,"payload_too_large",`The event has more than ${eventBytesMax} bytes.`)}if(
+s.length>eventKeyBytesMax){throw new Refusal(422,"invalid_parameter",
+`Idempotency-Key has more than ${eventKeyBytesMax} bytes.`)}const r=JSON.stringify([n,s]);const a=u.get(r);if(a&&o(
+)<=a.until){if(a.body!==e)throw new Refusal(422,"idempotency_key_reused","This key was used with other data.");
+return answerWith(200,{id:a.id})}const i=record(c,{channel:n,data:JSON.parse(e)});u.set(r,{id:i,body:e,until:o(
+)+eventKeyTime});return answerWith(200,{id:i})},"POST /v1/channels/*/revoke":(e,t)=>answerWith(200,{id:record(s,t)}),
+"POST /v1/grants"({body:e}){const{channels:t,ttl:n="30m"}=JSON.parse(e);const s=inMilliseconds(n,"ttl");if(
+t.length<1||t.length>grantChannelsMax){throw new Refusal(422,"invalid_body",
 `/channels must have 1 to ${grantChannelsMax} names`)}if(s<=0||s>grantTimeMax)throw new Refusal(422,"invalid_body",
 `/ttl cannot be ${n}`);const r=new Date(o()+s);record(a,{channels:t,expiresAt:r});return answerWith(200,{
 grant:randomName(),expiresAt:r})}};return{events:c,grants:a,revocations:s,routes:e}}const imitatedWaitsMax=1e4;
@@ -886,10 +926,11 @@ headers:s={},signal:r}){const[a,i=""]=t.split("?");const o=`${e} ${a}`;const c=f
 decodeURIComponent);return await c.route({query:u,headers:s,body:n,signal:r},...d)}catch(e){if(e instanceof Refusal
 )return e.answer;throw e}finally{l.wake()}}}}const drainAttemptsMax=1e4;let restoreCurrent;function pushedRequest(e,t){
 const{queue:n,priority:s,maxAttempts:r}=jobDefaults;const[a,i]=[nextSerial(),Math.floor(Date.now()/1e3)];
-const o=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,attempt:1,enqueuedAt:new Date,tags:[],...e});
-const c=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${o}`)));return new Request("http://localhost/",{method:"POST",body:o,
-headers:{"Content-Type":"application/json","webhook-id":a,"webhook-timestamp":`${i}`,"webhook-signature":`v1,${c}`}})}
-function testTribeOver(o,c,e){if(typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
+const o=parseTrace(traceHeader()[traceHeaderName]);const c=JSON.stringify({id:a,queue:n,priority:s,maxAttempts:r,
+attempt:1,enqueuedAt:new Date,tags:[],trace:o,...e});const u=base64Of(hmacOf(t,utf8Of(`${a}.${i}.${c}`)));
+return new Request("http://localhost/",{method:"POST",body:c,headers:{"Content-Type":"application/json","webhook-id":a,
+"webhook-timestamp":`${i}`,"webhook-signature":`v1,${u}`}})}function testTribeOver(o,c,e){if(
+typeof TextEncoder==="undefined"||typeof Headers==="undefined"){
 const r="In Jest, begin this file with /** @jest-environment node */";throw new TribeError(
 `The client is server code. ${r}`,0,"not_imitated")}const n=utf8Of(randomName());let t=imitatedNode();const s={answer:(
 ...e)=>t.answer(...e),signingKey:`whsec_${base64Of(n)}`,workers:[],replay:e?.replay===true};function inUse(){if(
@@ -912,10 +953,11 @@ runLeased:a,...i}=workersOver(t,r,s);const o={...cacheOver(t,s),...jobsOver(t,r)
 ...breakersOver(t,n.track,s),...n,adminHandler:adminOver(t)};return{tribe:o,connection:t,runLeased:a}}
 export function createTribe(e={}){return assemble(e).tribe}const standardParts=assemble({});
 const standard=standardParts.tribe;export function useTestTribe(e={}){return testTribeOver(standardParts.connection,
-standardParts.runLeased,e)}export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;
-export const set=standard.set;export const del=standard.del;export const invalidate=standard.invalidate;
-export const enqueue=standard.enqueue;export const processQueue=standard.processQueue;
-export const worker=standard.worker;export const receive=standard.receive;export const schedule=standard.schedule;
+standardParts.runLeased,e)}export{openTelemetryTracer,sentryTracer,traceJobs};
+export const cacheWithRefresh=standard.cacheWithRefresh;export const get=standard.get;export const set=standard.set;
+export const del=standard.del;export const invalidate=standard.invalidate;export const enqueue=standard.enqueue;
+export const processQueue=standard.processQueue;export const worker=standard.worker;
+export const receive=standard.receive;export const schedule=standard.schedule;
 export const unschedule=standard.unschedule;export const getJob=standard.getJob;export const listJobs=standard.listJobs;
 export const cancelJob=standard.cancelJob;export const retryJob=standard.retryJob;
 export const notifyJob=standard.notifyJob;export const publish=standard.publish;export const grant=standard.grant;

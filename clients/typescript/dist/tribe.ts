@@ -70,6 +70,8 @@ export interface EnqueueOptions {
   onDead?: FollowUp
   /** For callers that try again later: of all calls with the same key within 24 hours, one adds a job. */
   idempotencyKey?: string
+  /** With `traceJobs`, `false` makes the job begin a new trace. For a job that enqueues itself. */
+  trace?: boolean
 }
 
 export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts' | 'backoff' | 'timeout' | 'limit'> {
@@ -79,7 +81,7 @@ export interface FollowUp extends Pick<EnqueueOptions, 'priority' | 'maxAttempts
 }
 
 /** A job for `step.spawn`. It goes into its parent's queue. */
-export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey'> {
+export interface ChildJob extends Omit<EnqueueOptions, 'queue' | 'unique' | 'debounce' | 'idempotencyKey' | 'trace'> {
   type: string
   payload?: unknown
   /** Up to 8. The node adds `parent:ID`. */
@@ -120,7 +122,7 @@ export interface ReceiveOptions extends Pick<WorkOptions, 'timeout' | 'isFailure
   key?: string | undefined
 }
 
-export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce'> {
+export interface ScheduleOptions extends Omit<EnqueueOptions, 'idempotencyKey' | 'runAt' | 'debounce' | 'trace'> {
   /** A name like `'Europe/Brussels'`. Default: UTC. */
   timeZone?: string
   /** Ticks that were missed by over a minute get one job together (the default), or none. */
@@ -139,6 +141,8 @@ export interface Job {
   type: string
   /** 1 for the first attempt. */
   attempt: number
+  /** The context in which it was enqueued; see `traceJobs`. */
+  trace?: TraceContext
   /**
    * Aborted when the job is cancelled, its `timeout` is over, or its lease is lost. Under `receive` it is aborted with
    * the request's signal. Once the handler has read this property, a step or handler that returns after the abort
@@ -234,6 +238,8 @@ export interface JobDetails<Payload = unknown> {
   attempt: number
   maxAttempts: number
   enqueuedAt: string
+  /** The context in which it was enqueued; see `traceJobs`. */
+  trace?: TraceContext
   /** For a job that has spawned some. */
   children?: ChildCounts & { unfinished: number }
   /** The last ten. */
@@ -494,7 +500,7 @@ export interface JobFilter {
 }
 
 /** A job as `listJobs` finds it. A payload that QStash has redacted is the text `'REDACTED'`. */
-export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts'> {
+export interface ListedJob<Payload = unknown> extends Omit<JobDetails<Payload>, 'children' | 'attempts' | 'trace'> {
   tags: string[]
   /** Null unless the job is dead or retrying. */
   lastError: { class: string; message: string } | null
@@ -513,6 +519,8 @@ export interface TestJob {
   runAt: Date
   /** Attempts so far. */
   attempt: number
+  /** The context in which it was enqueued; see `traceJobs`. */
+  trace?: TraceContext
 }
 
 export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 'queue' | 'options'> {
@@ -557,6 +565,34 @@ export interface TestTribe {
   reset(): void
   /** Forgets everything, stops the workers that were started meanwhile, and lets the client use real nodes again. */
   restore(): void
+}
+/** The headers by which a tracer continues a trace, such as `traceparent`, `sentry-trace` and `baggage`. */
+export type TraceContext = Record<string, string>
+
+/** A span that the client asks its `Tracer` for. */
+export interface SpanRequest {
+  /** `send`: a call of `enqueue`. `process`: one run of a handler. `step`: the function of a step. */
+  kind: 'send' | 'process' | 'step'
+  name: string
+  /** By OpenTelemetry's conventions for messaging. */
+  attributes: Record<string, string | number>
+  /** For `process`: the context in which the job was enqueued. Without one, the span begins a new trace. */
+  from?: TraceContext | undefined
+}
+
+export interface OpenSpan {
+  /** Adds an attribute. */
+  set(name: string, value: string): void
+  /** Marks the span as failed, although its work resolves. */
+  fail(error: unknown): void
+}
+
+/** Connects `traceJobs` to a tracing library. An error in a tracer never affects a job. */
+export interface Tracer {
+  /** The context of the active span, or `{}`. */
+  context(): TraceContext
+  /** Calls `work` at once, with a new span active, and ends that span when the promise of `work` settles. */
+  span<Value>(request: SpanRequest, work: (span: OpenSpan) => Promise<Value>): Promise<Value>
 }
 
 // ---- Time ----
@@ -2128,6 +2164,185 @@ function cacheOver(connection: Connection, hidden: HiddenWork) {
   }
 }
 
+// ---- Tracing (docs/traces.md) ----
+//
+// The application's own library makes and exports the spans. The client only says where they begin and end, and carries
+// the context from `enqueue` to the handler.
+
+const traceHeaderName = 'Tribe-Trace'
+/** A node ignores a longer header. */
+const traceBytesMax = 1000
+
+/** The tracer is global, because Next.js gives `instrumentation.ts` and the routes separate copies of this module. */
+const tracerKey = Symbol.for('tribe.tracer')
+const tracerHome = globalThis as unknown as Record<symbol, Tracer | undefined>
+
+/**
+ * Makes each job continue the trace in which it was enqueued, for all clients in this process. Call it once, both where
+ * jobs are enqueued and where they run. `undefined` turns tracing off.
+ *
+ * @example traceJobs(sentryTracer(Sentry))
+ */
+function traceJobs(tracer: Tracer | undefined): void {
+  tracerHome[tracerKey] = tracer
+}
+
+const fitsTraceHeader = (text: string): boolean => text.length <= traceBytesMax && !/[^ -~]/.test(text)
+
+/** The header for the active span, if there is one. A context that does not fit loses its baggage and state. */
+function traceHeader(): Record<string, string> {
+  try {
+    const context = tracerHome[tracerKey]?.context() ?? {}
+    const { baggage, tracestate, ...ids } = context
+    const text = [context, ids].map(each => JSON.stringify(each)).find(fitsTraceHeader)
+    return text && text !== '{}' ? { [traceHeaderName]: text } : {}
+  } catch {
+    return {}
+  }
+}
+
+function messagingSpan(kind: 'send' | 'process', type: string, queue: string, more = {}): SpanRequest {
+  const attributes = {
+    'messaging.system': 'tribe', 'messaging.operation.name': kind, 'messaging.operation.type': kind,
+    'messaging.destination.name': queue, ...more,
+  }
+  return { kind, name: `${kind} ${type}`, attributes }
+}
+
+const sendSpanOf = (type: string, queue: string): SpanRequest => messagingSpan('send', type, queue)
+
+function processSpanOf(
+  job: { id: string; type: string; queue: string; attempt: number; trace?: TraceContext }): SpanRequest {
+  const more = { 'messaging.message.id': job.id, 'messaging.message.retry.count': job.attempt - 1 }
+  return { ...messagingSpan('process', job.type, job.queue, more), from: job.trace }
+}
+
+/** A span whose methods never throw. */
+function guardSpan(span?: OpenSpan): OpenSpan {
+  function ignoreErrors(call: () => void): void {
+    try {
+      call()
+    } catch {
+      // The job matters more than its span.
+    }
+  }
+  return {
+    set: (name, value) => ignoreErrors(() => span?.set(name, value)),
+    fail: error => ignoreErrors(() => span?.fail(error)),
+  }
+}
+
+/** Runs `work` exactly once and returns its outcome, even if the tracer throws, skips it or calls it again. */
+async function runInSpan<Value>(request: SpanRequest, work: (span: OpenSpan) => Promise<Value>): Promise<Value> {
+  const tracer = tracerHome[tracerKey]
+  let outcome: Promise<Value> | undefined
+  const runOnce = (span?: OpenSpan): Promise<Value> => outcome ??= work(guardSpan(span))
+  try {
+    if (tracer) await tracer.span(request, runOnce)
+  } catch {
+    // Either the tracer has failed, or `outcome` has the same error.
+  }
+  return runOnce()
+}
+
+/**
+ * The spans of one run's steps. A step's function may outlive its run: it may hang beyond the time-out, or await a
+ * nested step that stays pending. Its span then ends with the run, because a span that never ends is never exported.
+ */
+class StepSpans {
+  private readonly open = new Map<Promise<unknown>, () => void>()
+  private failure: { error: unknown } | undefined
+
+  /** The span is named by the step's first word, since the rest is often an id. */
+  async runStep<Value>(name: string, work: () => Promise<Value>): Promise<Value> {
+    if (!tracerHome[tracerKey]) return work()
+    let outcome: Promise<Value> | undefined
+    let cutOff = (): void => undefined
+    const runEnded = new Promise<void>(resolve => { cutOff = resolve })
+
+    const request: SpanRequest = { kind: 'step', name: `step ${name.split(' ')[0]}`, attributes: {} }
+    const spanEnded = runInSpan(request, span => {
+      outcome = work()
+      return Promise.race([outcome, runEnded.then(() => this.failure && span.fail(this.failure.error))])
+    }).catch(() => undefined)
+    this.open.set(spanEnded, cutOff)
+    await spanEnded
+    this.open.delete(spanEnded)
+    return outcome!
+  }
+
+  /** Ends the spans that are still open. Await it within the run's span: Sentry drops children that end later. */
+  async endAll(failure?: { error: unknown }): Promise<void> {
+    this.failure = failure
+    for (const cutOff of this.open.values()) cutOff()
+    await Promise.all(this.open.keys())
+  }
+}
+
+// ---- Tracers for OpenTelemetry and Sentry ----
+//
+// Each takes its library as an argument, so that the client imports nothing.
+
+/**
+ * A tracer for `traceJobs`. `api` is the module `@opentelemetry/api`.
+ *
+ * @example import * as api from '@opentelemetry/api'; traceJobs(openTelemetryTracer(api))
+ */
+function openTelemetryTracer(api: any): Tracer {
+  return {
+    context() {
+      const context = {}
+      api.propagation.inject(api.context.active(), context)
+      return context
+    },
+
+    span({ kind, name, attributes, from }, work) {
+      const isRun = kind === 'process'
+      const parent = isRun ? api.propagation.extract(api.ROOT_CONTEXT, from ?? {}) : api.context.active()
+      const linked = isRun ? [parent, api.context.active()].map(each => api.trace.getSpanContext(each)) : []
+      const kinds = { send: api.SpanKind.PRODUCER, process: api.SpanKind.CONSUMER, step: api.SpanKind.INTERNAL }
+      const options = { kind: kinds[kind], attributes, links: linked.filter(Boolean).map(context => ({ context })) }
+
+      return api.trace.getTracer('tribe').startActiveSpan(name, options, parent, (span: any) => {
+        function fail(error: unknown): void {
+          span.recordException(error ?? 'failed')
+          span.setStatus({ code: api.SpanStatusCode.ERROR })
+        }
+        return work({ set: (name, value) => span.setAttribute(name, value), fail }).catch(error => {
+          fail(error)
+          throw error
+        }).finally(() => span.end())
+      })
+    },
+  }
+}
+
+/** Sentry's `SPAN_STATUS_ERROR`. */
+const sentryErrorStatus = 2
+
+/**
+ * A tracer for `traceJobs`. `Sentry` is the module of any of its SDKs.
+ *
+ * @example import * as Sentry from '@sentry/node'; traceJobs(sentryTracer(Sentry))
+ */
+function sentryTracer(Sentry: any): Tracer {
+  return {
+    context: () => Sentry.getTraceData(),
+
+    span({ kind, name, attributes, from }, work) {
+      const op = { send: 'queue.publish', process: 'queue.process', step: 'function' }[kind]
+      const start = () => Sentry.startSpan({ name, op, attributes }, (span: any) => work({
+        set: (name, value) => span.setAttribute(name, value),
+        fail: () => span.setStatus({ code: sentryErrorStatus }),
+      }))
+      if (kind !== 'process') return start()
+
+      const resume = () => Sentry.continueTrace({ sentryTrace: from!['sentry-trace'], baggage: from!.baggage }, start)
+      return Sentry.withIsolationScope(() => Sentry.startNewTrace(from?.['sentry-trace'] ? resume : start))
+    },
+  }
+}
+
 // ---- The order of debounced calls ----
 //
 // The call that reaches a node last sets the payload, and a call that is resent may arrive after a newer one. So each
@@ -2331,6 +2546,12 @@ const idempotencyHeader = (key: string | undefined): Record<string, string> =>
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
+/** What an enqueue sends beside its body. */
+interface EnqueueHeaders {
+  idempotencyKey: string | undefined
+  trace: Record<string, string>
+}
+
 interface JobPage {
   items: ListedJob[]
   next: string | null
@@ -2393,9 +2614,10 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, idempotencyKey?: string, isEarly?: boolean): Promise<Enqueued> {
+  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+    const { idempotencyKey, trace } = given
     const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-    const headers = idempotencyHeader(idempotencyKey)
+    const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
     const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
       if (!isUnknownMember(error, 'debounce')) throw error
       throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
@@ -2403,13 +2625,13 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
     return { id, duplicate: duplicate === true }
   }
 
-  function addDebounced(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+  function addDebounced(queue: string, job: object, given: EnqueueHeaders): Promise<Enqueued> {
     // The caller may change its objects while the call waits.
     const copy = JSON.parse(JSON.stringify(job))
     const key = JSON.stringify([queue, copy.type, copy.debounce.key])
-    const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
+    const options = given.idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
     const isEarly = !hasOutage(queue)
-    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey, isEarly))
+    return debounceOrder.send(key, options, () => add(queue, copy, given, isEarly))
   }
 
   async function listPage(query: string): Promise<JobPage> {
@@ -2465,11 +2687,16 @@ function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, askQueu
   }
 
   return {
-    async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
+    async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
+      const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = options.debounce != null && !standIn() ? addDebounced : add
-      return send(options.queue ?? 'default', job, idempotencyKey)
+      return runInSpan(sendSpanOf(type, queue), async span => {
+        const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
+        span.set('messaging.message.id', answer.id)
+        return answer
+      })
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {
@@ -2774,6 +3001,7 @@ interface RunSettings extends RunLimits {
   lease: number
   waitsForBreakers: boolean
   controller: AbortController
+  spans: StepSpans
   insist: JobRequests['insist']
   warn(text: string): void
   /** Called when the function of a `step.try` starts. */
@@ -2994,9 +3222,12 @@ class Run {
     const call = attempts ? this.settings.beginTry(name) : undefined
     let value: any
     try {
-      value = await work(`${this.settings.id}:${segment(name)}`)
-      const error = returnedError(value)
-      if (error) throw error
+      value = await this.settings.spans.runStep(name, async () => {
+        const returned = await work(`${this.settings.id}:${segment(name)}`)
+        const error = returnedError(returned)
+        if (error) throw error
+        return returned
+      })
     } catch (error) {
       if (attempts && this.isFinalFailure(error, attempts)) return this.saveFailure(name, label, error, call!)
       throw error
@@ -3103,8 +3334,9 @@ class Run {
     const { id, token, lease, controller, insist, warn } = this.settings
     const deadline = this.hasLostTrack ? 0 : clock() + lease
     const isLasting = (error: unknown): boolean => missingUpgrade(error, route, content) !== undefined
+    const question = { isLasting, headers: route === 'children' ? traceHeader() : {} }
     try {
-      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, { isLasting })
+      return await insist(`/v1/jobs/${segment(id)}/${route}`, content && { token, ...content }, deadline, question)
     } catch (error) {
       if (isLasting(error)) {
         warn(`${missingUpgrade(error, route, content)} on all nodes; until then its job tries again each minute`)
@@ -3151,6 +3383,7 @@ class Run {
 // ---- Workers ----
 
 interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
+  queue: string
   token: string
   maxAttempts: number
   payload: unknown
@@ -3259,7 +3492,20 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
     }
   }
 
-  async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+  /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
+  function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+    return runInSpan(processSpanOf(job), async span => {
+      const spans = new StepSpans()
+      const ending = await runHandler(job, plan, controller, spans)
+      const failure = ending.word === 'fail' ? { error: ending.error } : undefined
+      await spans.endAll(failure)
+      if (failure) span.fail(failure.error)
+      return ending
+    })
+  }
+
+  async function runHandler(
+    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
 
@@ -3270,7 +3516,7 @@ function workersOver(connection: Connection, { insist, askQueue }: JobRequests, 
 
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
-      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
       beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
     const handle = () => plan.handler(payloadOf(job) as never, {
@@ -4405,6 +4651,54 @@ function pauseAfter(attempt: number, job: NewJob): number {
   return Math.min(base * factor, max)
 }
 
+// ---- The traces of the imitated node (docs/traces.md) ----
+//
+// Like a node, it keeps a job's context in the first tag, and leaves that tag out of its answers.
+
+const traceTagPrefix = 'tribe:trace:'
+
+/** Undefined unless the text is a JSON object of texts that a node accepts. */
+function parseTrace(text: string | undefined): TraceContext | undefined {
+  if (!text?.startsWith('{') || !fitsTraceHeader(text)) return undefined
+  try {
+    const context = JSON.parse(text)
+    return Object.values(context).every(value => typeof value === 'string') ? context : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Adds the request's context to a job and its follow-ups, where there is room. `isChild`: it gets one more tag. */
+function withTrace(job: NewJob, headers: Record<string, string>, isChild = false): NewJob {
+  const text = headers[traceHeaderName]
+  if (!parseTrace(text)) return job
+  const tags = job.tags ?? []
+  return {
+    ...job,
+    ...tags.length + Number(isChild) < jobTagsMax && { tags: [traceTagPrefix + text, ...tags] },
+    ...job.onComplete && { onComplete: withTrace(job.onComplete, headers, true) },
+    ...job.onDead && { onDead: withTrace(job.onDead, headers, true) },
+  }
+}
+
+/** A job's tags as answers show them, and its context if it has one. */
+function splitTrace(job: Pick<NewJob, 'tags'>): { tags: string[]; trace?: TraceContext } {
+  const tags = job.tags ?? []
+  const trace = tags[0]?.startsWith(traceTagPrefix) && parseTrace(tags[0].slice(traceTagPrefix.length))
+  return trace ? { tags: tags.slice(1), trace } : { tags }
+}
+
+/** A job and its follow-ups as they were given. */
+function withoutTrace(job: NewJob): NewJob {
+  const { tags, trace } = splitTrace(job)
+  const { tags: _, ...untagged } = job
+  return {
+    ...trace ? { ...untagged, ...tags.length && { tags } } : job,
+    ...job.onComplete && { onComplete: withoutTrace(job.onComplete) },
+    ...job.onDead && { onDead: withoutTrace(job.onDead) },
+  }
+}
+
 // ---- The steps of one job in the imitated node (docs/steps.md) ----
 
 /** A node's limit for one job. */
@@ -4709,9 +5003,10 @@ function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'options'
 }
 
 function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
-  const { type, payload, options } = shownParts(given)
+  const { type, payload, options } = shownParts(withoutTrace(given))
+  const { trace } = splitTrace(given)
   const shownOptions = { ...options, ...idempotencyKey && { idempotencyKey } }
-  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt }
+  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt, ...trace && { trace } }
 }
 
 // ---- The jobs of the imitated node (docs/jobs.md) ----
@@ -4847,7 +5142,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const keyFor = query.get('keyFor') as TimeSpan | null
     const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
     const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
-      : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
+      : answerWith(202, { id: add(queue, withTrace(given, headers), keyFor ? undefined : key).id })
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
     return answer
   }
@@ -4880,7 +5175,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   const fieldsOf = (job: StoredJob): object => ({
-    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, tags: job.given.tags ?? [],
+    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
     attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
   })
 
@@ -4956,7 +5251,7 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const state = stateOf(job)
     const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
     const lastError = error ? { class: error.class, message: error.message } : null
-    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError }
+    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError, trace: undefined }
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -5037,13 +5332,13 @@ function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, saveStep(heldWith(token, id), name, result).step)
     },
 
-    'POST /v1/jobs/*/children'({ body }, id) {
+    'POST /v1/jobs/*/children'({ body, headers }, id) {
       const { token, name, jobs: children } = JSON.parse(body)
       const parent = heldWith(token, id)
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) addChildren(parent, children)
+      if (isNew) addChildren(parent, children.map((child: NewJob) => withTrace(child, headers, true)))
       return answerWith(200, step)
     },
 
@@ -5347,8 +5642,9 @@ let restoreCurrent: (() => void) | undefined
 function pushedRequest(job: object, secret: Uint8Array): Request {
   const { queue, priority, maxAttempts } = jobDefaults
   const [id, time] = [nextSerial(), Math.floor(Date.now() / 1000)]
+  const trace = parseTrace(traceHeader()[traceHeaderName])
   const body = JSON.stringify(
-    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], ...job })
+    { id, queue, priority, maxAttempts, attempt: 1, enqueuedAt: new Date(), tags: [], trace, ...job })
   const signature = base64Of(hmacOf(secret, utf8Of(`${id}.${time}.${body}`)))
   return new Request('http://localhost/', {
     method: 'POST', body,
@@ -5461,6 +5757,8 @@ const standard = standardParts.tribe
 export function useTestTribe(options: TestOptions = {}): TestTribe {
   return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
+
+export { openTelemetryTracer, sentryTracer, traceJobs }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get

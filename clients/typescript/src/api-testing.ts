@@ -1,3 +1,4 @@
+import type { TraceContext } from './api-tracing.js'
 import type { Handler, TimeSpan, WorkOptions } from './api.js'
 
 /** A job of a `TestTribe`. */
@@ -13,6 +14,8 @@ export interface TestJob {
   runAt: Date
   /** Attempts so far. */
   attempt: number
+  /** The context in which it was enqueued; see `traceJobs`. */
+  trace?: TraceContext
 }
 
 export interface TestSchedule extends Pick<TestJob, 'id' | 'type' | 'payload' | 'queue' | 'options'> {

@@ -2,6 +2,7 @@ import type { TestJob } from './api-testing.js'
 import type { ChildCounts, JobDetails } from './api.js'
 import { jobDefaults, type NewJob } from './imitated-options.js'
 import type { ImitatedSteps } from './imitated-steps.js'
+import { splitTrace, withoutTrace } from './imitated-traces.js'
 import { payloadOf, typedTag } from './jobs.js'
 
 // ---- One job of the imitated node, and its family ----
@@ -67,7 +68,8 @@ export function shownParts(given: NewJob): Pick<TestJob, 'type' | 'payload' | 'o
 }
 
 export function shownJob({ id, queue, given, idempotencyKey, runAt, attempt }: StoredJob): TestJob {
-  const { type, payload, options } = shownParts(given)
+  const { type, payload, options } = shownParts(withoutTrace(given))
+  const { trace } = splitTrace(given)
   const shownOptions = { ...options, ...idempotencyKey && { idempotencyKey } }
-  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt }
+  return { id, type, payload, queue, options: shownOptions, runAt: new Date(runAt), attempt, ...trace && { trace } }
 }

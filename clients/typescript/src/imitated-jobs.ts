@@ -5,6 +5,7 @@ import { priorityOf, shownJob, shownParts, type StoredJob } from './imitated-job
 import { checkChildren, checkJob, checkLease, checkSchedule } from './imitated-options.js'
 import { debounceTimesOf, jobDefaults, pauseAfter, type NewJob } from './imitated-options.js'
 import { ImitatedSteps } from './imitated-steps.js'
+import { splitTrace, withTrace } from './imitated-traces.js'
 import { ImitatedTurns } from './imitated-turns.js'
 import { answerWith, notImitated, Refusal, type Asked, type Routes, type TestClock } from './imitation.js'
 import { isJobName, listFilters, type StoredStep } from './jobs.js'
@@ -145,7 +146,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const keyFor = query.get('keyFor') as TimeSpan | null
     const holder = uniqueHolder(queue, given) ?? maybeDebounce(queue, given)
     const answer = holder ? answerWith(200, { id: holder.id, duplicate: true })
-      : answerWith(202, { id: add(queue, given, keyFor ? undefined : key).id })
+      : answerWith(202, { id: add(queue, withTrace(given, headers), keyFor ? undefined : key).id })
     idempotencyKeys.set(keyIn(queue, key), { body, answer, until: now() + inMilliseconds(keyFor ?? '24h', 'keyFor') })
     return answer
   }
@@ -178,7 +179,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
   }
 
   const fieldsOf = (job: StoredJob): object => ({
-    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, tags: job.given.tags ?? [],
+    id: job.id, queue: job.queue, type: job.given.type, payload: job.given.payload ?? null, ...splitTrace(job.given),
     attempt: job.attempt, maxAttempts: attemptsMaxOf(job), priority: priorityOf(job), enqueuedAt: new Date(job.enqueuedAt),
   })
 
@@ -254,7 +255,7 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
     const state = stateOf(job)
     const error = state === 'dead' || state === 'retrying' ? job.attempts.at(-1)?.error : undefined
     const lastError = error ? { class: error.class, message: error.message } : null
-    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError }
+    return { ...fieldsOf(job), ...stateTimeOf(job), state, result: job.result, lastError, trace: undefined }
   }
 
   function saveStep(job: StoredJob, name: string, result: unknown): { step: StoredStep; isNew: boolean } {
@@ -335,13 +336,13 @@ export function imitatedJobs({ now, waitFor }: TestClock): ImitatedJobs {
       return answerWith(200, saveStep(heldWith(token, id), name, result).step)
     },
 
-    'POST /v1/jobs/*/children'({ body }, id) {
+    'POST /v1/jobs/*/children'({ body, headers }, id) {
       const { token, name, jobs: children } = JSON.parse(body)
       const parent = heldWith(token, id)
       checkChildren(children, parent.queue, now())
       checkRoomFor(children.length)
       const { step, isNew } = saveStep(parent, name, { count: children.length })
-      if (isNew) addChildren(parent, children)
+      if (isNew) addChildren(parent, children.map((child: NewJob) => withTrace(child, headers, true)))
       return answerWith(200, step)
     },
 

@@ -25,7 +25,7 @@ const payloadBytesMax = 1 << 20
 const planBytesMax = 64 << 10
 /** For the request of a `step.spawn`. */
 const spawnBytesMax = 5 << 20
-const jobTagsMax = 10
+export const jobTagsMax = 10
 export const delayMax = inMilliseconds('3650d', 'delay')
 
 /** Whether a member is valid. A rule for an object throws for the first of its members that is not. */

@@ -9,6 +9,8 @@ import { hiddenWorkOver } from './hidden-work.js'
 import { jobRequestsOver, jobsOver } from './jobs.js'
 import { metricsOver } from './metrics.js'
 import { testTribeOver } from './testing.js'
+import { openTelemetryTracer, sentryTracer } from './tracers.js'
+import { traceJobs } from './tracing.js'
 import { workersOver, type RunLeased } from './workers.js'
 
 // ---- All of it ----
@@ -43,6 +45,8 @@ const standard = standardParts.tribe
 export function useTestTribe(options: TestOptions = {}): TestTribe {
   return testTribeOver(standardParts.connection, standardParts.runLeased, options)
 }
+
+export { openTelemetryTracer, sentryTracer, traceJobs }
 
 export const cacheWithRefresh: Tribe['cacheWithRefresh'] = standard.cacheWithRefresh
 export const get: Tribe['get'] = standard.get

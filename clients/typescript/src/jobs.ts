@@ -6,6 +6,7 @@ import { isPassing } from './failures.js'
 import { notImitated } from './imitation.js'
 import { randomName } from './platform.js'
 import { clock, inMilliseconds, optionError, sleep, spanText } from './time.js'
+import { runInSpan, sendSpanOf, traceHeader } from './tracing.js'
 import { decode, encode, segment, warnOfLosses } from './values.js'
 
 // ---- Jobs ----
@@ -110,6 +111,12 @@ export const idempotencyHeader = (key: string | undefined): Record<string, strin
 /** `isLasting`: an error that is not worth another try, whatever its status. */
 type Asking = Question & { method?: string; isLasting?(error: unknown): boolean }
 
+/** What an enqueue sends beside its body. */
+interface EnqueueHeaders {
+  idempotencyKey: string | undefined
+  trace: Record<string, string>
+}
+
 interface JobPage {
   items: ListedJob[]
   next: string | null
@@ -172,9 +179,10 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
 
   const debounceOrder = new DebounceOrder()
 
-  async function add(queue: string, job: object, idempotencyKey?: string, isEarly?: boolean): Promise<Enqueued> {
+  async function add(queue: string, job: object, given: EnqueueHeaders, isEarly?: boolean): Promise<Enqueued> {
+    const { idempotencyKey, trace } = given
     const path = `/v1/jobs${idempotencyKey ? '' : '?keyFor=10m'}`
-    const headers = idempotencyHeader(idempotencyKey)
+    const headers = { ...idempotencyHeader(idempotencyKey), ...trace }
     const { id, duplicate } = await askQueue(queue, path, job, { headers }, isEarly).catch(error => {
       if (!isUnknownMember(error, 'debounce')) throw error
       throw new TribeError('debounce needs Tribe 0.8.0 on all nodes', 503, 'upgrade_pending')
@@ -182,13 +190,13 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
     return { id, duplicate: duplicate === true }
   }
 
-  function addDebounced(queue: string, job: object, idempotencyKey: string | undefined): Promise<Enqueued> {
+  function addDebounced(queue: string, job: object, given: EnqueueHeaders): Promise<Enqueued> {
     // The caller may change its objects while the call waits.
     const copy = JSON.parse(JSON.stringify(job))
     const key = JSON.stringify([queue, copy.type, copy.debounce.key])
-    const options = idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
+    const options = given.idempotencyKey ? undefined : JSON.stringify({ ...copy, payload: undefined })
     const isEarly = !hasOutage(queue)
-    return debounceOrder.send(key, options, () => add(queue, copy, idempotencyKey, isEarly))
+    return debounceOrder.send(key, options, () => add(queue, copy, given, isEarly))
   }
 
   async function listPage(query: string): Promise<JobPage> {
@@ -244,11 +252,16 @@ export function jobsOver({ warn, checkOptions, standIn }: Connection, { insist, 
   }
 
   return {
-    async enqueue(type: string, payload: unknown, { idempotencyKey, ...options }: EnqueueOptions = {}) {
+    async enqueue(type: string, payload: unknown, { idempotencyKey, trace, ...options }: EnqueueOptions = {}) {
       const job = jobOf(type, payload, options, warn)
+      const queue = options.queue ?? 'default'
       // An imitated node takes each call at once, so none can overtake another.
       const send = options.debounce != null && !standIn() ? addDebounced : add
-      return send(options.queue ?? 'default', job, idempotencyKey)
+      return runInSpan(sendSpanOf(type, queue), async span => {
+        const answer = await send(queue, job, { idempotencyKey, trace: trace === false ? {} : traceHeader() })
+        span.set('messaging.message.id', answer.id)
+        return answer
+      })
     },
 
     async schedule(id: string, cron: string, type: string, payload?: unknown, options: ScheduleOptions = {}) {

@@ -8,11 +8,13 @@ import { randomName, variable } from './platform.js'
 import { isSigned } from './signatures.js'
 import { Run } from './steps.js'
 import { clock, inMilliseconds, limited, sleep, spanText } from './time.js'
+import { processSpanOf, runInSpan, StepSpans } from './tracing.js'
 import { plainJSON, segment, warnOfLosses } from './values.js'
 
 // ---- Workers ----
 
 export interface LeasedJob extends Omit<Job, 'signal' | 'step'> {
+  queue: string
   token: string
   maxAttempts: number
   payload: unknown
@@ -121,7 +123,20 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
     }
   }
 
-  async function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+  /** The span covers the run rather than the handler, whose promise stays pending for ever at a wait. */
+  function attempt(job: LeasedJob, plan: Plan, controller: AbortController): Promise<Ending> {
+    return runInSpan(processSpanOf(job), async span => {
+      const spans = new StepSpans()
+      const ending = await runHandler(job, plan, controller, spans)
+      const failure = ending.word === 'fail' ? { error: ending.error } : undefined
+      await spans.endAll(failure)
+      if (failure) span.fail(failure.error)
+      return ending
+    })
+  }
+
+  async function runHandler(
+    job: LeasedJob, plan: Plan, controller: AbortController, spans: StepSpans): Promise<Ending> {
     const { token, payload, ...details } = job
     const { lease, timeout, waitsForBreakers = false, isWorkerEnding = () => false } = plan
 
@@ -132,7 +147,7 @@ export function workersOver(connection: Connection, { insist, askQueue }: JobReq
 
     const run = new Run({
       id: job.id, attempt: job.attempt, maxAttempts: job.maxAttempts, token, lease, timeout, waitsForBreakers,
-      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, insist, warn,
+      isWorkerEnding, endsAfterEachStep: standIn()?.replay ?? false, controller, spans, insist, warn,
       beginTry: name => hidden.beginStep(job.type, name), onSavedFailure: callOnError,
     })
     const handle = () => plan.handler(payloadOf(job) as never, {

@@ -1,0 +1,51 @@
+import type { TraceContext } from './api-tracing.js'
+import { jobTagsMax, type NewJob } from './imitated-options.js'
+import { fitsTraceHeader, traceHeaderName } from './tracing.js'
+
+// ---- The traces of the imitated node (docs/traces.md) ----
+//
+// Like a node, it keeps a job's context in the first tag, and leaves that tag out of its answers.
+
+const traceTagPrefix = 'tribe:trace:'
+
+/** Undefined unless the text is a JSON object of texts that a node accepts. */
+export function parseTrace(text: string | undefined): TraceContext | undefined {
+  if (!text?.startsWith('{') || !fitsTraceHeader(text)) return undefined
+  try {
+    const context = JSON.parse(text)
+    return Object.values(context).every(value => typeof value === 'string') ? context : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Adds the request's context to a job and its follow-ups, where there is room. `isChild`: it gets one more tag. */
+export function withTrace(job: NewJob, headers: Record<string, string>, isChild = false): NewJob {
+  const text = headers[traceHeaderName]
+  if (!parseTrace(text)) return job
+  const tags = job.tags ?? []
+  return {
+    ...job,
+    ...tags.length + Number(isChild) < jobTagsMax && { tags: [traceTagPrefix + text, ...tags] },
+    ...job.onComplete && { onComplete: withTrace(job.onComplete, headers, true) },
+    ...job.onDead && { onDead: withTrace(job.onDead, headers, true) },
+  }
+}
+
+/** A job's tags as answers show them, and its context if it has one. */
+export function splitTrace(job: Pick<NewJob, 'tags'>): { tags: string[]; trace?: TraceContext } {
+  const tags = job.tags ?? []
+  const trace = tags[0]?.startsWith(traceTagPrefix) && parseTrace(tags[0].slice(traceTagPrefix.length))
+  return trace ? { tags: tags.slice(1), trace } : { tags }
+}
+
+/** A job and its follow-ups as they were given. */
+export function withoutTrace(job: NewJob): NewJob {
+  const { tags, trace } = splitTrace(job)
+  const { tags: _, ...untagged } = job
+  return {
+    ...trace ? { ...untagged, ...tags.length && { tags } } : job,
+    ...job.onComplete && { onComplete: withoutTrace(job.onComplete) },
+    ...job.onDead && { onDead: withoutTrace(job.onDead) },
+  }
+}
