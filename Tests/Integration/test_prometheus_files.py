@@ -47,6 +47,36 @@ def test_a_node_that_cannot_be_scraped_fires_an_alert(tmp_path):
     assert test.returncode == 0, test.stdout + test.stderr
 
 
+def assert_panel(folder, title: str, series: dict[str, str], expected: dict[str, float]) -> None:
+    """Evaluates a panel over ten minutes of samples, one a minute, to three decimals."""
+    [panel] = [panel for row in prometheus_files.BOARD.values() for panel in row if panel.title == title]
+    lines = " or ".join(f"round({line}, 0.001)" for _, line in panel.lines).replace("$__rate_interval", "10m")
+    (folder / "test.yml").write_text(json.dumps({"tests": [{
+        "interval": "1m", "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [{"expr": lines, "eval_time": "10m", "exp_samples": [
+            {"labels": labels, "value": value} for labels, value in expected.items()]}]}]}))
+    test = subprocess.run(["promtool", "test", "rules", folder / "test.yml"],
+                          check=False, capture_output=True, text=True, timeout=60)
+    assert test.returncode == 0, test.stdout + test.stderr
+
+
+def test_the_board_counts_a_job_once_when_its_leader_returns(tmp_path):
+    name = 'tribe_jobs_completed_total{{instance="{}",queue="{}"}}'.format
+    series = {name("n1", "mail"): "0 60 120 stale _x4 480 540 600", name("n2", "mail"): "_x3 180+60x4 stale",
+              name("n1", "(others)"): "0+60x10", name("n2", "(others)"): "0+120x10"}
+    assert_panel(tmp_path, "Jobs done", series, {'{queue="mail"}': 1, '{queue="(others)"}': 3})
+
+
+def test_the_boards_latency_leaves_out_requests_that_wait(tmp_path, start_node):
+    name = 'tribe_http_request_duration_seconds_bucket{{instance="n1",route="{}",le="{}"}}'.format
+    series = {name("/v1/jobs", bound): "0+10x10" for bound in ("0.1", "10", "+Inf")}
+    for route in ("/v1/lease", "/v1/queues/{queue}/lease", "/v1/jobs/{id}"):
+        series |= {name(route, "0.1"): "0x10", name(route, "10"): "0+10x10", name(route, "+Inf"): "0+10x10"}
+    assert_panel(tmp_path, "99% of HTTP requests within", series, {'{instance="n1"}': 0.099})
+    with Connection(start_node().port) as client:
+        assert set(prometheus_files.WAITING_ROUTES) <= set(client.request("GET", "/openapi.json").json()["paths"])
+
+
 @pytest.fixture(scope="module")
 def pages() -> dict[str, str]:
     """/metrics of two busy nodes, and of their cluster. n1 was told the gauge `carts` first, then n2."""

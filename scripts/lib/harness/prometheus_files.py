@@ -33,6 +33,11 @@ class Panel:
 
 NOT_PAUSED = " unless max by (queue) (tribe_jobs_paused) > 0"
 
+# Leases and `GET /v1/jobs/{id}?wait` take as long as their callers ask, and the rest as long as their data flows.
+WAITING_ROUTES = ("/v1/lease", "/v1/queues/{queue}/lease", "/v1/jobs/{id}", "/v1/listen", "/v1/events",
+                  "/v1/breakers/stream", "/v1/metrics/stream", "/v1/backup", "/v1/restore")
+NOT_WAITING = ",".join(f'route!="{route}"' for route in WAITING_ROUTES)
+
 ALERTS = [
     # A node that is alone, or the last one, has no peer to report it. The second half covers a job of another name.
     Alert("TribeNodeNotScraped",
@@ -116,8 +121,12 @@ BOARD = {
     "Jobs and breakers": [
         Panel("Jobs that wait", "short", (("{{queue}}", 'sum by (queue) (tribe_jobs{state="ready"})'),)),
         Panel("Age of the oldest", "s", (("{{queue}}", "max by (queue) (tribe_jobs_oldest_ready_seconds)"),)),
+        # A queue's counter moves with its leader, so a node that leads it again would add the jobs of its absence.
+        # Each node's `(others)` stands for different queues, so those are summed.
         Panel("Jobs done", "ops", (
-            ("{{queue}}", "sum by (queue) (rate(tribe_jobs_completed_total[$__rate_interval]))"),)),
+            ("{{queue}}",
+             'rate((max by (queue) (tribe_jobs_completed_total{queue!="(others)"}))[$__rate_interval:15s])'),
+            ("{{queue}}", 'sum by (queue) (rate(tribe_jobs_completed_total{queue="(others)"}[$__rate_interval]))'))),
         Panel("Open breakers", "short", (("{{name}}", "max by (name) (tribe_breaker_open)"),)),
     ],
     "Nodes": [
@@ -125,7 +134,7 @@ BOARD = {
         Panel("Processor", "percentunit", (("{{instance}}", "rate(process_cpu_seconds_total[$__rate_interval])"),)),
         Panel("99% of HTTP requests within", "s", (
             ("{{instance}}", ("histogram_quantile(0.99, sum by (instance, le) "
-             "(rate(tribe_http_request_duration_seconds_bucket[$__rate_interval])))")),)),
+             f"(rate(tribe_http_request_duration_seconds_bucket{{{NOT_WAITING}}}[$__rate_interval])))")),)),
         Panel("Partitions moving", "short", (("moving", "max(tribe_cluster_partitions_moving)"),)),
     ],
 }
