@@ -85,6 +85,24 @@ static const uint8_t views_errors_js[] = {
 static const uint8_t views_queue_js[] = {
 #embed "../../Node/Dashboard/views/queue.js"
 };
+static const uint8_t jobs_css[] = {
+#embed "../../Node/Dashboard/jobs.css"
+};
+static const uint8_t trouble_js[] = {
+#embed "../../Node/Dashboard/trouble.js"
+};
+static const uint8_t views_attempts_js[] = {
+#embed "../../Node/Dashboard/views/attempts.js"
+};
+static const uint8_t views_finder_js[] = {
+#embed "../../Node/Dashboard/views/finder.js"
+};
+static const uint8_t views_steps_js[] = {
+#embed "../../Node/Dashboard/views/steps.js"
+};
+static const uint8_t views_timeline_js[] = {
+#embed "../../Node/Dashboard/views/timeline.js"
+};
 static const uint8_t tribe_ts[] = {
 #embed "../../../clients/typescript/dist/tribe.ts"
 };
@@ -125,6 +143,12 @@ static const tribe_asset assets[] = {
     ASSET("page/views/overview.js", views_overview_js),
     ASSET("page/views/errors.js", views_errors_js),
     ASSET("page/views/queue.js", views_queue_js),
+    ASSET("page/jobs.css", jobs_css),
+    ASSET("page/trouble.js", trouble_js),
+    ASSET("page/views/attempts.js", views_attempts_js),
+    ASSET("page/views/finder.js", views_finder_js),
+    ASSET("page/views/steps.js", views_steps_js),
+    ASSET("page/views/timeline.js", views_timeline_js),
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),

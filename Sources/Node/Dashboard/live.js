@@ -10,6 +10,8 @@ export const live = {
   link: 'connecting',
   /** The last hour as `{ times, lines }`. Null until it is loaded. */
   hour: null,
+  /** The answer of `/v1/cluster/status`. @type {?Resource} */
+  status: null,
   /** When an alert was last seen to end, as `performance.now()`. */
   alertEndSeen: -Infinity
 }
@@ -18,23 +20,31 @@ export const live = {
 const recent = []
 const recentMax = 30
 const hourInterval = 10_000
+const statusInterval = 10_000
 
 /** Redraws the page; set by main.js. */
 export const page = { draw: () => {} }
 
 /** Keeps `live` up to date until `signal` is aborted. */
 export function watch(signal) {
+  const status = new Resource((stopped) => get('/v1/cluster/status', stopped), statusInterval)
+  live.status = status
+  signal.addEventListener('abort', () => status.stop())
+
   follow(
     '/v1/metrics/stream',
     signal,
     (document) => {
       if (live.now && hasAlertEnded(live.now, document)) live.alertEndSeen = performance.now()
+      // Otherwise a node that has returned would still be reported as lost.
+      if (live.now && memberStates(live.now) !== memberStates(document)) status.refresh()
       live.now = document
       recent.push(document)
       if (recent.length > recentMax) recent.shift()
       page.draw()
     },
     (state) => {
+      if (state === 'live' && live.link === 'lost') status.refresh()
       live.link = state
       if (state === 'lost') recent.length = 0
       page.draw()
@@ -45,6 +55,8 @@ export function watch(signal) {
   const timer = setInterval(load, hourInterval)
   signal.addEventListener('abort', () => clearInterval(timer))
 }
+
+const memberStates = ({ members }) => members.map(({ id, state, answers }) => [id, state, answers]).join()
 
 export const firingIn = ({ alerts }) => alerts.filter((alert) => alert.state === 'firing')
 

@@ -106,6 +106,7 @@ function firing() {
               { key: alert.rule + JSON.stringify(alert.labels) },
               h.p(stateIn(severities, alert.severity), h.b(alert.summary), labelsOf(alert.labels)),
               h.p(
+                h.code(alert.rule),
                 h.time(
                   { datetime: alert.since, title: full(alert.since) },
                   `for ${ago(alert.since).replace(' ago', '')}`
@@ -271,7 +272,11 @@ function rules() {
                   ? state(severities[rule.severity]?.[0] ?? 'warn', 'Firing')
                   : state('good', 'OK')
           },
-          { name: 'Fires when', class: 'rest', cell: (rule) => [h.b(rule.summary), h.small(condition(rule))] },
+          {
+            name: 'Fires when',
+            class: 'rest',
+            cell: (rule) => [h.b(rule.summary), h.small(h.code(rule.id), ': ', condition(rule))]
+          },
           { name: 'Severity', class: 'more', cell: (rule) => severities[rule.severity]?.[1] ?? rule.severity },
           {
             name: 'Changed',

@@ -6,7 +6,8 @@ import { count, full, moments, percent, plural, seconds, span } from '../format.
 import { live, line, Past, Resource } from '../live.js'
 import { strip } from '../plot.js'
 import { ask, attempt, button, empty, meter, problem, ranges, rangeSelector, section, stateIn } from '../parts.js'
-import { breakerStates, toneOf } from './overview.js'
+import { toneOf } from '../trouble.js'
+import { breakerStates } from './overview.js'
 
 let list = null
 const past = new Past()

@@ -6,7 +6,8 @@ import { ago, bytes, count, exact, full, milliseconds, percent, plural, span } f
 import { live, line, Resource, timeline } from '../live.js'
 import { plot, tableSwitch } from '../plot.js'
 import { ask, attempt, button, empty, figure, meter, problem, section, shape, state, table } from '../parts.js'
-import { nodeState, toneOf } from './overview.js'
+import { capital, statusFindings, toneOf } from '../trouble.js'
+import { nodeState } from './overview.js'
 
 let status = null
 let partitions = null
@@ -18,7 +19,7 @@ let listeners = null
 export const cluster = {
   title: 'Cluster',
   trouble: () => [
-    live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length,
+    live.now.members.filter((member) => member.state !== 'alive' || !member.answers).length + statusFindings().length,
     toneOf('nodes')
   ],
   open() {
@@ -55,9 +56,11 @@ export const cluster = {
       found
         ? [
             issues(found),
+            warnings(found),
             live.now && backup(live.now),
             listeners.data > 0 && liveEvents(listeners.data),
             h.div({ class: 'nodes' }, downFirst(found.nodes).map(node)),
+            durableNote(found),
             map(found),
             jobs(found)
           ]
@@ -81,6 +84,26 @@ const issues = ({ issues: found }) =>
     { class: 'issues card' },
     state(toneOf('nodes', 'cluster', 'jobs'), 'The cluster needs attention'),
     h.ul(found.map((issue) => h.li({ key: issue }, issue)))
+  )
+
+/** @param {{ warnings?: string[] }} status */
+const warnings = ({ warnings: found = [] }) =>
+  found.length > 0 &&
+  h.div(
+    { class: 'issues warnings card', key: 'warnings' },
+    state('warn', plural(found.length, 'warning')),
+    h.ul(found.map((warning) => h.li({ key: warning }, capital(warning))))
+  )
+
+/** Without this, the other nodes would seem to have no copy. @param {{ nodes: object[] }} status */
+const durableNote = ({ nodes }) =>
+  nodes.length > 1 &&
+  live.now?.databases.some(({ durable }) => durable) &&
+  h.small(
+    { key: 'durable' },
+    'Durable keys count only at their primary. ',
+    h.a({ href: '#/cache' }, 'Cache'),
+    ' shows which nodes have copies.'
   )
 
 /** @param {{ lastBackupAt?: string, alerts: { rule: string }[] }} now */

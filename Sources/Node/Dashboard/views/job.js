@@ -2,9 +2,12 @@
 
 import { h } from '../dom.js'
 import { getExact, post, query, request, segment } from '../api.js'
-import { ago, bytes, exact, full, milliseconds, span } from '../format.js'
+import { ago, bytes, exact, full, span } from '../format.js'
 import { ask, attempt, button, empty, guarded, problem, section, state, stateIn, tell } from '../parts.js'
 import { parseTyped, valueOf } from '../value.js'
+import { attemptList } from './attempts.js'
+import { stepList, stepsOf } from './steps.js'
+import { timeline } from './timeline.js'
 
 export const jobStates = {
   ready: ['idle', 'Ready'],
@@ -30,10 +33,18 @@ const waitWarning = 'The wait will end as if its time were up.'
 
 export const cancelJob = ({ id }) => post(`/v1/jobs/${id}/cancel`)
 
-/** A job with its `steps`. If only those cannot be read, it has a `stepsProblem`. */
-export async function loadJob(id, signal) {
+/**
+ * A job with its `steps`. If only those cannot be read, it has a `stepsProblem`.
+ * @param {string} id
+ * @param {?object} former The previous result. Steps can take 1 MiB, and those of a finished job stay as they are.
+ * @param {AbortSignal} signal
+ */
+export async function loadJob(id, former, signal) {
   const path = `/v1/jobs/${segment(id)}`
   const job = await getExact(path, signal)
+  const hasSameSteps = job.finishedAt && job.finishedAt === former?.finishedAt && !former.stepsProblem
+  if (hasSameSteps) return { ...job, steps: former.steps }
+
   try {
     return { ...job, steps: (await getExact(`${path}/steps`, signal)).steps }
   } catch (error) {
@@ -41,48 +52,85 @@ export async function loadJob(id, signal) {
   }
 }
 
-/** job: a `Resource`. back: the address of the list. changed: called after each action on the job. */
-export function jobDetails(job, back, changed) {
+/**
+ * @param {string} id
+ * @param {import('../live.js').Resource} job
+ * @param {string} back The address of the list.
+ * @param {() => void} changed Called after each action on the job.
+ */
+export function jobDetails(id, job, back, changed) {
   const found = job.data
   const more = {
-    class: 'card details',
-    actions: h.a({ class: 'quiet', href: back, 'aria-label': 'Close this job' }, 'Close')
+    class: 'card details job',
+    key: `job ${id}`,
+    tabindex: -1,
+    'data-keeps-focus': true,
+    onceThere: (card) => card.focus({ preventScroll: true }),
+    actions: h.a(
+      { class: 'quiet', href: back, 'aria-label': 'Close this job', 'aria-keyshortcuts': 'Escape' },
+      'Close',
+      h.kbd({ 'aria-hidden': 'true' }, 'Esc')
+    )
   }
   if (!found) return section('Job', more, problem(job.problem) ?? empty('Loading…'))
-  const steps = stepItems(found)
-  const attempts = [...found.attempts].reverse()
+
+  const steps = stepsOf(found)
+  const hasHistory = found.stepsProblem || steps.length > 0 || found.attempts.length > 0
   return section(
     found.type,
-    { ...more, key: found.id, tabindex: -1, 'data-keeps-focus': true },
+    more,
+    problem(job.problem),
     h.p(
-      { class: 'headline' },
+      { class: 'headline', key: 'headline' },
       stateIn(jobStates, found.state),
       timeLeft(openWait(found)) ?? when(found),
       h.span({ class: 'actions' }, actions(job, back, changed))
     ),
-    h.dl(
-      { class: 'facts' },
-      fact('Id', h.code(found.id)),
-      fact('Queue', h.a({ href: `#/queue/${segment(found.queue)}` }, found.queue)),
-      fact('Priority', found.priority),
-      fact('Attempt', `${found.attempt} of ${found.maxAttempts}`),
-      fact('Enqueued', `${full(found.enqueuedAt)}, ${ago(found.enqueuedAt)}`),
-      found.tags.length > 0 &&
-        fact(
-          'Tags',
-          found.tags.map((tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag))
-        )
-    ),
+    facts(found),
     found.children && children(found),
-    h.h3('Payload', h.small(bytes(JSON.stringify(found.payload)?.length ?? 0))),
-    valueOf(found.payload),
-    found.stepsProblem && [h.h3('Steps'), problem(found.stepsProblem)],
-    steps.length > 0 && [h.h3('Steps'), h.ol({ class: 'attempts steps', key: 'steps' }, steps)],
-    attempts.length > 0 && [h.h3('Attempts'), h.ol({ class: 'attempts' }, attempts.map(attemptItem))],
-    found.progress !== undefined && [h.h3('Progress'), valueOf(found.progress)],
-    found.result !== undefined && [h.h3('Result'), valueOf(found.result)]
+    timeline(found.attempts, steps),
+    h.div(
+      { class: 'halves', key: 'halves' },
+      h.div(values(found)),
+      hasHistory && h.div(stepList(found, steps, isOver(found.state)), attemptList(found.attempts))
+    )
   )
 }
+
+function facts({ id, queue, priority, attempt: number, maxAttempts, enqueuedAt, tags, trace }) {
+  const parent = tags.map((tag) => /^parent:([0-9a-f]{16})$/.exec(tag)?.[1]).findLast(Boolean)
+  const traceId = traceIdOf(trace)
+  const tagLink = (tag) => h.a({ class: 'tag', key: tag, href: `#/jobs${query({ tag })}` }, tag)
+  return h.dl(
+    { class: 'facts', key: 'facts' },
+    fact('Id', h.code(id)),
+    fact('Queue', h.a({ href: `#/queue/${segment(queue)}` }, queue)),
+    fact('Priority', priority),
+    fact('Attempt', `${number} of ${maxAttempts}`),
+    fact('Enqueued', `${full(enqueuedAt)}, ${ago(enqueuedAt)}`),
+    parent && fact('Parent', h.a({ href: `#/jobs/${parent}` }, h.code(parent))),
+    traceId && fact('Trace', h.code({ class: 'trace' }, traceId)),
+    tags.length > 0 && fact('Tags', tags.map(tagLink))
+  )
+}
+
+/** @param {Record<string, string>} [trace] The enqueuer's context, from OpenTelemetry or from Sentry. */
+function traceIdOf(trace) {
+  const ids = [
+    /^[0-9a-f]{2}-([0-9a-f]{32})-/.exec(trace?.traceparent)?.[1],
+    /^([0-9a-f]{32})(-|$)/.exec(trace?.['sentry-trace'])?.[1]
+  ]
+  // An id of only zeros means that there is no trace.
+  return ids.find((id) => id && /[^0]/.test(id))
+}
+
+const values = ({ payload, progress, result, trace }) => [
+  h.h3('Payload', h.small(bytes(JSON.stringify(payload)?.length ?? 0))),
+  valueOf(payload),
+  progress !== undefined && [h.h3('Progress'), valueOf(progress)],
+  result !== undefined && [h.h3('Result'), valueOf(result)],
+  trace && [h.h3('Trace context'), valueOf(trace)]
+]
 
 function actions(job, back, changed) {
   const found = job.data
@@ -117,7 +165,8 @@ function actions(job, back, changed) {
   return [
     canRetry(found.state) && offer(over ? 'Retry' : 'Run now', retry, 'main'),
     !over && offer(found.children ? 'Cancel…' : 'Cancel', cancel, 'danger'),
-    over && found.children?.unfinished > 0 && offer('Cancel children…', cancel, 'danger'),
+    // The counts leave out grandchildren, which may still run when all children have finished.
+    over && found.children && offer('Cancel children…', cancel, found.children.unfinished > 0 ? 'danger' : null),
     found.state === 'dead' && offer('Delete…', remove, 'danger'),
     canCopy(found) && offer('Enqueue a copy…', () => enqueueCopy(found, changed))
   ]
@@ -168,92 +217,6 @@ function timeLeft(wait) {
   return h.time({ datetime: wait.runAt, title: full(wait.runAt) }, text)
 }
 
-const stepStates = {
-  done: ['good', 'Done'],
-  waiting: ['busy', 'Waiting'],
-  notified: ['good', 'Notified'],
-  elapsed: ['idle', 'Elapsed'],
-  failed: ['bad', 'Failed']
-}
-const joinStates = { ...stepStates, notified: ['good', 'Joined'] }
-
-function stepItems(job) {
-  const steps = [...job.steps.map(withSavedFailure), ...unsavedFailures(job)]
-  // A wait keeps its place in the list when it ends, so the times may be out of order.
-  let latest = 0
-  return steps.map((step) => {
-    const time = Date.parse(step.at)
-    const gap = latest > 0 && time >= latest ? time - latest : null
-    latest = Math.max(latest, time)
-    return stepItem(step, gap, isOver(job.state))
-  })
-}
-
-/** The client's `step.try` saves a failure as a result. */
-function withSavedFailure(step) {
-  const failure = step.state === 'done' && step.result?.['$tribe.failure']
-  return failure ? { ...step, state: 'failed', result: failure } : step
-}
-
-/** A step that fails its attempt is not saved, but the client names it at the end of the error. */
-function unsavedFailures({ steps, attempts }) {
-  const last = attempts.at(-1)
-  const name = /\(in the step '(.+)'(?: and \d+ more)?\)$/.exec(last?.error?.message ?? '')?.[1]
-  const isSaved = steps.some((step) => step.state === 'done' && step.name === name)
-  return name && !isSaved ? [{ name, state: 'failed', at: last.endedAt }] : []
-}
-
-/** gap: milliseconds since the step before, or null. */
-function stepItem({ name, state: now, at, runAt, result, on, event, children: isJoin }, gap, isJobOver) {
-  const isOpen = now === 'waiting'
-  return h.li(
-    h.p(
-      h.b(name),
-      isOpen && isJobOver ? state('idle', 'Unfinished') : stateIn(isJoin ? joinStates : stepStates, now),
-      h.time({ datetime: at, title: full(at) }, isOpen ? `since ${full(at)}` : ago(at)),
-      isOpen && h.time({ datetime: runAt }, `until ${full(runAt)}`),
-      !isOpen && gap !== null && h.span(`${milliseconds(gap)} after the previous step`)
-    ),
-    on && h.p({ class: 'awaited' }, `Events: ${on.join(', ')}.`, event && ` Ended by ${event}.`),
-    isJoin && h.p({ class: 'awaited' }, 'A wait for all children to finish.'),
-    result !== undefined && valueOf(result)
-  )
-}
-
-const outcomes = {
-  completed: ['good', 'Completed'],
-  failed: ['bad', 'Failed'],
-  lost: ['warn', 'Worker lost'],
-  released: ['idle', 'Released'],
-  running: ['busy', 'Running'],
-  cancelled: ['idle', 'Cancelled']
-}
-
-function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
-  const took = endedAt && Date.parse(endedAt) - Date.parse(startedAt)
-  return h.li(
-    // Numbers repeat after a release or a step.
-    { key: `${number} ${startedAt}` },
-    h.p(
-      h.b(`${number}.`),
-      stateIn(outcomes, outcome),
-      h.time({ datetime: startedAt, title: full(startedAt) }, ago(startedAt)),
-      took != null && h.span(`took ${milliseconds(took)}`),
-      worker && h.span(`by ${worker}`)
-    ),
-    error &&
-      h.div(
-        { class: 'error' },
-        h.p(h.b(error.class), error.class && error.message && ': ', error.message),
-        error.detail &&
-          h.pre(
-            { tabindex: 0 },
-            typeof error.detail === 'string' ? error.detail : JSON.stringify(error.detail, null, 2)
-          )
-      )
-  )
-}
-
 // MARK: Children
 
 const childTones = { completed: 'good', dead: 'bad', cancelled: 'idle', unfinished: 'busy' }
@@ -262,8 +225,7 @@ function children({ id, queue, children: counts }) {
   const kinds = Object.keys(childTones).filter((kind) => counts[kind] > 0)
   const total = kinds.reduce((sum, kind) => sum + counts[kind], 0)
   const label = (kind) => `${exact(counts[kind])} ${kind}`
-  // The list takes one state, and unfinished jobs have five.
-  const href = (kind) => `#/jobs${query({ queue, tag: `parent:${id}`, state: isOver(kind) ? kind : null })}`
+  const href = (kind) => `#/jobs${query({ queue, parent: id, state: kind })}`
   const link = (kind, more, text) => h.a({ key: kind, href: href(kind), class: childTones[kind], ...more }, text)
   const part = (kind) => link(kind, { title: label(kind), tabindex: -1, style: { 'flex-grow': counts[kind] } })
   const entry = (kind) => link(kind, {}, state(childTones[kind], label(kind)))
@@ -281,7 +243,9 @@ const countOf = (count, one, several) => `${exact(count)} ${count === 1 ? one : 
 /** It is asked even if all children have finished, because they may have unfinished children of their own. */
 function cancelQuestion({ type, state: now, children: { unfinished } }) {
   const text =
-    `${type} has ${countOf(unfinished, 'unfinished child', 'unfinished children')}. ` +
+    (unfinished > 0
+      ? `${type} has ${countOf(unfinished, 'unfinished child', 'unfinished children')}. `
+      : `The children of ${type} have finished, but theirs may not have. `) +
     'Cancelling the children also cancels their own children, but no follow-ups. Keep this page open until it ends.'
   if (isOver(now)) return { title: 'Cancel the children?', text, action: 'Cancel the children', tone: 'danger' }
 
@@ -308,8 +272,8 @@ const familyNews = ({ type, state: now, cancelledChildren }) =>
 /** A QStash message has a secret target, which a copy would lack. */
 const canCopy = ({ type, payload }) => type !== 'qstash' && payload !== 'REDACTED'
 
-/** Tribe's own tags say where the original came from. */
-const originPattern = /^(parent|schedule|tick):/
+/** Tribe's own tags say where the original came from. A node of 0.8.0 lists the trace among them. */
+const originPattern = /^(parent|schedule|tick|tribe:trace):/
 
 function enqueueCopy(job, changed) {
   const { priority, maxAttempts, limit, onComplete, onDead } = job

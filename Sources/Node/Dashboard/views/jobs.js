@@ -1,256 +1,195 @@
-// The view of jobs: queues, schedules, the search for jobs, and workers.
+// The view of jobs. Its tabs have the list of jobs, the queues, the schedules and the workers. An opened job takes the
+// place of the list.
 
 import { h } from '../dom.js'
-import { get, query, segment } from '../api.js'
-import { ago, full } from '../format.js'
-import { live, page, Resource } from '../live.js'
-import { button, empty, field, section, stateIn, table } from '../parts.js'
-import { jobDetails, jobStates, loadJob } from './job.js'
-import { queueTable } from './queues.js'
-import { gaps, scheduleTable } from './schedules.js'
-import { selection, selectionColumn, sweeps } from './sweeps.js'
-import { loadRunTimes, runTimeTable, workerTable } from './workers.js'
+import { get, query } from '../api.js'
+import { live, Resource } from '../live.js'
+import { badge } from '../parts.js'
+import { isAboutJobs } from '../trouble.js'
+import { address, finder, queueOptions, reloadList, startList, stopList } from './finder.js'
+import { jobDetails, loadJob } from './job.js'
+import { lacksWorkers, loadQueues, queueTable, queueTrouble } from './queues.js'
+import { itemsOf, loadSchedules, scheduleTable, stall } from './schedules.js'
+import { loadRunTimes, runTimeTable, unservedQueues, workerTable } from './workers.js'
 
-const spans = [
-  ['', 'Any time'],
-  ['3600', 'In the last hour'],
-  ['86400', 'In the last day'],
-  ['604800', 'In the last week']
-]
-const idPattern = /^[0-9a-f]{16}$/
-const pageSize = 25
-/** A request reads only so many jobs and may find none. After this many requests, the user is asked to go on. */
-const requestsMax = 50
+/** @typedef {import('./finder.js').Filter & { item: ?string, tab?: string }} Here */
 
-let list = null
-let job = null
+/** The badges need these two on every tab. @type {?Resource} */
 let queues = null
+/** @type {?Resource} */
 let schedules = null
+/** @type {?Resource} */
 let workers = null
+/** @type {?Resource} */
 let runTimes = null
-let filter = {}
-/** `since` as a fixed time. If it moved, the cursors of the list would become invalid. */
-let from = null
-/** The cursors that led to this page. */
-let trail = []
-let shownItem = null
-/** Whether a link has asked for jobs that are yet to be scrolled to. */
-let isLanding = false
-/** The address that the search form has set. Typing must not move the page. */
-let searched = null
+/** The opened job, and how far the list was scrolled before. @type {?{ id: string, job: Resource, top: number }} */
+let opened = null
+/** Moves the focus once the page is drawn. @type {?() => void} */
+let afterDraw = null
+/** Whether `/` was pressed while the list was not shown. */
+let isSearchWanted = false
+
+/** `tones` has a `warn` or a `bad` for each thing that needs attention. A list that cannot be read is one. */
+const tabs = {
+  jobs: {
+    title: 'Jobs',
+    tones: () => [],
+    draw: () => (opened ? jobDetails(opened.id, opened.job, address(null), reloadList) : finder(queues))
+  },
+  queues: {
+    title: 'Queues',
+    tones: () => [...itemsOf(queues).map(queueTrouble), hasGaps(queues) && 'bad'],
+    draw: () => queueTable(queues)
+  },
+  schedules: {
+    title: 'Schedules',
+    tones: () => [
+      ...itemsOf(schedules).map(({ deadJob }) => deadJob && 'bad'),
+      (hasGaps(schedules) || (itemsOf(schedules).length > 0 && stall())) && 'bad'
+    ],
+    draw: () => scheduleTable(schedules)
+  },
+  workers: {
+    title: 'Workers',
+    tones: () => itemsOf(queues).map((queue) => lacksWorkers(queue) && 'bad'),
+    draw: (here) => [
+      unservedQueues(queues),
+      h.div({ class: 'columns', key: 'work' }, workerTable(workers), runTimeTable(runTimes, queueChooser(here)))
+    ]
+  }
+}
+
+const hasGaps = (list) => Boolean(list.problem || list.data?.missing)
+
+/** @param {Here} here */
+const tabOf = ({ item, tab }) => (!item && Object.hasOwn(tabs, tab) ? tab : 'jobs')
 
 export const jobs = {
   title: 'Jobs',
   trouble: () => {
-    const issues = live.now.health.issues.filter(({ check, rule }) => check === 'jobs' || rule?.includes('jobs'))
+    const issues = live.now.health.issues.filter(isAboutJobs)
     const dead = live.now.queues.reduce((sum, queue) => sum + queue.deadRecently, 0)
     // The jobs behind `dead-jobs` are counted one by one.
     const others = issues.filter(({ rule }) => rule !== 'dead-jobs' || dead === 0)
     return [others.length + dead, issues.some(({ severity }) => severity !== 'warning') ? 'bad' : 'warn']
   },
   open(here) {
+    queues = new Resource(loadQueues, 3_000)
+    schedules = new Resource(loadSchedules, 5_000)
     adopt(here)
-    queues = new Resource((signal) => get('/v1/queues', signal), 3_000)
-    schedules = new Resource((signal) => get('/v1/schedules', signal), 5_000)
-    workers = new Resource((signal) => get('/v1/workers', signal), 5_000)
-    loadFiltered()
-    isLanding = true
-    addEventListener('click', landAgain)
+    addEventListener('keydown', handleKey)
     return () => {
-      removeEventListener('click', landAgain)
-      for (const resource of [queues, schedules, workers, runTimes, list, job]) resource?.stop()
-      job = null
-      shownItem = null
+      removeEventListener('keydown', handleKey)
+      for (const resource of [queues, schedules, workers, runTimes, opened?.job]) resource?.stop()
+      stopList()
+      opened = null
     }
   },
-  moved(here) {
-    const former = JSON.stringify(filter)
-    adopt(here)
-    const isChanged = former !== JSON.stringify(filter)
-    if (isChanged) loadFiltered()
-    isLanding = isChanged && location.hash !== searched
-    searched = null
-  },
-  draw: () => [
-    h.h1({ class: 'unseen' }, 'Jobs'),
-    queueTable(queues),
-    scheduleTable(schedules),
-    h.div(
-      { class: `split ${shownItem ? 'open' : ''}`, key: 'find' },
-      finder(),
-      shownItem && jobDetails(job, address(null), reload)
-    ),
-    h.div({ class: 'columns', key: 'work' }, workerTable(workers), runTimeTable(runTimes))
-  ]
-}
-
-function adopt({ item, queue, state, type, tag, since, search }) {
-  if (since !== filter.since) from = since ? new Date(Date.now() - since * 1000).toISOString() : null
-  filter = { queue, state, type, tag, since, search }
-  if (item === shownItem) return
-  job?.stop()
-  shownItem = item
-  job = item ? new Resource((signal) => loadJob(item, signal), 2_000) : null
-}
-
-const address = (item, changes = {}) => `#/jobs${item ? `/${segment(item)}` : ''}${query({ ...filter, ...changes })}`
-
-/** Scrolls to the jobs that a link has asked for, once all that could push them down again is drawn. */
-function land() {
-  if (!isLanding || !live.now || ![queues, schedules, list].every(({ data, problem }) => data || problem)) return
-  isLanding = false
-  const card = document.getElementById('find').closest('section')
-  if (shownItem || !Object.values(filter).some(Boolean)) return
-  card.scrollIntoView()
-  if (!card.contains(document.activeElement)) card.focus({ preventScroll: true })
-}
-
-/**
- * A link to the address that is already open causes no `hashchange`.
- * @param {MouseEvent} event
- */
-function landAgain({ target }) {
-  if (target.closest('a')?.href !== location.href) return
-  isLanding = true
-  page.draw()
-}
-
-function loadFiltered() {
-  runTimes?.stop()
-  runTimes = new Resource((signal) => loadRunTimes(filter.queue, signal), 15_000)
-  turnTo([])
-}
-
-/** The filter as the API takes it. */
-const wanted = () => ({ ...filter, since: null, from })
-
-function turnTo(cursors) {
-  trail = cursors
-  selection.clear()
-  list?.stop()
-  // A search reads payloads, so it is not repeated unasked. Selected rows stay where they are.
-  const load = async (signal) => (selection.size > 0 ? list.data : loadPage(wanted(), trail.at(-1), signal))
-  list = new Resource(load, filter.search ? 0 : 3_000)
-  page.draw()
-}
-
-function reload() {
-  selection.clear()
-  list.refresh()
-}
-
-async function loadPage(asked, cursor, signal) {
-  const found = { items: [], next: cursor }
-  let requests = 0
-  do {
-    const limit = pageSize - found.items.length
-    const part = await get(`/v1/jobs${query({ ...asked, with: 'preview', limit, cursor: found.next })}`, signal)
-    found.items.push(...part.items)
-    found.next = part.next
-    found.missing ??= part.missing
-  } while (++requests < requestsMax && found.next && found.items.length < pageSize)
-  // The more a page costs, the less often it is loaded.
-  if (list.interval > 0) list.interval = 3_000 * requests
-  return found
-}
-
-function finder() {
-  queueMicrotask(land)
-  const rows = list.problem ? [] : (list.data?.items ?? [])
-  const trouble = gaps(list, 'jobs')
-  const hasFilter = Object.values(filter).some(Boolean)
-  return section(
-    'Find jobs',
-    { id: 'find', tabindex: -1 },
-    form(),
-    trouble,
-    rows.length > 0
-      ? [
-          sweeps(rows, hasFilter && wanted(), reload),
-          table(
-            'Jobs',
-            [selectionColumn(rows), ...columns],
-            rows.map((row) => ({ ...row, rowClass: row.id === shownItem ? 'chosen' : null })),
-            (row) => row.id
-          )
-        ]
-      : !trouble && empty(nothing(hasFilter)),
-    pages()
-  )
-}
-
-function nothing(hasFilter) {
-  if (!list.data) return 'Loading…'
-  if (list.data.next) return 'No match so far. More jobs remain to be searched.'
-  return trail.length > 0 ? 'No more jobs.' : hasFilter ? 'No jobs match.' : 'No jobs yet.'
-}
-
-function form() {
-  const change = (event) => {
-    event.preventDefault()
-    const { text, search, queue, state, tag, since } = Object.fromEntries(
-      new FormData(event.currentTarget.form ?? event.currentTarget)
-    )
-    const type = text.trim()
-    const former = location.hash
-    location.hash = idPattern.test(type)
-      ? `#/jobs/${type}`
-      : `#/jobs${query({ type, search: search.trim(), queue, state, tag: tag.trim(), since })}`
-    if (location.hash !== former) searched = location.hash
-    if (event.type === 'submit' && location.hash === former) reload()
+  moved: adopt,
+  draw(here) {
+    if (afterDraw) queueMicrotask(afterDraw)
+    afterDraw = null
+    const current = tabOf(here)
+    return [h.h1({ class: 'unseen' }, 'Jobs'), tabLinks(current), tabs[current].draw(here)]
   }
-  const input = (name, label, more) => field({ name, label, value: filter[name] ?? '', onchange: change, ...more })
-  const names = (queues.data?.items ?? []).map((queue) => queue.name)
-  if (filter.queue && !names.includes(filter.queue)) names.push(filter.queue)
-  const states = Object.entries(jobStates).map(([word, [, text]]) => [word, text])
-  return h.form(
-    { class: 'search', role: 'search', onsubmit: change },
-    input('search', 'Payload or error', { type: 'search' }),
-    input('text', 'Job id or type', { type: 'search', value: filter.type ?? '' }),
-    input('queue', 'Queue', { options: [['', 'All queues'], ...names] }),
-    input('state', 'State', { options: [['', 'All states'], ...states] }),
-    input('tag', 'Tag', { type: 'search' }),
-    input('since', 'Enqueued', { options: spans }),
-    h.button({ class: 'unseen' }, 'Search')
+}
+
+/** Loads what an address shows, and stops loading the rest. @param {Here} here */
+function adopt(here) {
+  const tab = tabOf(here)
+  workers?.stop()
+  runTimes?.stop()
+  if (tab === 'workers') {
+    workers = new Resource((signal) => get('/v1/workers', signal), 5_000)
+    runTimes = new Resource((signal) => loadRunTimes(here.queue, signal), 15_000)
+  }
+
+  if (tab !== 'jobs') stopList()
+  const isNewList = tab === 'jobs' && startList(here)
+  const former = opened
+  openJob(here.item)
+  if (tab !== 'jobs' || opened) return
+
+  if (isSearchWanted) afterDraw = focusSearch
+  else if (isNewList) afterDraw = focusList
+  else if (former) afterDraw = () => focusRow(former)
+  isSearchWanted = false
+}
+
+/** @param {?string} id */
+function openJob(id) {
+  if ((id || undefined) === opened?.id) return
+  const top = opened?.top ?? scrollY
+  opened?.job.stop()
+  opened = null
+  if (!id) return
+
+  let latest = null
+  opened = { id, top, job: new Resource(async (signal) => (latest = await loadJob(id, latest, signal)), 2_000) }
+  scrollTo(0, 0)
+}
+
+/** @param {string} current */
+function tabLinks(current) {
+  const link = ([name, { title, tones }]) => {
+    const found = tones().filter(Boolean)
+    const href = `#/jobs${query({ tab: name === 'jobs' ? null : name })}`
+    return h.a(
+      { key: name, href, 'aria-current': name === current ? 'true' : null },
+      title,
+      badge(found.length, found.includes('bad') ? 'bad' : 'warn'),
+      found.length > 0 && h.span({ class: 'unseen' }, 'need attention')
+    )
+  }
+  return h.nav({ class: 'tabs', 'aria-label': 'Tabs', key: 'tabs' }, Object.entries(tabs).map(link))
+}
+
+/** @param {Here} here */
+function queueChooser({ queue }) {
+  const onchange = ({ target }) => (location.hash = `#/jobs${query({ tab: 'workers', queue: target.value })}`)
+  return h.select(
+    { class: 'range', 'aria-label': 'Queue', value: queue ?? '', onchange },
+    queueOptions(queues, queue).map(([value, text]) => h.option({ key: value, value }, text))
   )
 }
 
-const columns = [
-  { name: 'State', cell: (row) => stateIn(jobStates, row.state) },
-  {
-    name: 'Type',
-    class: 'rest',
-    cell: (row) => [
-      h.a({ class: 'name', href: address(row.id), 'aria-current': row.id === shownItem ? 'true' : null }, row.type),
-      h.span({ class: 'phone zero' }, `${row.queue}, ${ago(row.enqueuedAt)}`),
-      row.payloadStart && row.payloadStart !== 'null' && h.small({ class: 'brief payload' }, row.payloadStart),
-      row.lastError && h.small([row.lastError.class, row.lastError.message].filter(Boolean).join(': '))
-    ]
-  },
-  { name: 'Queue', class: 'more', cell: (row) => row.queue },
-  {
-    name: 'Attempt',
-    number: true,
-    class: 'id',
-    cell: (row) => (row.attempt > 0 ? `${row.attempt} of ${row.maxAttempts}` : '–')
-  },
-  {
-    name: 'Enqueued',
-    class: 'more',
-    cell: (row) => h.time({ datetime: row.enqueuedAt, title: full(row.enqueuedAt) }, ago(row.enqueuedAt))
-  },
-  { name: 'Id', class: 'id', cell: (row) => h.code(row.id) }
-]
+// MARK: Keyboard and focus
 
-function pages() {
-  const next = list.data?.next
-  const onward = next && list.data.items.length < pageSize ? 'Search further' : 'Next'
-  return (
-    (trail.length > 0 || next) &&
-    h.nav(
-      { class: 'pages', 'aria-label': 'Pages of jobs', key: 'pages' },
-      button('Previous', () => turnTo(trail.slice(0, -1)), { disabled: trail.length === 0 }),
-      button(onward, () => turnTo([...trail, next]), { disabled: !next })
-    )
-  )
+/** A link from elsewhere has led to the list. The tabs, the counts and the search keep the focus that they have. */
+function focusList() {
+  if (document.activeElement.closest('.tabs, .finder')) return
+  scrollTo(0, 0)
+  document.querySelector('.finder')?.focus({ preventScroll: true })
+}
+
+/** Returns to the place in the list from which a job was opened. @param {{ id: string, top: number }} closed */
+function focusRow({ id, top }) {
+  if (document.activeElement.closest('.tabs')) return
+  const link = [...document.querySelectorAll('[data-job]')].find(({ dataset }) => dataset.job === id)
+  if (!link) return focusList()
+  scrollTo(0, top)
+  link.focus()
+}
+
+function focusSearch() {
+  const input = document.querySelector('.finder [name=search]')
+  input?.focus()
+  input?.select()
+}
+
+/** @param {KeyboardEvent} event */
+function handleKey(event) {
+  // A held Escape must not close a dialog and then the job behind it.
+  if (event.repeat || event.isComposing || event.ctrlKey || event.metaKey || event.altKey) return
+  if (document.querySelector('dialog')) return
+  const isTyping = event.target.matches('input:not([type=checkbox]), textarea, select')
+
+  // In a search field, Escape first clears the text.
+  if (event.key === 'Escape' && opened && !(isTyping && event.target.value)) location.hash = address(null)
+  if (event.key !== '/' || isTyping) return
+
+  event.preventDefault()
+  if (document.querySelector('.finder')) return focusSearch()
+  isSearchWanted = true
+  location.hash = opened ? address(null) : '#/jobs'
 }

@@ -1,32 +1,14 @@
 // The problems that need attention, followed by the main metrics over time.
 
 import { h } from '../dom.js'
-import { query, segment } from '../api.js'
+import { query } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
 import { empty, meter, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
+import { isStatusPending, troubles } from '../trouble.js'
 import { errorList, loadErrors } from './errors.js'
 
-const places = {
-  nodes: 'cluster',
-  memory: 'cluster',
-  cluster: 'cluster',
-  errors: 'application',
-  responseTime: 'application',
-  circuitBreakers: 'breakers',
-  jobs: 'jobs',
-  alerts: 'alerts',
-  firing: 'alerts'
-}
-const advice = {
-  application: 'View routes',
-  cluster: 'View cluster',
-  breakers: 'View breakers',
-  jobs: 'View jobs',
-  alerts: 'View alerts',
-  queue: 'View errors'
-}
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
 
 let errors = null
@@ -46,8 +28,8 @@ export const overview = {
     }
   },
   trouble: () => {
-    const found = troubles(live.now)
-    return [found.length, found[0]?.tone]
+    const found = troubles()
+    return [found.length, found[0]?.tone ?? (isStatusPending() ? 'idle' : 'good')]
   },
   draw() {
     const { now } = live
@@ -65,35 +47,18 @@ export const overview = {
   }
 }
 
-/** Everything that needs attention as `{ text, tone, view, item, filter }`, worst first. Issues include alerts. */
-function troubles({ health }) {
-  return health.issues
-    .map(({ check, severity, text, rule = '', subject }) => ({
-      text: capital(text),
-      tone: severity === 'warning' ? 'warn' : 'bad',
-      view: rule.includes('jobs') ? 'jobs' : places[check],
-      filter: rule.includes('jobs') ? { queue: subject, state: rule === 'dead-jobs' ? 'dead' : null } : {},
-      ...(rule === 'jobs-failing' && subject && { view: 'queue', item: subject, filter: {} })
-    }))
-    .sort((a, b) => (b.tone === 'bad') - (a.tone === 'bad'))
-}
-
-/** The tone of the worst issue that one of these health checks has found. */
-export const toneOf = (...checks) =>
-  live.now?.health.issues.some(({ check, severity }) => checks.includes(check) && severity !== 'warning')
-    ? 'bad'
-    : 'warn'
-
 /** A longer text, such as one with a long queue name, would fill a phone as a heading. */
 const headingMax = 80
 
+const noVerdict = (title) => h.section({ class: 'verdict idle', 'aria-label': 'Health' }, shape('idle'), h.h1(title))
+
 function verdict(now) {
-  if (live.link === 'lost')
-    return h.section({ class: 'verdict idle', 'aria-label': 'Health' }, shape('idle'), h.h1('Health is unknown'))
-  const found = troubles(now)
+  if (live.link === 'lost') return noVerdict('Health is unknown')
+  const found = troubles()
+  if (found.length === 0 && isStatusPending()) return noVerdict('Checking the cluster…')
+
   const tone = found[0]?.tone ?? 'good'
-  const link = ({ view, item, filter }) =>
-    view && h.a({ href: `#/${view}${item ? `/${segment(item)}` : ''}${query(filter)}` }, advice[view])
+  const link = ({ place }) => place && h.a({ href: place.href }, place.advice)
   const isList = found.length > 1 || found[0]?.text.length > headingMax
   const things = found.length === 1 ? 'thing needs' : 'things need'
   const title = isList
@@ -119,10 +84,6 @@ function lastDay(now) {
     h.div({ class: 'earlier' }, h.a({ href: '#/alerts?range=1d' }, `${plural(number, 'alert')} ended in the last day`))
   )
 }
-
-/** Capitalises a sentence, unless it begins with the name of a node. */
-const capital = (text) =>
-  live.now.members.some(({ id }) => text.startsWith(`${id} `)) ? text : text.charAt(0).toUpperCase() + text.slice(1)
 
 function choose(range) {
   const former = ended
@@ -319,7 +280,7 @@ function queues({ queues, queuesComplete }) {
       : '0'
   return section(
     'Queues',
-    { actions: h.a({ href: '#/jobs' }, 'Jobs') },
+    { actions: h.a({ href: '#/jobs?tab=queues' }, 'All') },
     !queuesComplete && empty('Some job partitions do not answer, so their queues are not shown.'),
     queues.length === 0
       ? queuesComplete && empty('No jobs yet.')

@@ -34,7 +34,7 @@ export const queue = {
   },
   moved: adopt,
   draw: ({ item }) => [
-    h.h1(h.a({ href: '#/jobs' }, 'Jobs'), ' / ', item),
+    h.h1(h.a({ href: '#/jobs?tab=queues' }, 'Queues'), ' / ', item),
     // Counts from before an outage would pass for current ones.
     problem(shown.problem) ??
       (shown.data
@@ -62,7 +62,6 @@ function stop() {
 /** @param {Queue} found */
 function summary(found) {
   const { name, counts } = found
-  const figures = live.now?.queues.find((candidate) => candidate.name === name)
   const address = (state) => `#/jobs${query({ queue: name, state })}`
   const amount = ([state, [, word]]) =>
     figure(word, counts[state] > 0 ? h.a({ href: address(state) }, count(counts[state])) : '0')
@@ -71,7 +70,7 @@ function summary(found) {
     { actions: h.a({ href: address(null) }, 'Find jobs') },
     h.p(
       { class: 'headline' },
-      queueState(found, figures),
+      queueState(found),
       h.span(
         { class: 'actions' },
         queueActions(found, shown),
@@ -134,7 +133,7 @@ function deleteQueue(name) {
       if (error.status !== 404) throw error
     })
     tell(`The queue ${name} has been deleted.`)
-    if (location.hash === former) location.hash = '#/jobs'
+    if (location.hash === former) location.hash = '#/jobs?tab=queues'
   }
   const text = 'It must have no jobs or schedules. The next enqueue creates it anew, without its limits or push target.'
   ask({ title: `Delete the queue ${name}?`, text, action: 'Delete', tone: 'danger', submit })

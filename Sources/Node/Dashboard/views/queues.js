@@ -1,18 +1,28 @@
 // The table of queues.
 
 import { h } from '../dom.js'
-import { post, query, segment } from '../api.js'
+import { get, post, query, segment } from '../api.js'
 import { count, exact, plural, span } from '../format.js'
 import { live, line, perMinute } from '../live.js'
 import { attempt, button, empty, section, state, table } from '../parts.js'
 import { jobStates } from './job.js'
-import { gaps, rulesOf } from './schedules.js'
+import { gaps, itemsOf, rulesOf } from './schedules.js'
+
+/** The most queues that are read. */
+const queuesMax = 1_000
+/** Of the queues beyond these, the table has only those in trouble. */
+const rowsMax = 100
+
+/** @param {AbortSignal} signal */
+export const loadQueues = (signal) => get(`/v1/queues?limit=${queuesMax}`, signal)
 
 /** `queues`: a `Resource`. */
 export function queueTable(queues) {
   const figures = new Map((live.now?.queues ?? []).map((queue) => [queue.name, queue]))
-  // Counts from before an outage would pass for current ones.
-  const rows = queues.problem ? [] : (queues.data?.items ?? [])
+  const all = itemsOf(queues)
+  const rows = all.filter((queue, index) => index < rowsMax || queueTrouble(queue))
+  const total = `${queues.data?.next ? 'over ' : ''}${plural(all.length, 'queue')}`
+  const note = rows.length < all.length ? `${rows.length} of ${total}` : total
   const trouble = gaps(queues, 'queues')
   const shownRate = (member) => (queue) => count(rate(queue.name, member))
   const oldest = ({ name, counts }) =>
@@ -27,7 +37,7 @@ export function queueTable(queues) {
   })
   return section(
     'Queues',
-    { note: rows.length > 0 && !trouble && plural(rows.length, 'queue') },
+    { key: 'queues', note: rows.length > 0 && !trouble && note },
     trouble,
     rows.length === 0
       ? !trouble && empty(queues.data ? 'Queues appear here when the first job is enqueued.' : 'Loading…')
@@ -41,7 +51,7 @@ export function queueTable(queues) {
                 rulesOf(queue)
               ]
             },
-            { name: 'State', cell: (queue) => queueState(queue, figures.get(queue.name)) },
+            { name: 'State', cell: (queue) => queueState(queue) },
             of('ready'),
             { name: 'Oldest', number: true, class: 'more', cell: oldest },
             { class: 'more', ...of('leased') },
@@ -62,18 +72,40 @@ export function queueTable(queues) {
 
 const rate = (name, member) => perMinute((document) => document.queues.find((queue) => queue.name === name)?.[member])
 
-export function queueState(queue, figures) {
-  if (queue.paused) return state('idle', 'Paused')
-  if (!figures) return state('idle', '–')
-  const breaker = live.now.breakers.find(({ name }) => name === queue.breaker)
-  if (/open/i.test(breaker?.state)) return state('warn', `Waits for ${queue.breaker}`)
-  const oldest = figures.oldestSeconds
-  if (queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && oldest > 30)
-    return state('bad', 'No workers')
-  if (figures.deadRecently > 0) return state('bad', 'Jobs dying')
-  if (queue.counts.ready > 0 && oldest > 300) return state('warn', `${span(oldest)} behind`)
-  if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return state('warn', 'Jobs failing')
-  return queue.counts.dead > 0 ? state('warn', 'Dead jobs') : state('good', 'OK')
+/**
+ * The `[tone, word]` of a queue.
+ * @param {import('./queue.js').Queue} queue
+ * @returns {[string, string]}
+ */
+function conditionOf(queue) {
+  if (queue.paused) return ['idle', 'Paused']
+  const figures = figuresOf(queue.name)
+  if (!figures) return ['idle', '–']
+  if (isBreakerOpen(queue)) return ['warn', `Breaker ${queue.breaker} is open`]
+  if (lacksWorkers(queue)) return ['bad', 'No workers']
+  if (figures.deadRecently > 0) return ['bad', 'Jobs dying']
+  if (queue.counts.ready > 0 && figures.oldestSeconds > 300) return ['warn', `${span(figures.oldestSeconds)} behind`]
+  if (queue.counts.retrying > 0 && !rate(queue.name, 'completedTotal')) return ['warn', 'Jobs failing']
+  return queue.counts.dead > 0 ? ['warn', 'Dead jobs'] : ['good', 'OK']
+}
+
+const figuresOf = (name) => live.now?.queues.find((queue) => queue.name === name)
+
+const isBreakerOpen = ({ breaker }) => /open/i.test(live.now.breakers.find(({ name }) => name === breaker)?.state)
+
+/** @param {import('./queue.js').Queue} queue */
+export function lacksWorkers(queue) {
+  const figures = figuresOf(queue.name)
+  if (!figures || queue.paused || isBreakerOpen(queue)) return false
+  return queue.counts.ready > 0 && queue.counts.leased === 0 && !figures.waitingWorkers && figures.oldestSeconds > 30
+}
+
+export const queueState = (queue) => state(...conditionOf(queue))
+
+/** `warn` or `bad`, or null if the queue needs no attention. */
+export function queueTrouble(queue) {
+  const [tone] = conditionOf(queue)
+  return tone === 'warn' || tone === 'bad' ? tone : null
 }
 
 function spark(name) {

@@ -81,8 +81,8 @@ export function sweeps(rows, filter, changed) {
     return line(`${chosen.length} selected:`, offers)
   }
   if (!filter.state) return line('Select jobs to retry or cancel them.')
-  const { type, queue, tag, search } = filter
-  const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, containing: search })
+  const { type, queue, tag, parent, search } = filter
+  const parts = Object.entries({ 'of type': type, in: queue, tagged: tag, 'spawned by': parent, containing: search })
   const which = parts.map(([words, value]) => (value ? ` ${words} “${value}”` : '')).join('')
   const scope = `Every ${filter.state} job${which}, up to ${exact(sweepMax)} of them.`
   const fitting = changes.filter((change) => change.fits(filter.state))

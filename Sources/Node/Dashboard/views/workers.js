@@ -2,9 +2,10 @@
 
 import { h } from '../dom.js'
 import { get, query, segment } from '../api.js'
-import { ago, count, milliseconds, seconds } from '../format.js'
-import { empty, section, table } from '../parts.js'
-import { gaps } from './schedules.js'
+import { ago, count, milliseconds, plural, seconds } from '../format.js'
+import { empty, section, state, table } from '../parts.js'
+import { lacksWorkers, loadQueues } from './queues.js'
+import { gaps, itemsOf } from './schedules.js'
 
 const rowsMax = 50
 /** Without a queue in the filter, run times are loaded for this many of the busiest. */
@@ -22,10 +23,10 @@ function merged(connections) {
   return [...workers.values()].sort((one, other) => one.key.localeCompare(other.key))
 }
 
-function card(title, note, list, trouble, rows, nothing, columns) {
+function card(title, { note, actions }, list, trouble, rows, nothing, columns) {
   return section(
     title,
-    { note: rows.length > rowsMax ? `${rowsMax} of ${rows.length}, ${note}` : note },
+    { note: rows.length > rowsMax ? `${rowsMax} of ${rows.length}, ${note}` : note, actions },
     trouble,
     rows.length > 0
       ? table(title, columns, rows.slice(0, rowsMax), (row) => row.key)
@@ -33,10 +34,25 @@ function card(title, note, list, trouble, rows, nothing, columns) {
   )
 }
 
+/** The queues whose jobs no worker takes. `queues` is a `Resource`. */
+export function unservedQueues(queues) {
+  const unserved = itemsOf(queues).filter(lacksWorkers)
+  const item = ({ name, counts }) =>
+    h.li({ key: name }, h.a({ href: `#/queue/${segment(name)}` }, name), `: ${plural(counts.ready, 'job')} ready`)
+  return (
+    unserved.length > 0 &&
+    h.div(
+      { class: 'issues card', key: 'unserved' },
+      state('bad', 'No worker takes the jobs of these queues'),
+      h.ul(unserved.map(item))
+    )
+  )
+}
+
 export function workerTable(workers) {
-  const rows = workers.problem ? [] : merged(workers.data?.items ?? [])
+  const rows = merged(itemsOf(workers))
   const nothing = 'No worker has asked for jobs.'
-  return card('Workers', 'in the last minute', workers, gaps(workers, 'workers'), rows, nothing, [
+  return card('Workers', { note: 'in the last minute' }, workers, gaps(workers, 'workers'), rows, nothing, [
     {
       name: 'Worker',
       cell: ({ name, host, queues }) => [
@@ -50,7 +66,7 @@ export function workerTable(workers) {
 }
 
 export async function loadRunTimes(wanted, signal) {
-  const { items, missing } = await get('/v1/queues', signal)
+  const { items, missing } = await loadQueues(signal)
   const used = items.filter(({ name, counts }) => counts.completed > 0 && (!wanted || name === wanted))
   const shown = used.sort((one, other) => other.counts.completed - one.counts.completed).slice(0, queuesMax)
   const load = async ({ name: queue }) =>
@@ -60,7 +76,8 @@ export async function loadRunTimes(wanted, signal) {
   return { rows, missing, isCut: used.length > shown.length }
 }
 
-export function runTimeTable(times) {
+/** `queueChooser` is the control that limits the table to one queue. */
+export function runTimeTable(times, queueChooser) {
   const rows = times.problem ? [] : (times.data?.rows ?? [])
   const note = `last 1,000 completed ${times.data?.isCut ? `in the ${queuesMax} busiest queues` : 'per queue'}`
   const time = (name, member, more) => ({
@@ -69,7 +86,8 @@ export function runTimeTable(times) {
     class: more,
     cell: (row) => milliseconds(seconds(row[member]) * 1000)
   })
-  return card('Run times', note, times, gaps(times, 'job types'), rows, 'No completed jobs.', [
+  const header = { note, actions: queueChooser }
+  return card('Run times', header, times, gaps(times, 'job types'), rows, 'No completed jobs.', [
     {
       name: 'Type',
       cell: ({ queue, type }) => [

@@ -1,0 +1,55 @@
+// The attempts of one job. A node keeps the last ten.
+
+import { h } from '../dom.js'
+import { ago, full, milliseconds } from '../format.js'
+import { stateIn } from '../parts.js'
+
+/**
+ * @typedef {object} Attempt
+ * @property {number} number
+ * @property {string} outcome
+ * @property {string} startedAt
+ * @property {string} [endedAt]
+ * @property {string} [worker]
+ * @property {{ class?: string, message?: string, detail?: unknown }} [error]
+ */
+
+export const outcomes = {
+  completed: ['good', 'Completed'],
+  failed: ['bad', 'Failed'],
+  lost: ['warn', 'Worker lost'],
+  released: ['idle', 'Released'],
+  running: ['busy', 'Running'],
+  cancelled: ['idle', 'Cancelled']
+}
+
+/** The latest comes first. @param {Attempt[]} attempts */
+export const attemptList = (attempts) =>
+  attempts.length > 0 &&
+  h.div({ key: 'attempts' }, h.h3('Attempts'), h.ol({ class: 'attempts' }, attempts.map(attemptItem).reverse()))
+
+/** @param {Attempt} attempt */
+function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
+  const took = endedAt && Date.parse(endedAt) - Date.parse(startedAt)
+  return h.li(
+    // Numbers repeat after a release or a step.
+    { key: `${number} ${startedAt}` },
+    h.p(
+      h.b(`${number}.`),
+      stateIn(outcomes, outcome),
+      h.time({ datetime: startedAt, title: full(startedAt) }, ago(startedAt)),
+      took != null && h.span(`took ${milliseconds(took)}`),
+      worker && h.span(`by ${worker}`)
+    ),
+    error &&
+      h.div(
+        { class: 'error' },
+        h.p(h.b(error.class), error.class && error.message && ': ', error.message),
+        error.detail &&
+          h.pre(
+            { tabindex: 0 },
+            typeof error.detail === 'string' ? error.detail : JSON.stringify(error.detail, null, 2)
+          )
+      )
+  )
+}
