@@ -738,12 +738,13 @@ jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pa
 }=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
 const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.startsWith("{")||!fitsTraceHeader(e))return undefined;
 try{const t=JSON.parse(e);return Object.values(t).every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
-function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=e.tags??[];return{...e,
-...r.length+Number(n)<jobTagsMax&&{tags:[traceTagPrefix+s,...r]},...e.onComplete&&{onComplete:withTrace(e.onComplete,t,
-true)},...e.onDead&&{onDead:withTrace(e.onDead,t,true)}}}function splitTrace(e){const t=e.tags??[];const n=t[0
-]?.startsWith(traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}
-}function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{
-tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}
+function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=traceTagPrefix+s;
+const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
+const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&i&&{onComplete:withTrace(i,t
+,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}function splitTrace(e){const t=e.tags??[];const n=t[0]?.startsWith(
+traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}}
+function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{tags:t
+}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}
 const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(
 409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");function endWaitWith(e,t){
 t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}

@@ -4579,7 +4579,8 @@ const followUpRules = (): Record<string, Rule> => ({
   timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
 })
 
-const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
+const payloadBytesOf = (job: NewJob | undefined): number =>
+  job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
 function checkJob(job: NewJob, now: number, pointer = ''): void {
@@ -4672,12 +4673,17 @@ function parseTrace(text: string | undefined): TraceContext | undefined {
 function withTrace(job: NewJob, headers: Record<string, string>, isChild = false): NewJob {
   const text = headers[traceHeaderName]
   if (!parseTrace(text)) return job
+
+  const tag = traceTagPrefix + text
   const tags = job.tags ?? []
+  const { onComplete, onDead } = job
+  const planBytes = [onComplete, onDead].reduce((sum, next) => next ? sum + payloadBytesOf(next) + tag.length : sum, 0)
+  const planHasRoom = planBytes <= planBytesMax
   return {
     ...job,
-    ...tags.length + Number(isChild) < jobTagsMax && { tags: [traceTagPrefix + text, ...tags] },
-    ...job.onComplete && { onComplete: withTrace(job.onComplete, headers, true) },
-    ...job.onDead && { onDead: withTrace(job.onDead, headers, true) },
+    ...tags.length + Number(isChild) < jobTagsMax && { tags: [tag, ...tags] },
+    ...planHasRoom && onComplete && { onComplete: withTrace(onComplete, headers, true) },
+    ...planHasRoom && onDead && { onDead: withTrace(onDead, headers, true) },
   }
 }
 

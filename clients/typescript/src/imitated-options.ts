@@ -22,7 +22,7 @@ export interface NewJob extends Pick<EnqueueOptions, 'queue' | 'delay' | 'priori
 export const jobDefaults = { queue: 'default', priority: 5, maxAttempts: 20, base: 15_000, max: 3_600_000 }
 const payloadBytesMax = 1 << 20
 /** For the payload of a schedule, and for those of a job's follow-ups together. */
-const planBytesMax = 64 << 10
+export const planBytesMax = 64 << 10
 /** For the request of a `step.spawn`. */
 const spawnBytesMax = 5 << 20
 export const jobTagsMax = 10
@@ -74,7 +74,8 @@ const followUpRules = (): Record<string, Rule> => ({
   timeout: spanBetween('100ms', '1d'), tags: tagsUpTo(jobTagsMax - 1), limit: isLimit, backoff: isBackoff,
 })
 
-const payloadBytesOf = (job: NewJob | undefined): number => job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
+export const payloadBytesOf = (job: NewJob | undefined): number =>
+  job ? utf8Of(JSON.stringify(job.payload ?? null)).length : 0
 
 /** Throws a `Refusal` for a job that a node would refuse. */
 export function checkJob(job: NewJob, now: number, pointer = ''): void {

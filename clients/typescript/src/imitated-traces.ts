@@ -1,5 +1,5 @@
 import type { TraceContext } from './api-tracing.js'
-import { jobTagsMax, type NewJob } from './imitated-options.js'
+import { jobTagsMax, payloadBytesOf, planBytesMax, type NewJob } from './imitated-options.js'
 import { fitsTraceHeader, traceHeaderName } from './tracing.js'
 
 // ---- The traces of the imitated node (docs/traces.md) ----
@@ -23,12 +23,17 @@ export function parseTrace(text: string | undefined): TraceContext | undefined {
 export function withTrace(job: NewJob, headers: Record<string, string>, isChild = false): NewJob {
   const text = headers[traceHeaderName]
   if (!parseTrace(text)) return job
+
+  const tag = traceTagPrefix + text
   const tags = job.tags ?? []
+  const { onComplete, onDead } = job
+  const planBytes = [onComplete, onDead].reduce((sum, next) => next ? sum + payloadBytesOf(next) + tag.length : sum, 0)
+  const planHasRoom = planBytes <= planBytesMax
   return {
     ...job,
-    ...tags.length + Number(isChild) < jobTagsMax && { tags: [traceTagPrefix + text, ...tags] },
-    ...job.onComplete && { onComplete: withTrace(job.onComplete, headers, true) },
-    ...job.onDead && { onDead: withTrace(job.onDead, headers, true) },
+    ...tags.length + Number(isChild) < jobTagsMax && { tags: [tag, ...tags] },
+    ...planHasRoom && onComplete && { onComplete: withTrace(onComplete, headers, true) },
+    ...planHasRoom && onDead && { onDead: withTrace(onDead, headers, true) },
   }
 }
 
