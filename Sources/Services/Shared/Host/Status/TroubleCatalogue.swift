@@ -28,11 +28,13 @@ extension Trouble {
     package static let registryLost = Trouble(
         .degradesNode,
         "could not read its registry, so it may accept revoked tokens and lack alert rules: it fetches them "
-            + "from the other nodes; on a single node, repeat those changes and restart it")
+            + "from the other nodes; on a single node, repeat those changes and restart it",
+        note: "it fetches them from other nodes; on a single node, repeat those changes and restart it")
     package static let revokedTokenListed = Trouble(
         .warns,
         "still lists the revoked token … in its tokens file: remove it there, or a replaced server accepts "
-            + "it")
+            + "it",
+        note: "remove it from the file, or a replaced server accepts it")
     package static let revokedTokenUsed = Trouble(
         .warns,
         "keeps refusing a client that has the revoked token …: give it a new one, or see docs/security.md "
@@ -44,9 +46,11 @@ extension Trouble {
     package static let keptUnsaved = Trouble(
         .warns,
         "holds never-evicted entries, such as lists or database 8, that are not saved to disk: set "
-            + "cache.snapshot.every")
+            + "cache.snapshot.every",
+        note: "snapshots are off; [switch them on](operations.md#the-cache-on-disk)")
     package static let snapshotFailed = Trouble(
-        .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed)
+        .warns, "could not save its last snapshot: its log says why", sets: .snapshotFailed,
+        note: "the old snapshot stays. The log gives the cause, such as a full disk")
     package static let snapshotUnusable = Trouble(
         .warns, "started without its snapshot, which it could not use: its log names the file",
         sets: .snapshotIncomplete, note: "it is unreadable or of a later release; shown for an hour")
@@ -57,7 +61,8 @@ extension Trouble {
         .warns, "had no room for … never-evicted entries of its snapshot: raise cache.memory",
         sets: .snapshotIncomplete, note: "shown for an hour")
     package static let copiesAway = Trouble(
-        .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway)
+        .warns, "serves … partitions whose newest data may be only on nodes that are away", sets: .copiesAway,
+        note: "reads may give old values; start the missing nodes")
     /// `ClusterStatus` recognises this text in the figures of other releases.
     package static let keptMemoryFull = Trouble(
         .warns,
@@ -76,31 +81,45 @@ extension Trouble {
         note: "the nodes are [switching them on](operations.md#switch-on-durable-databases)")
     package static let standbyLoading = Trouble(
         .degradesNode, "is still loading its standby of database …", note: "wait")
-    package static let databasesAwaitSwitch = Trouble(.warns, "does not serve databases 8 to 15…")
-    package static let databasesNotSwitched = Trouble(.warns, "keeps databases 8 to 15 only in memory…")
-    package static let databasesLackDirectory = Trouble(.warns, "cannot make databases 8 to 15 durable: set dataDir")
+    package static let databasesAwaitSwitch = Trouble(
+        .warns, "does not serve databases 8 to 15…",
+        note: "the [switch](operations.md#switch-on-durable-databases) waits; start the nodes that it names")
+    package static let databasesNotSwitched = Trouble(
+        .warns, "keeps databases 8 to 15 only in memory…",
+        note: "the switch has not begun; set `groups.durable` on the nodes that it names")
+    package static let databasesLackDirectory = Trouble(
+        .warns, "cannot make databases 8 to 15 durable: set dataDir",
+        note: "the node has no data directory; set `dataDir`")
     package static let databasesVolatile = Trouble(
-        .warns, "keeps database … in memory only, so a crash can lose keys: set groups.durable")
-    package static let databaseLoading = Trouble(.warns, "is still loading database …")
+        .warns, "keeps database … in memory only, so a crash can lose keys: set groups.durable",
+        note: "durable databases are off; [switch them on](operations.md#switch-on-durable-databases)")
+    package static let databaseLoading = Trouble(
+        .warns, "is still loading database …",
+        note: "no standby was ready, as after a restart of all nodes; wait")
     package static let databaseLogless = Trouble(
         .warns, "cannot serve database …: the job partition with its log does not answer…", sets: .databaseRefuses,
         note: "a node that reaches the [log](job-store.md) then [takes over](durable-databases.md#watching-it)")
     package static let databaseCannotMoveIn = Trouble(
-        .warns, "cannot serve database … until the nodes that may have its newest keys are back", sets: .databaseRefuses
-    )
+        .warns, "cannot serve database … until the nodes that may have its newest keys are back",
+        sets: .databaseRefuses,
+        note: "the switch needs their keys; start those nodes")
     package static let databaseTooLarge = Trouble(
         .warns, "cannot load database …, which does not fit: raise cache.memory and restart the node",
-        sets: .databaseRefuses)
+        sets: .databaseRefuses,
+        note: "raise [`cache.memory`](memory.md#durable-databases), and restart the node")
     package static let databaseMemoryShort = Trouble(
-        .warns, "has too little memory to take over database …: raise cache.memory", sets: .databaseRefuses)
+        .warns, "has too little memory to take over database …: raise cache.memory", sets: .databaseRefuses,
+        note: "it leaves the database to other nodes; raise `cache.memory`")
     package static let databaseUnreadable = Trouble(
         .warns,
         "cannot load database …, whose log has a record that this release cannot read: run the release that "
-            + "wrote it, or restore a backup into empty data directories", sets: .databaseRefuses)
+            + "wrote it, or restore a backup into empty data directories", sets: .databaseRefuses,
+        note: "run the release that wrote the record, or [restore a backup](backup.md#a-real-restore)")
     package static let databaseDiskShort = Trouble(
         .warns,
         "refuses additions to database …: the disks of its log have less free space than jobs.diskReserve "
-            + "plus twice the size of all durable databases", sets: .databaseRefuses)
+            + "plus twice the size of all durable databases", sets: .databaseRefuses,
+        note: "its [disks are nearly full](durable-databases.md#limits); free some space")
 
     // MARK: Redis commands and channels
 
@@ -117,7 +136,8 @@ extension Trouble {
     package static let subscriberDeaf = Trouble(
         .warns,
         "has had a subscriber to … in the last hour whose token starts in database …, so it may hear "
-            + "nothing of its keys: set the program's database to …")
+            + "nothing of its keys: set the program's database to …",
+        note: "keyspace events belong to one database; set the program's database to that of its token")
     package static let singleNodeCalls = Trouble(
         .hindersGrowth,
         "a cluster would refuse these calls, whose keys are in several partitions: …. Give their keys the "
@@ -125,7 +145,8 @@ extension Trouble {
     package static let listenersFull = Trouble(
         .warns,
         "has turned listeners of channels away in the last hour: it holds …, which is three quarters of "
-            + "limits.connections")
+            + "limits.connections",
+        note: "it has reached its [limit](limits.md#channels); raise `limits.connections`")
 
     // MARK: Jobs
 
@@ -148,7 +169,9 @@ extension Trouble {
         note: "a problem of that node's [job store](job-store.md), and the remedy")
     /// Only a warning, because the operator waits for a healthy cluster before restoring.
     package static let restoreAwaited = Trouble(
-        .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)")
+        .warns, "takes no jobs and serves no durable database until `tribe restore` has run (jobs.awaitRestore)",
+        note: "[restore a backup](backup.md#a-real-restore), or switch the setting off")
     package static let redoFilesFailing = Trouble(
-        .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk")
+        .warns, "cannot write … of its redo files (…). Writes are safe, but slower: check the disk",
+        note: "the disk fails or hangs; [check it](job-store.md#when-a-disk-is-in-trouble)")
 }
