@@ -19,6 +19,7 @@ import bench_push
 import bench_resp
 import bench_services
 import bench_snapshot
+import bench_tails
 import bench_tls
 import bench_types
 import bench_upstash
@@ -31,7 +32,7 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
-           "commands": bench_commands}
+           "commands": bench_commands, "tails": bench_tails}
 # These help a user choose. The others are for contributors.
 COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands"}
 

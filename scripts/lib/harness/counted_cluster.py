@@ -66,7 +66,8 @@ class Workload:
 def http(method: str, path: str, body: bytes | None = None) -> bytes:
     content = {"content-type": "application/json"} if body else {}
     if method == "POST":
-        content["idempotency-key"] = str(uuid.uuid4())
+        # Like the keys of Tribe's clients, it begins with the time.
+        content["idempotency-key"] = f"{time.time_ns() // 10**6 % 2**32:08x}-{uuid.uuid4()}"
     return render_request(method, path, "localhost", FETCH_HEADERS | content, body)
 
 
