@@ -16,11 +16,16 @@ struct JobListing: Sendable {
     /// Lists only this job's children. The search then has its tag, and `tag` is the one that the caller named.
     private let family: (parent: JobID, tag: String?)?
 
+    private let limit: Int
+    /// `state=unfinished`. Peers read `JobFilter`, which has one state, so this node filters their full pages.
+    private let isUnfinishedOnly: Bool
+
     /// What `with` adds to each item. Without any, no payload or error is read.
     enum Extra: String, CaseIterable {
         case lastError, preview, payload, result
     }
 
+    static let unfinishedWord = "unfinished"
     private static let limitDefault = 100
     /// The length of `payloadStart`, in Unicode scalars.
     private static let previewLength = 200
@@ -33,6 +38,10 @@ struct JobListing: Sendable {
         let head = exchange.head
         var query = QueryFields(head.query)
         var filter = JobFilter(reading: &query)
+        let states: [(String, JobState?)] = JobState.allCases.map { ($0.word, $0) } + [(unfinishedWord, nil)]
+        let state = query.word("state", of: states)
+        filter.state = state ?? nil
+        let isUnfinishedOnly = state == .some(nil)
         let family = parent(in: &query).map { (parent: $0, tag: filter.tag) }
         if let family { filter.tag = family.parent.parentTag }
         let text = query.text("search", max: JobLimits.nameBytesMax)
@@ -47,13 +56,16 @@ struct JobListing: Sendable {
             return exchange.respond(.forbidden, "This token is limited to some queues: name the queue to search.")
         }
 
-        var search = JobSearch(filter, text: text, after: nil, limit: limit)
+        var search = JobSearch(
+            filter, text: text, after: nil, limit: isUnfinishedOnly ? JobLimits.rowsPerPageMax : limit)
         search.position = cursor.flatMap { JobPosition(cursor: $0, of: search, service.node.sharedCursorSecret) }
         guard cursor == nil || search.position != nil else {
             return exchange.respond(.badCursor, "This cursor belongs to another cluster or another search.")
         }
 
-        let listing = JobListing(call: call, search: search, extras: extras, family: family)
+        let listing = JobListing(
+            call: call, search: search, extras: extras, family: family, limit: limit, isUnfinishedOnly: isUnfinishedOnly
+        )
         call.perform { try await listing.answer() }
     }
 
@@ -97,7 +109,7 @@ struct JobListing: Sendable {
         }
         if missing.count == pages.count { return missing.refuse(call) }
 
-        let page = merging.page(limit: search.limit)
+        let page = merging.page(limit: limit) { !isUnfinishedOnly || !$0.state.isSettled }
         let permitted = page.0.filter { call.permits($0.queue) && family?.tag.map($0.tags.contains) != false }
         let (items, endsAt) = try await items(of: permitted)
         let next = endsAt.map(search.filter.position) ?? page.next
@@ -170,8 +182,8 @@ struct JobMerging {
     }
 
     /// The jobs of the page, and where the next one begins.
-    func page(limit: Int) -> ([JobSummary], next: JobPosition?) {
-        let sorted = jobs.map { (job: $0, position: filter.position(of: $0)) }
+    func page(limit: Int, where isWanted: (JobSummary) -> Bool = { _ in true }) -> ([JobSummary], next: JobPosition?) {
+        let sorted = jobs.filter(isWanted).map { (job: $0, position: filter.position(of: $0)) }
             .filter { found in frontier.map { !filter.isInOrder($0, found.position) } ?? true }
             .sorted { filter.isInOrder($0.position, $1.position) }
         let page = sorted.prefix(limit)
@@ -210,10 +222,10 @@ struct MissingPartitions {
 }
 
 extension JobFilter {
-    init(reading query: inout QueryFields) {
+    /// Reads all but the state.
+    fileprivate init(reading query: inout QueryFields) {
         self.init()
         queue = query.text("queue", max: JobLimits.nameBytesMax)
-        state = query.word("state", of: JobState.allCases.map { ($0.word, $0) })
         type = query.text("type", max: JobLimits.nameBytesMax)
         tag = query.text("tag", max: JobLimits.nameBytesMax)
         from = query.time("from")

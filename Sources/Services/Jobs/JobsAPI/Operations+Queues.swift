@@ -13,7 +13,9 @@ extension Operation {
         tag: .jobs, role: [.read, .jobs],
         parameters: [
             .query("queue", .string, "Only jobs of this queue."),
-            .query("state", .words(JobState.allCases.map(\.word)), "Only jobs in this state."),
+            .query(
+                "state", .words(JobState.allCases.map(\.word) + [JobListing.unfinishedWord]),
+                "Only jobs in this state. unfinished: all but completed, dead and cancelled ones, the newest first."),
             .query("type", .string, "Only jobs of this type."),
             .query("tag", .string, "Only jobs with this tag."),
             .query("parent", .string, "Only the children of this job, without its follow-ups."),
