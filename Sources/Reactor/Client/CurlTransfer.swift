@@ -73,6 +73,8 @@ final class CurlTransfer {
             unsafe tribe_curl_set_long(handle, CURLOPT_LOW_SPEED_LIMIT, 1)
             unsafe tribe_curl_set_long(handle, CURLOPT_LOW_SPEED_TIME, request.timeout / 1_000 + 1)
         }
+        // Some firewalls refuse a request without one. A field of the request replaces it.
+        unsafe tribe_curl_set_text(handle, CURLOPT_USERAGENT, "Tribe")
         unsafe tribe_curl_set_list(handle, CURLOPT_HTTPHEADER, fields)
         if let file = request.certificatesFile ?? SystemCertificates.file {
             unsafe tribe_curl_set_text(handle, CURLOPT_CAINFO, file)

@@ -34,7 +34,7 @@ struct PushCall: Sendable {
         }
 
         let own = Set(target.headers.map { $0.name.lowercased() })
-        request.headers = (request.headers + [("User-Agent", "Tribe")]).filter { !own.contains($0.name.lowercased()) }
+        request.headers = request.headers.filter { !own.contains($0.name.lowercased()) }
         request.headers += target.headers.map { ($0.name, $0.value) }
         request.alias = target.origin
         request.timeout = Int(min(order.timeout, JobRanges.lease.upperBound).milliseconds)
