@@ -57,7 +57,7 @@ extension Problem {
         case .tooManyQueues: self.init(.conflict, "The maximum number of queues has been reached.")
         case .tooManySchedules: self.init(.conflict, "The maximum number of schedules has been reached: delete some.")
         case .upgradePending:
-            self.init(.upgradePending, "This works once all nodes run this release.")
+            self.init(.upgradePending, "The queue's partition has not upgraded its tables for this feature yet.")
         case .tooManySteps:
             let size = ByteSize.render(JobLimits.stepBytesMax)
             self.init(.conflict, "A job has at most \(JobLimits.stepsMax) steps, with \(size) of names and results.")

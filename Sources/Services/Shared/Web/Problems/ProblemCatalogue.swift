@@ -371,8 +371,9 @@ extension ProblemEntry {
                 """, retryAfter: 2),
         ProblemEntry(
             .upgradePending, 503, "Upgrade pending",
-            meaning: "This feature begins once all nodes of the cluster run a release that has it.",
-            remedy: "Upgrade or start the remaining nodes. tribe status names them.", retryAfter: 5),
+            meaning: "The partition has not upgraded its tables for this feature yet, or a node runs an older release.",
+            remedy: "Try again. If it lasts, see tribe status for full disks and for nodes that are down or older.",
+            retryAfter: 5),
         ProblemEntry(
             .notCaughtUp, 503, "Not caught up",
             meaning: "This node has not heard from enough others to know which tokens are revoked.",
