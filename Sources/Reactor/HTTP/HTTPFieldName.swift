@@ -7,8 +7,8 @@ package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
     case accept, acceptEncoding, accessControlRequestHeaders, accessControlRequestMethod, authorization, cacheControl
     case connection, contentEncoding, contentLength, contentRange, contentType, cookie, date, expect, forwarded, host
     case idempotencyKey, ifMatch, ifModifiedSince, ifNoneMatch, ifRange, ifUnmodifiedSince, lastEventID, maxForwards
-    case origin, pragma, proxyAuthorization, range, secFetchSite, setCookie, te, traceparent, tracestate, trailer
-    case transferEncoding, upgrade, upstashEncoding, upstashResponseFormat, upstashSyncToken, userAgent
+    case origin, pragma, proxyAuthorization, range, secFetchSite, setCookie, te, trailer
+    case transferEncoding, tribeTrace, upgrade, upstashEncoding, upstashResponseFormat, upstashSyncToken, userAgent
     case xForwardedFor, xRequestID, xRequestTimeout, xTribeClient, xTribeConfirm, xTribeRefresh
 
     /// Looks up `name`, ignoring case. Returns nil for an unknown field.
@@ -53,10 +53,9 @@ package enum HTTPFieldName: UInt8, CaseIterable, Sendable {
         case .secFetchSite: "sec-fetch-site"
         case .setCookie: "set-cookie"
         case .te: "te"
-        case .traceparent: "traceparent"
-        case .tracestate: "tracestate"
         case .trailer: "trailer"
         case .transferEncoding: "transfer-encoding"
+        case .tribeTrace: "tribe-trace"
         case .upgrade: "upgrade"
         case .upstashEncoding: "upstash-encoding"
         case .upstashResponseFormat: "upstash-response-format"

@@ -8,7 +8,8 @@ package struct WorkerCommand: ParsableCommand {
         abstract: "Run a command for each job of a queue.",
         discussion: """
             The command runs in /bin/sh. It gets the job's JSON payload and a line feed on standard input, and the \
-            details in TRIBE_JOB_ID, TRIBE_JOB_TYPE, TRIBE_JOB_QUEUE, TRIBE_JOB_ATTEMPT and TRIBE_JOB_TOKEN. Exit code \
+            details in TRIBE_JOB_ID, TRIBE_JOB_TYPE, TRIBE_JOB_QUEUE, TRIBE_JOB_ATTEMPT and TRIBE_JOB_TOKEN. A traced \
+            job has its context in TRIBE_JOB_TRACE, as JSON. Exit code \
             0 completes the job. Any other code is a failed attempt that is retried later, with the end of standard \
             error as its reason. Processes that the command leaves in the background do not keep the job.
 
@@ -167,13 +168,15 @@ struct WorkerJob: Sendable {
     let token: String
     let attempt: Int
     let payload: [UInt8]
+    /// The trace context as JSON, or empty.
+    var trace = ""
 
     /// The environment variables passed to the command.
     var variables: [(name: String, value: String)] {
         [
             ("TRIBE_JOB_ID", id), ("TRIBE_JOB_TYPE", type), ("TRIBE_JOB_QUEUE", queue),
             ("TRIBE_JOB_ATTEMPT", "\(attempt)"), ("TRIBE_JOB_TOKEN", token),
-        ]
+        ] + (trace.isEmpty ? [] : [("TRIBE_JOB_TRACE", trace)])
     }
 
     /// From the answer to a lease.
@@ -188,7 +191,8 @@ struct WorkerJob: Sendable {
                 WorkerJob(
                     id: text("id"), queue: text("queue"), type: text("type"), token: text("token"),
                     attempt: Int(job.member("attempt")?.int64 ?? 0),
-                    payload: Array((job.member("payload")?.sourceText ?? "null").utf8)))
+                    payload: Array((job.member("payload")?.sourceText ?? "null").utf8),
+                    trace: job.member("trace")?.sourceText ?? ""))
         }
         return jobs
     }

@@ -20,9 +20,10 @@ enum EnqueueHandlers {
         let call = JobExchange(service, exchange)
         guard let repetition = call.repetition(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
-        guard let job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
+        guard var job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
             call.fits([job])
         else { return }
+        JobTrace(of: exchange.head)?.attach(to: &job.job, as: .enqueued)
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
         call.run(.enqueue(request), in: call.jobs.partition(of: request.queue)) { answer in
             guard case .enqueued(let jobs) = answer, let job = jobs.first else { return call.unexpected(answer) }
@@ -40,7 +41,8 @@ enum EnqueueHandlers {
             if jobs?.isEmpty ?? false { fields.fault("jobs", "expected at least one job") }
             return jobs
         }
-        guard let jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+        guard var jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+        JobTrace(of: exchange.head)?.attach(to: &jobs, as: .enqueued)
         enqueue(jobs, repetition.key, call)
     }
 

@@ -29,7 +29,9 @@ extension LeasedJob {
             if withExpiry { json.member("expiresAt", time: expiresAt) }
             json.member("enqueuedAt", time: enqueuedAt)
             json.member("priority", Int(priority))
+            let (trace, tags) = JobTrace.split(tags)
             json.member("tags", texts: tags)
+            trace?.write(to: &json)
         }
     }
 }
@@ -45,7 +47,7 @@ extension JobSummary {
         json.member("maxAttempts", Int(attemptsMax))
         json.member("enqueuedAt", time: enqueuedAt)
         json.member(timeName, time: shownAt)
-        json.member("tags", texts: tags)
+        json.member("tags", texts: JobTrace.split(tags).tags)
     }
 
     /// The JSON name for `stateAt`, whose meaning depends on the state.
@@ -82,6 +84,7 @@ extension RunTimes {
 extension JobDetails {
     func write(to json: inout JSONWriter) {
         summary.write(to: &json)
+        JobTrace.split(summary.tags).trace?.write(to: &json)
         json.member("payload", json: plan.shown(payload))
         plan?.write(to: &json)
         if let progress { json.member("progress", json: progress) }

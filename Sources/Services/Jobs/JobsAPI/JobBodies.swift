@@ -16,7 +16,12 @@ struct JobBody: Sendable {
     static let jobs = JSONShape<[JobBody]>.array(of: shape, countMax: JobLimits.jobsPerEntryMax)
 
     /// The role of a job in a request, which decides the fields it may have.
-    enum Place { case enqueued, followUp, scheduled, child }
+    enum Place {
+        case enqueued, followUp, scheduled, child
+
+        /// Tribe adds `parent:ID`, or `schedule:ID` and `tick:TIME`.
+        var tagsMax: Int { JobLimits.tagsMax - (self == .enqueued ? 0 : self == .scheduled ? 2 : 1) }
+    }
 
     static func read(_ fields: inout JSONFields) -> JobBody? {
         let queue = fields.optional("queue", .queueName)
@@ -34,9 +39,7 @@ struct JobBody: Sendable {
         job.backoff = fields.optional("backoff", backoff) ?? job.backoff
         job.timeout = fields.optional("timeout", .duration(in: JobRanges.lease)) ?? job.timeout
         job.unique = fields.optional("unique", unique)
-        // Tribe adds `parent:ID`, or `schedule:ID` and `tick:TIME`.
-        let tagsMax = JobLimits.tagsMax - (place == .enqueued ? 0 : place == .scheduled ? 2 : 1)
-        job.tags = fields.optional("tags", .array(of: .jobName, countMax: tagsMax)) ?? []
+        job.tags = fields.optional("tags", .array(of: .jobName, countMax: place.tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
 
         if place == .child, job.unique != nil { fields.fault("unique", "a child is added once anyway: leave it out") }

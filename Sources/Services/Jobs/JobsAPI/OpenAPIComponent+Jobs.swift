@@ -99,6 +99,7 @@ extension OpenAPIComponent {
                     .required("enqueuedAt", .formatted("date-time"), "When it was enqueued."),
                     .required("priority", .integerWithin(0...9), "9 is first."),
                     .required("tags", .array(.string), "Its tags."),
+                    .trace,
                 ])), "The jobs leased to the caller.")
     ])
 
@@ -181,6 +182,7 @@ extension OpenAPIComponent {
     static let jobSchema = Schema.object(
         summary + [
             .required("payload", .any, "As it was enqueued, byte for byte."),
+            .trace,
             .optional("progress", .any, "What the worker reported last."),
             .optional("result", .any, "The result that the worker reported."),
             .required("attempts", .array(.object(attempt)), "The last ten."),

@@ -7,7 +7,7 @@ extension Operation {
     static let enqueueJob = Operation(
         "enqueueJob", "Enqueue a job",
         detail: "The answer comes once the job is on disk. Workers receive the payload byte for byte.",
-        tag: .jobs, role: .jobs, parameters: repetition,
+        tag: .jobs, role: .jobs, parameters: repetition + [.trace],
         body: .json(.component(.newJob), "The job. Only its type is required."),
         answers: [
             Answer(202, "The job is on disk.", [.json(.component(.enqueued))]),
@@ -21,7 +21,7 @@ extension Operation {
             The jobs of one queue are enqueued together or not at all. If one of several queues is unavailable, \
             only its jobs fail.
             """,
-        tag: .jobs, role: .jobs, parameters: repetition,
+        tag: .jobs, role: .jobs, parameters: repetition + [.trace],
         body: .json(
             .object([.required("jobs", .array(.component(.newJob)), "1 to \(JobLimits.jobsPerEntryMax) of them.")]),
             "The jobs."),

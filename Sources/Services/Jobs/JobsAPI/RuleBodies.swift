@@ -83,7 +83,7 @@ extension NewJob {
         }
         json.object("backoff", backoff.write)
         if let unique { json.object("unique", unique.write) }
-        json.member("tags", texts: tags)
+        json.member("tags", texts: JobTrace.split(tags).tags)
         plan?.write(to: &json)
     }
 }

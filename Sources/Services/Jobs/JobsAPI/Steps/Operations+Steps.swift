@@ -38,7 +38,7 @@ extension Operation {
             OpenAPIComponent.leaseToken,
             .required(
                 "jobs", .array(.component(.newJob)), "Up to 1,000 for the job's queue, without unique or debounce."),
-        ], problems: [.leaseLost, .jobCancelled])
+        ], headers: [.trace], problems: [.leaseLost, .jobCancelled])
 
     static let notifyJob = changingStep(
         "notifyJob", "Notify a job",
@@ -48,10 +48,11 @@ extension Operation {
     private static let stepResult = Schema.Member.optional("result", .any, "JSON of up to 64 KiB.")
 
     private static func changingStep(
-        _ id: String, _ summary: String, detail: String, _ members: [Schema.Member], problems: [ProblemCode]
+        _ id: String, _ summary: String, detail: String, _ members: [Schema.Member], headers: [Parameter] = [],
+        problems: [ProblemCode]
     ) -> Operation {
         Operation(
-            id, summary, detail: detail, tag: .jobs, role: .jobs, parameters: [job],
+            id, summary, detail: detail, tag: .jobs, role: .jobs, parameters: [job] + headers,
             body: .json(.object([OpenAPIComponent.stepName] + members), "The step."),
             answers: [Answer(200, "The step that stands.", [.json(.component(.step))])],
             problems: [.notFound, .conflict] + problems + jobProblems)

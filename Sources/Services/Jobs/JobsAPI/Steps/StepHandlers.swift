@@ -52,7 +52,8 @@ enum StepHandlers {
             guard let name, let token, let children else { return nil }
             return (name, token, children)
         }
-        guard let (name, token, children) = found, call.fits(children) else { return }
+        guard case (let name, let token, var children)? = found, call.fits(children) else { return }
+        JobTrace(of: exchange.head)?.attach(to: &children, as: .child)
         let queues = Set(children.map(\.queue)).subtracting([""])
         guard queues.count <= 1 else { return exchange.respond(Problem(JobRefusal.otherQueue)) }
         run(StepRequest(id: id, name: name, .spawn(token, jobs: children.map(\.job), queue: queues.first)), call)

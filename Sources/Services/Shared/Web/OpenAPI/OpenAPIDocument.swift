@@ -138,7 +138,6 @@ enum CommonField {
                 "X-Request-Timeout", .component(.duration),
                 "Shortens the deadline of 5 s, which starts when the body is complete.")
         ),
-        ("TraceParent", .header("traceparent", .string, "W3C trace context, passed on.")),
     ]
 
     static let answerFields: [(name: String, header: Operation.Header)] = [
