@@ -8,29 +8,18 @@ import Web
 /// Nodes, queues and breakers have lines of their own, such as `memory:n1`, `queue:mail` and `breaker:stripe`. Each
 /// kind is limited, so that none of them crowds out the others.
 struct TimelineReadings {
-    private var former: Totals?
+    private var jobRates = JobRates()
     private var redisRates = RedisRates()
 
     private static let nodesMax = 20
     private static let queuesMax = 25
     private static let breakersMax = 35
 
-    /// Counters since the nodes started, and the nodes that they cover.
-    private struct Totals {
-        let nodes: [NodeID]
-        /// Job partitions that are counted.
-        let partitions: Int
-        /// The wall clock, in steps of `LookPace.idleInterval`.
-        let slot: UInt64
-        let enqueued: Double
-        let completed: Double
-        let failed: Double
-    }
-
     mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: WallTime) -> [Timeline.Reading] {
         let traffic = figures.families.samples(of: MetricName.respTraffic)
-        let redis = redisRates.take(traffic, members: figures.nodes.keys.map(\.text), at: wall)
-        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobRates(figures, at: wall)
+        let redis = redisRates.readings(of: traffic, members: figures.nodes.keys.map(\.text), at: wall)
+        let jobs = jobRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)
+        return Self.ofApplication(figures) + redis + Self.ofServices(figures) + jobs
             + [Timeline.Reading("score", Double(health.score))]
     }
 
@@ -87,33 +76,5 @@ struct TimelineReadings {
         case "half_open": 1
         default: 0
         }
-    }
-
-    /// Per minute. Rates cover equal steps however often the node looks, so that their averages add up to the counts.
-    /// Totals jump when a node or a leader comes or goes, so that step is skipped.
-    private mutating func jobRates(_ figures: ClusterFigures, at wall: WallTime) -> [Timeline.Reading] {
-        func total(_ name: String) -> Double {
-            figures.families.samples(of: name).reduce(0) { $0 + $1.value.number }
-        }
-        let totals = Totals(
-            nodes: figures.nodes.keys.sorted(), partitions: figures.jobPartitionsReported,
-            slot: wall.milliseconds / LookPace.idleInterval,
-            enqueued: total(MetricName.jobsEnqueued),
-            completed: total(MetricName.jobsCompleted), failed: total(MetricName.jobsFailed))
-        guard figures.hasAllQueues, let former, former.nodes == totals.nodes, former.partitions == totals.partitions,
-            totals.slot >= former.slot
-        else {
-            former = totals
-            return []
-        }
-        guard totals.slot > former.slot else { return [] }
-
-        self.former = totals
-        let minutes = Double((totals.slot - former.slot) * LookPace.idleInterval) / 60_000
-        return [
-            Timeline.Reading("jobsEnqueued", max(0, totals.enqueued - former.enqueued) / minutes),
-            Timeline.Reading("jobsCompleted", max(0, totals.completed - former.completed) / minutes),
-            Timeline.Reading("jobsFailed", max(0, totals.failed - former.failed) / minutes),
-        ]
     }
 }
