@@ -1,3 +1,5 @@
+import Reactor
+
 /// The Lua that keeps the log of all channels. It needs nothing but EVAL.
 ///
 /// Both scripts get the log and the hash of its idempotency keys as KEYS. An entry has the fields of `fields`, where
@@ -7,6 +9,11 @@ enum ChannelScripts {
 
     /// Starts the error of a script that finds other contents in a key. The key's name follows.
     static let foreignCode = "FOREIGN "
+
+    /// The digests of the scripts below.
+    static let names = Set([append, appendDespiteFullMemory, page].map { ScriptName(SHA1Digest(of: $0.utf8.span)) })
+
+    static let appendDespiteFullMemory = "#!lua flags=allow-oom\n" + append
 
     /// Returns the entry's id, or nil if its key was used with other data. It trims first, which makes room.
     static let append = """

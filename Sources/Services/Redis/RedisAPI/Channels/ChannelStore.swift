@@ -32,8 +32,8 @@ struct ChannelStore: Sendable {
         }
         let limits = [policy.historyBytes, Self.ageMax].map { Array(String($0).utf8) }
         // Full memory must not keep a grant alive. The history's size bounds the growth.
-        let header = kind == .revoke ? "#!lua flags=allow-oom\n" : ""
-        let words = ["eval", header + ChannelScripts.append, "2"] + Self.keys + [kind.rawValue]
+        let script = kind == .revoke ? ChannelScripts.appendDespiteFullMemory : ChannelScripts.append
+        let words = ["eval", script, "2"] + Self.keys + [kind.rawValue]
         guard case .bytes(let id) = try await run(words, [name, data, key ?? []] + limits) else {
             throw Problem(.idempotencyKeyReused, "This Idempotency-Key was already used with other data.")
         }

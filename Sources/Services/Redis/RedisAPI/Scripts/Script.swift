@@ -13,6 +13,8 @@ final class Script: Sendable {
     /// The length of the header line in bytes, or 0 without one.
     let headerCount: Int
     let flags: Flags
+    /// Tribe runs it for its channels, so its commands are not the application's traffic.
+    let isTribesOwn: Bool
     /// Runs that are left to start with all loops. Only a hint, so updates may race.
     private let wideRunsLeft = Atomic<Int>(0)
     private let usedAt = Atomic<UInt64>(0)
@@ -34,6 +36,7 @@ final class Script: Sendable {
         guard text.count <= Self.bytesMax else { throw CommandError("ERR a script has at most \(Self.bytesMax) bytes") }
         name = ScriptName(digest)
         digits = digest.hex
+        isTribesOwn = ChannelScripts.names.contains(name)
         self.text = [UInt8](span: text)
         guard text.count >= 2, text[0] == UInt8(ascii: "#"), text[1] == UInt8(ascii: "!") else {
             headerCount = 0

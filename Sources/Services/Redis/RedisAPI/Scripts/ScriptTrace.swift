@@ -5,6 +5,8 @@ import RedisCommands
 /// The commands that the current script has called, for INFO and MONITOR. They are reported when the script ends, so
 /// that one that is run again reports them once. Each loop reuses one.
 struct ScriptTrace {
+    /// If false, the commands are only shown to monitors.
+    var isCounted = true
     /// By row of the command table.
     private var calls: [UInt64]
     private var calledRows: [Int] = []
@@ -37,8 +39,10 @@ struct ScriptTrace {
     }
 
     mutating func report(to redis: LoopRedis, in database: DatabaseID) {
-        for row in calledRows { redis.resp.count(row, calls: calls[row]) }
-        for (row, error) in failures { redis.executor.statistics.countFailure(error, of: row) }
+        if isCounted {
+            for row in calledRows { redis.resp.count(row, calls: calls[row]) }
+            for (row, error) in failures { redis.executor.statistics.countFailure(error, of: row) }
+        }
         for (command, words) in shown {
             redis.pubsub.showToMonitors(command, words.arguments, from: "lua", in: database)
         }

@@ -33,6 +33,7 @@ extension UpstashFront {
             noteDone(command, reply, in: database)
             return .reply(reply, mayWrite: command.mayWrite)
         } catch {
+            executor.statistics.countRejection(error, of: nil)
             return .reply(.error(error))
         }
     }
@@ -81,8 +82,29 @@ extension UpstashFront {
     /// Records a command's refusal, if any, and advances the sync token after a write.
     @inline(__always)
     func noteDone(_ command: Command, _ reply: Reply, in database: DatabaseID) {
-        if case .error(let error) = reply { executor.noteRefusal(error, of: command, in: database) }
+        if case .error(let error) = reply {
+            executor.noteRefusal(error, of: command, in: database)
+            executor.statistics.countFailure(error, of: executor.table.row(of: command))
+        }
         if command.mayWrite { executor.redis.countUpstashWrite() }
+    }
+}
+
+// MARK: - Statistics
+
+extension UpstashFront {
+    /// The dashboard's own commands are no traffic of an application. Only its page may send an `Origin`.
+    func isCounted(_ exchange: HTTPExchange) -> Bool { exchange.head.count(of: .origin) == 0 }
+
+    /// Counts a command where it arrives, together with those of the Redis protocol.
+    func countCall(_ arguments: Arguments) {
+        guard arguments.count > 0, let command = try? executor.table.resolve(arguments) else { return }
+        executor.part.resp.count(executor.table.row(of: command))
+    }
+
+    func countCalls(_ batch: ArgumentBatch, of exchange: HTTPExchange) {
+        guard isCounted(exchange) else { return }
+        for index in 0..<batch.count { countCall(batch[index]) }
     }
 }
 

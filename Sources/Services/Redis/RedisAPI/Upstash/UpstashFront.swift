@@ -160,9 +160,12 @@ extension UpstashFront {
             case .pipeline:
                 guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
                 let batch = try reader.readBatch(body)
+                countCalls(batch, of: exchange)
                 UpstashPipeline(batch, exchange, format, in: database, front: self).goOn()
             case .transaction:
-                runTransaction(try reader.readTransaction(body), exchange, format, in: database)
+                let batch = try reader.readTransaction(body)
+                countCalls(batch, of: exchange)
+                runTransaction(batch, exchange, format, in: database)
             }
         } catch {
             answerError(exchange, error)
@@ -179,6 +182,7 @@ extension UpstashFront {
     private func run(_ exchange: HTTPExchange, _ format: UpstashFormat, in database: DatabaseID) {
         let list = reader.words
         let arguments = list.arguments
+        if isCounted(exchange) { countCall(arguments) }
         if arguments.count == 2, database == .zero, let place = executor.table.place(of: arguments[0]),
             executor.table.plans[place].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
