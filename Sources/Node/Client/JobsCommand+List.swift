@@ -8,7 +8,7 @@ extension JobsCommand {
             discussion: """
                 Newest first. With --state, unfinished jobs are listed in the order they will run, and dead or \
                 retrying ones with their last error. SINCE: when a job became ready or finished, else when it was \
-                enqueued. --json prints one object per line.
+                enqueued. The line of a scheduled or retrying job ends with when it is due. --json prints one object per line.
 
                 EXAMPLES
                   tribe jobs list
@@ -23,7 +23,8 @@ extension JobsCommand {
 
         @Option(
             help: ArgumentHelp(
-                "Only jobs in this state: scheduled, ready, held, leased, retrying, completed, dead, cancelled.",
+                "Only jobs in this state: scheduled, ready, held, leased, retrying, completed, dead, cancelled; "
+                    + "or unfinished, for any of the first five.",
                 valueName: "state"))
         var state: String?
 
@@ -54,14 +55,19 @@ extension JobsCommand {
                 }
                 let extras = state == "dead" || state == "retrying" ? ["with=lastError"] : []
                 var rows = [["ID", "QUEUE", "TYPE", "STATE", "TRIES", "SINCE"]]
+                var dues: [String?] = [nil]
                 let missing = try options.client().list("/v1/jobs", filters, extras: extras, max: limit ?? 20) { job in
                     if options.json {
                         HostProcess.writeToStandardOutput(job.sourceText + "\n")
                     } else {
                         rows.append(JobText.row(job))
+                        dues.append(JobText.due(job, now: WallClock.now))
                     }
                 }
                 if rows.contains(where: { $0.count > rows[0].count }) { rows[0].append("LAST ERROR") }
+                for case (let index, let due?) in dues.enumerated() {
+                    rows[index] += repeatElement("", count: rows[0].count - rows[index].count) + [due]
+                }
                 if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
                 if let missing { HostProcess.writeToStandardError(missing) }
             }
@@ -126,6 +132,15 @@ enum JobText {
         return [job.member("id")?.string ?? "", names[0], names[1], state, tries, time(job)] + lastError(job)
     }
 
+    /// When a scheduled or retrying job may run, such as "due in 5m".
+    static func due(_ job: JSONValue, now: WallTime) -> String? {
+        guard let text = job.member("runAt")?.string, let time = try? Timestamp(rfc3339: text.utf8.span) else {
+            return nil
+        }
+        let left = time.milliseconds - Int64(now.milliseconds)
+        return left < 1_000 ? "due now" : "due in \(CountText.age(left))"
+    }
+
     private static let errorWidth = 60
 
     /// One cell, or none if the job has no error.
@@ -143,6 +158,18 @@ enum JobText {
         return ""
     }
 
+    /// The trace's id from `traceparent` (version-id-span-flags) or `sentry-trace` (id-span).
+    static func traceID(of job: JSONValue) -> String? {
+        for (name, index) in [("traceparent", 1), ("sentry-trace", 0)] {
+            let parts = job.member("trace")?.member(name)?.string?.split(separator: "-") ?? []
+            guard index < parts.count, parts[index].utf8.count == 32, parts[index].allSatisfy(\.isHexDigit) else {
+                continue
+            }
+            return String(parts[index])
+        }
+        return nil
+    }
+
     static func details(_ job: JSONValue) -> String {
         var rows: [[String]] = []
         let names = [
@@ -153,6 +180,7 @@ enum JobText {
             guard let value = job.member(name) else { continue }
             rows.append([name, Terminal.printable(value.string ?? value.sourceText)])
         }
+        if let id = traceID(of: job) { rows.append(["trace", id]) }
         if let children = job.member("children") {
             var counts: [String] = []
             for name in ["unfinished", "completed", "dead", "cancelled"] {

@@ -26,7 +26,7 @@ extension QueuesCommand {
             abstract: "List queues with job counts.",
             discussion: """
                 LATER: scheduled, held and retrying jobs. OLDEST: how long the oldest ready job has waited. \
-                --json prints one object per line.
+                The line of a queue that stands still ends with the cause. --json prints one object per line.
 
                 EXAMPLES
                   tribe queues list
@@ -38,11 +38,13 @@ extension QueuesCommand {
         func run() throws {
             try reportingFailures {
                 var rows = [["QUEUE", "READY", "LEASED", "LATER", "COMPLETED", "DEAD", "OLDEST", ""]]
-                let missing = try options.client().list("/v1/queues", []) { queue in
+                let client = try options.client()
+                let standstill = options.json ? QueueStandstill() : try Self.standstill(client)
+                let missing = try client.list("/v1/queues", []) { queue in
                     if options.json {
                         HostProcess.writeToStandardOutput(queue.sourceText + "\n")
                     } else {
-                        rows.append(Self.row(queue))
+                        rows.append(Self.row(queue, cause: standstill.cause(of: queue)))
                     }
                 }
                 if !options.json { HostProcess.writeToStandardOutput(Terminal.table(rows)) }
@@ -50,7 +52,16 @@ extension QueuesCommand {
             }
         }
 
-        private static func row(_ queue: JSONValue) -> [String] {
+        /// The list is shown even if the figures are refused.
+        private static func standstill(_ client: NodeClient) throws -> QueueStandstill {
+            let answer = try client.ask("GET", "/v1/metrics/figures")
+            guard answer.status == 200, let figures = try? JSONDocument(answer.body, limits: .payloads) else {
+                return QueueStandstill()
+            }
+            return QueueStandstill(figures: figures.root)
+        }
+
+        private static func row(_ queue: JSONValue, cause: String?) -> [String] {
             func count(_ states: String...) -> String {
                 let counts = states.map { queue.member("counts")?.member($0)?.int64 ?? 0 }
                 return CountText.short(counts.reduce(0, +))
@@ -60,12 +71,12 @@ extension QueuesCommand {
                 Terminal.cut(queue.member("name")?.string ?? "", to: 24), count("ready"), count("leased"),
                 count("scheduled", "retrying", "held"), count("completed"), count("dead"),
                 age.map { CountText.age($0.milliseconds) } ?? "-",
-                queue.member("paused")?.boolean == true ? "paused" : note(on: queue),
+                [pushNote(on: queue), cause].compactMap(\.self).joined(separator: "; "),
             ]
         }
 
-        private static func note(on queue: JSONValue) -> String {
-            guard queue.member("push") != nil else { return "" }
+        private static func pushNote(on queue: JSONValue) -> String? {
+            guard queue.member("push") != nil else { return nil }
             return "pushed"
                 + (queue.member("push")?.member("origin")?.string.map { " to " + Terminal.cut($0, to: 40) } ?? "")
         }

@@ -14,9 +14,15 @@ package struct RedisCommand: ParsableCommand {
             EXAMPLES
               tribe redis SET greeting hello EX 60
               tribe redis GET greeting
+              tribe redis -n 8 TTL session:42
               tribe redis --json MGET a b
               tribe redis SCAN 0 MATCH 'user:*'
             """)
+
+    @Option(
+        name: [.customShort("n"), .customLong("database")],
+        help: ArgumentHelp("The database, 0 to 15. (default: the token's, or 0)", valueName: "number"))
+    var database: Int?
 
     @OptionGroup var options: ClientOptions
 
@@ -29,6 +35,7 @@ package struct RedisCommand: ParsableCommand {
         // Everything behind the first word belongs to the Redis command, and ArgumentParser counts these too.
         if words.first == "--help" || words.first == "-h" { throw CleanExit.helpRequest(Self.self) }
         if command.isEmpty { throw ValidationError("which command? For example: tribe redis GET greeting") }
+        if let database, !(0...15).contains(database) { throw ValidationError("-n: a database from 0 to 15") }
         // Taken as a key, it would send the command to the wrong cluster.
         if words.first != "--", words.contains(where: { $0 == "--url" || $0.hasPrefix("--url=") }) {
             throw ValidationError("put --url before the command. To send it as a word, put -- before the command")
@@ -42,13 +49,17 @@ package struct RedisCommand: ParsableCommand {
             var body = JSONWriter()
             body.array { body in for word in command { body.string(word) } }
             let client = try options.client()
+            guard database == nil || !client.addresses.all.contains(where: { $0.contains("/db/") }) else {
+                throw CommandFailure(kind: .usage, message: "the URL names a database already: leave out -n or /db/")
+            }
+            let path = database.map { "/db/\($0)" } ?? "/"
             let headers = [("Content-Type", "application/json")]
             guard !options.json else {
-                let response = try client.request("POST", "/", headers: headers, body: body.bytes)
+                let response = try client.request("POST", path, headers: headers, body: body.bytes)
                 return Terminal.print(json: response.body)
             }
             let response = try client.ask(
-                "POST", "/", headers: headers + [("Upstash-Response-Format", "resp2")], body: body.bytes)
+                "POST", path, headers: headers + [("Upstash-Response-Format", "resp2")], body: body.bytes)
             guard response.status == 200, let reply = RedisReply(response.body) else {
                 throw NodeClient.failure(response)
             }

@@ -1,0 +1,39 @@
+import Reactor
+import TestSupport
+import Testing
+
+@testable import Client
+
+struct QueueStandstillTests {
+    private static let figures = """
+        {"queues":[{"name":"idle"},{"name":"asked","waitingWorkers":2}],
+        "breakers":[{"name":"email","state":"open"},{"name":"bank","state":"closed"}]}
+        """
+    private static let old = #""oldestAge":"9s","counts":{"ready":3}"#
+
+    @Test(
+        arguments: [
+            (#""name":"idle","paused":true,"breaker":"email""#, "paused"),
+            (#""name":"asked","breaker":"email",\#(old)"#, "breaker email is open"),
+            (#""name":"idle","breaker":"bank",\#(old)"#, "no worker asks for jobs"),
+            (#""name":"idle","oldestAge":"1s","counts":{"ready":3}"#, nil),
+            (#""name":"idle","oldestAge":"9s","counts":{"ready":3,"leased":1}"#, nil),
+            (#""name":"idle","push":{},\#(old)"#, nil),
+            (#""name":"unreported",\#(old)"#, nil),
+            (#""name":"asked",\#(old)"#, "its workers ask for other types"),
+            (#""name":"asked","rate":{"count":2,"per":"1m"},\#(old)"#, "limited to 2 per 1m"),
+            (#""name":"asked","concurrency":2,"counts":{"ready":1,"leased":2}"#, "at its concurrency limit of 2"),
+            (#""name":"asked","concurrency":2,"counts":{"leased":2}"#, nil),
+            (#""name":"asked","counts":{"held":2}"#, "jobs wait for the limits of their keys"),
+            (
+                #""name":"asked","ordered":true,"counts":{"ready":1,"retrying":1}"#,
+                "ordered, and a job waits for its retry"
+            ),
+        ] as [(String, String?)])
+    func aCauseIsNamedOnlyIfItIsKnown(members: String, cause: String?) throws {
+        let figures = try JSONDocument(Array(Self.figures.utf8))
+        let queue = try JSONDocument(Array("{\(members)}".utf8))
+        let found = QueueStandstill(figures: figures.root).cause(of: queue.root)
+        #expect(found == cause)
+    }
+}
