@@ -1,4 +1,4 @@
-"""The README and docs/start.md, as they are written but for the ports, on the nodes that `scripts/run` starts."""
+"""The README, start.md and cache.md, as they are written but for the ports, on the nodes that `scripts/run` starts."""
 import json
 import os
 import re
@@ -16,11 +16,13 @@ from waiting import wait_until
 
 README = (REPOSITORY / "README.md").read_text()
 START = (REPOSITORY / "docs/start.md").read_text()
+CACHE_GUIDE = (REPOSITORY / "docs/cache.md").read_text()
 BLOCK = re.compile(r"```\w*\n(.*?)```", re.DOTALL)
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
 INSTALL, CODE = BLOCK.findall(README)
-PATH_LINE, CACHE, SESSION, JOB, BREAKER, METRICS, GROW, SURVIVORS = BLOCK.findall(START)
+PATH_LINE, CACHE, SESSION, JOB, BREAKER, METRICS, GROW, SURVIVORS, RESTART, STOP = BLOCK.findall(START)
+STORE, COUNTER, REFRESH = BLOCK.findall(CACHE_GUIDE)
 (SHOP,) = re.findall(r"`(node \S+)`", START)
 (FOURTH_NODE,) = re.findall(r'`(\{"id".*?)`', START)
 
@@ -128,11 +130,18 @@ def test_a_job_that_is_sent_twice_runs_once(typed):
     assert job in typed(show)
 
 
-def test_the_breaker_counts_a_failure(typed):
+def test_the_cache_guide_stores_counts_and_refreshes_under_a_lease(typed, moved):
+    printed = typed(STORE + COUNTER + REFRESH + 'echo "token $TOKEN"')
+    assert re.fullmatch(r'AdaAda\n\{"pending":\[\]\}\s*\{"value":10\}\s*token \S+\n', printed)
+    assert ask(moved("http://localhost:8081/v1/cache/products"))[0] == 200
+
+
+def test_twenty_failures_open_the_breaker(typed):
     typed(BREAKER)
-    wait_until(lambda: "payments" in typed(BREAKER.splitlines()[-1]), "the breaker is listed", interval=0.2)
-    failure = re.compile(r'tribe_breaker_failures\w*\{.*"payments".*\} 1\n')
-    wait_until(lambda: failure.search(typed("curl localhost:8080/metrics?scope=cluster")), "it counts", interval=0.2)
+    address, *_, acquire = BREAKER.splitlines()
+    wait_until(lambda: '"allow":false' in typed(f"{address}\n{acquire}"), "calls are refused", interval=0.2)
+    failures = re.compile(r'tribe_breaker_failures\w*\{.*"payments".*\} 20\n')
+    wait_until(lambda: failures.search(typed("curl localhost:8080/metrics?scope=cluster")), "it counts", interval=0.2)
 
 
 def test_a_request_is_counted(typed):
@@ -147,7 +156,7 @@ def test_the_shop_mails_a_booking(moved):
         wait_until(lambda: ask(mails)[1], "the mail is sent", 30)
 
 
-def test_a_fourth_node_joins_and_the_first_is_killed(running, moved, typed):
+def test_a_fourth_node_joins_and_the_first_is_killed_and_restarted(running, moved, typed):
     """Comes last, because it leaves stopped nodes in the roster."""
     assert typed(SESSION) == "OK\n"
     typed(JOB.splitlines()[0])
@@ -160,11 +169,13 @@ def test_a_fourth_node_joins_and_the_first_is_killed(running, moved, typed):
     # Users count for five minutes, and only the first node hears of this one.
     assert ask(moved("http://localhost:8080/v1/metrics/events"), {"events": [{"kind": "user", "id": 1}]})[1]["accepted"]
 
-    grow = GROW.replace("FILE", shlex.quote(str(file)))
     first = re.search(r"(?m)^ *n1 .* (\d+)$", running.output())[1]
     assert int(first) in procfs.children(running.process.pid)
-    script = f"trap 'kill -9 $!' EXIT\n{grow}kill -9 $FIRST\necho killed\n{SURVIVORS}"
-    before, after = typed(script, FIRST=first).split("killed\n")
-    assert re.findall(r"(?m)^(n\d) +alive", before) == ["n1", "n2", "n3", "n4"] and "all is well" in before
-    assert json.loads(before.splitlines()[-1])["metrics"]["activeUsers"] >= 1
-    assert after.startswith("ada\n") and "send_receipt" in after
+    steps = f"{GROW}kill -9 $FIRST\necho next\n{SURVIVORS}echo next\n{RESTART}{STOP}trap - EXIT"
+    script = "trap 'kill -9 $n1 $n4' EXIT\n" + steps.replace("FILE", shlex.quote(str(file)))
+    grown, survived, restarted = typed(script, FIRST=first).split("next\n")
+    for status in (grown, restarted):
+        assert re.findall(r"(?m)^(n\d) +alive", status) == ["n1", "n2", "n3", "n4"] and "all is well" in status
+    assert json.loads(grown.splitlines()[-1])["metrics"]["activeUsers"] >= 1
+    assert survived.startswith("ada\n") and "send_receipt" in survived
+    assert f"start --config {file} --node n1" in running.output()
