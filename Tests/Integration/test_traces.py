@@ -42,7 +42,7 @@ def post(node, path, body, trace=None, **headers):
     if trace is not None:
         headers["Tribe-Trace"] = trace if isinstance(trace, str) else json.dumps(trace)
     answer = send(node, "POST", path, body, **headers)
-    assert answer.status in (200, 202), answer
+    assert answer.status in (200, 201, 202), answer
     return answer.json()
 
 
@@ -101,6 +101,7 @@ def test_a_debounced_or_unique_job_keeps_its_first_context(node, queue, members,
 
 BAD_HEADERS = {
     "empty": "", "no JSON": TRACE["traceparent"], "cut off": '{"a": "b"', "array": '["a"]', "text": '"a"',
+    "no members": "{}",
     "null": "null", "number": '{"a": 1}', "nested": '{"a": {"b": "c"}}', "deep": '{"a":' + "[" * 900,
     "bad escape": '{"a": "\\x"}', "more after it": '{"a": "b"}, "id": "x"', "not ASCII": '{"a": "é"}',
     "tab": '{"a":\t"b"}', "1,001 bytes": json.dumps({"baggage": "x" * 986}),
@@ -180,6 +181,20 @@ def test_a_users_own_tag_with_the_prefix_stays_a_tag(node, queue, text, trace):
     assert listed["tags"] == [PREFIX + text]
     for job in (node.get(f"/v1/jobs/{job_id}"), *lease(node, queue)):
         assert (job["id"], *trace_and_tags(job)) == (job_id, trace, [PREFIX + text])
+
+
+def test_a_users_own_tag_that_parses_counts_as_the_context(node, queue):
+    job_id = enqueue(node, queue, None, tags=[PREFIX + json.dumps(HOSTILE), "mine"])
+    (job,) = lease(node, queue)
+    assert (job["id"], *trace_and_tags(job)) == (job_id, HOSTILE, ["mine"])
+
+
+def test_a_qstash_message_forwards_only_the_trace_headers_that_it_names(node):
+    headers = {"Upstash-Forward-Sentry-Trace": f"{TRACE_ID}-b7ad6b7169203331-1", "Upstash-Forward-Baggage": "a=b"}
+    with Receiver() as receiver:
+        post(node, f"/v2/publish/{receiver.url}/mail", {}, **headers, **OTHER)
+        (call,) = wait_until(lambda: receiver.calls, "the message arrives")
+    assert [call.headers.get(name) for name in ("sentry-trace", "baggage", "traceparent")] == [*headers.values(), None]
 
 
 def test_a_schedule_gets_no_context(node, queue):

@@ -736,23 +736,23 @@ const t=inMilliseconds(e.for,"for");return{quiet:t,max:e.max?inMilliseconds(e.ma
 backoff:e}){const[t,n]=[e?.base,e?.max].map(e=>e==null?undefined:inMilliseconds(e,"backoff"));return{base:t??Math.min(
 jobDefaults.base,n??Infinity),max:n??Math.max(jobDefaults.max,t??0)}}function pauseAfter(e,t){const{base:n,max:s
 }=backoffOf(t);const r={fixed:1,linear:e,exponential:2**(e-1)}[t.backoff?.kind??"exponential"];return Math.min(n*r,s)}
-const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.startsWith("{")||!fitsTraceHeader(e))return undefined;
-try{const t=JSON.parse(e);return Object.values(t).every(e=>typeof e==="string")?t:undefined}catch{return undefined}}
-function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s))return e;const r=traceTagPrefix+s;
-const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t)=>t?e+payloadBytesOf(t)+r.length:e,0);
-const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,...a]},...u&&i&&{onComplete:withTrace(i,t
-,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}function splitTrace(e){const t=e.tags??[];const n=t[0]?.startsWith(
-traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{tags:t.slice(1),trace:n}:{tags:t}}
-function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;return{...n?{...r,...t.length&&{tags:t
-}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{onDead:withoutTrace(e.onDead)}}}
-const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;const tooManySteps=()=>new Refusal(
-409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");function endWaitWith(e,t){
-t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){t.state="notified";t.result=e}
-class ImitatedSteps{steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){const n=this.steps.get(
-stepLabel(false,e));return{step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,{on:s,children:r}){if(
-t>n+delayMax)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");const a=this.findWait(e,n);if(
-a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");if(
-s&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");if(a)return a;const[i
+const traceTagPrefix="tribe:trace:";function parseTrace(e){if(!e?.trimStart().startsWith("{")||!fitsTraceHeader(e)
+)return undefined;try{const t=JSON.parse(e);const n=Object.values(t);return n.length&&n.every(e=>typeof e==="string"
+)?t:undefined}catch{return undefined}}function withTrace(e,t,n=false){const s=t[traceHeaderName];if(!parseTrace(s)
+)return e;const r=traceTagPrefix+s;const a=e.tags??[];const{onComplete:i,onDead:o}=e;const c=[i,o].reduce((e,t
+)=>t?e+payloadBytesOf(t)+r.length:e,0);const u=c<=planBytesMax;return{...e,...a.length+Number(n)<jobTagsMax&&{tags:[r,
+...a]},...u&&i&&{onComplete:withTrace(i,t,true)},...u&&o&&{onDead:withTrace(o,t,true)}}}function splitTrace(e){
+const t=e.tags??[];const n=t[0]?.startsWith(traceTagPrefix)&&parseTrace(t[0].slice(traceTagPrefix.length));return n?{
+tags:t.slice(1),trace:n}:{tags:t}}function withoutTrace(e){const{tags:t,trace:n}=splitTrace(e);const{tags:s,...r}=e;
+return{...n?{...r,...t.length&&{tags:t}}:e,...e.onComplete&&{onComplete:withoutTrace(e.onComplete)},...e.onDead&&{
+onDead:withoutTrace(e.onDead)}}}const stepBytesMax=1<<20;const resultBytesOf=e=>utf8Of(JSON.stringify(e)??"").length;
+const tooManySteps=()=>new Refusal(409,"conflict","A job keeps up to 1,000 steps, and 1 MiB of names and results.");
+function endWaitWith(e,t){t.state="notified";t.event=e.name;t.result=e.result}function endJoinWith(e,t){
+t.state="notified";t.result=e}class ImitatedSteps{steps=new Map;bytes=0;list(){return[...this.steps.values()]}save(e,t){
+const n=this.steps.get(stepLabel(false,e));return{step:n??this.put({name:e,state:"done",result:t}),isNew:!n}}wait(e,t,n,
+{on:s,children:r}){if(t>n+delayMax)throw new Refusal(422,"invalid_body","A wait may last up to 3650 days.");
+const a=this.findWait(e,n);if(a&&a.children!==r)throw new Refusal(409,"conflict","Another kind of wait has this name.");
+if(s&&a?.state==="notified"&&!a.on)throw new Refusal(409,"conflict","This name was notified.");if(a)return a;const[i
 ]=this.list().filter(e=>e.notifiedAt!==undefined&&s?.includes(e.name)).sort((e,t)=>e.notifiedAt-t.notifiedAt);if(
 i&&this.list().reduce((e,t)=>e+(t.event?resultBytesOf(t.result):0),0)>=stepBytesMax){throw tooManySteps()}
 const o=t>n?"waiting":"elapsed";const c=this.put({name:e,state:o,until:t,...s&&{on:s},...r&&{children:r}});if(i

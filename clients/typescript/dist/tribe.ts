@@ -4658,12 +4658,13 @@ function pauseAfter(attempt: number, job: NewJob): number {
 
 const traceTagPrefix = 'tribe:trace:'
 
-/** Undefined unless the text is a JSON object of texts that a node accepts. */
+/** Undefined unless the text is a JSON object of one or more texts that fits the header. */
 function parseTrace(text: string | undefined): TraceContext | undefined {
-  if (!text?.startsWith('{') || !fitsTraceHeader(text)) return undefined
+  if (!text?.trimStart().startsWith('{') || !fitsTraceHeader(text)) return undefined
   try {
     const context = JSON.parse(text)
-    return Object.values(context).every(value => typeof value === 'string') ? context : undefined
+    const values = Object.values(context)
+    return values.length && values.every(value => typeof value === 'string') ? context : undefined
   } catch {
     return undefined
   }
