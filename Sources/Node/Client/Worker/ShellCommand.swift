@@ -27,6 +27,7 @@ final class ShellCommand {
             done
             kill -9 0
           } & ) </dev/null >/dev/null 2>&1
+        [ -n "$TRIBE_JOB_TRACE" ] || unset TRIBE_JOB_TRACE
         TRIBE_JOB_RUN=$2 exec /bin/sh -c "$1" 3<&-
         """#
 

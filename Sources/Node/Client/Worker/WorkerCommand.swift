@@ -168,15 +168,15 @@ struct WorkerJob: Sendable {
     let token: String
     let attempt: Int
     let payload: [UInt8]
-    /// The trace context as JSON, or empty.
+    /// The trace context as JSON. If it is empty, `ShellCommand` unsets the variable, which the worker may have inherited.
     var trace = ""
 
     /// The environment variables passed to the command.
     var variables: [(name: String, value: String)] {
         [
             ("TRIBE_JOB_ID", id), ("TRIBE_JOB_TYPE", type), ("TRIBE_JOB_QUEUE", queue),
-            ("TRIBE_JOB_ATTEMPT", "\(attempt)"), ("TRIBE_JOB_TOKEN", token),
-        ] + (trace.isEmpty ? [] : [("TRIBE_JOB_TRACE", trace)])
+            ("TRIBE_JOB_ATTEMPT", "\(attempt)"), ("TRIBE_JOB_TOKEN", token), ("TRIBE_JOB_TRACE", trace),
+        ]
     }
 
     /// From the answer to a lease.
