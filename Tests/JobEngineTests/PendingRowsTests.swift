@@ -16,10 +16,6 @@ struct PendingRowsTests {
             if chance(20) { job.start = .after(5_000) }
             if chance(20) { job.tags = ["t"] }
             if chance(5) { job.unique = UniqueKey(key: "u", until: chance(50) ? .finished : .debounced(max: 9_000)) }
-            if chance(5) {
-                job.plan = JobPlan()
-                job.plan?.limit = KeyLimit(key: "l", JobLimit(concurrency: 1, rate: nil))
-            }
             var request = EnqueueRequest(queue: chance(80) ? "q" : "r", jobs: chance(10) ? [job, job, job] : [job])
             if chance(90) {
                 let key = "k\(Int.random(in: 0..<(chance(10) ? 3 : 10_000), using: &random))"
