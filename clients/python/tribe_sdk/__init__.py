@@ -1,0 +1,43 @@
+"""Tribe for Python: jobs, steps, a cache, circuit breakers and metrics, for blocking code and for asyncio.
+
+The variables TRIBE_URL, TRIBE_TOKEN and TRIBE_CA_FILE say where the nodes are. Importing this package starts nothing.
+Each call that waits has a twin for asyncio, whose name begins with `a`.
+
+The cache, breakers and metrics never raise because of Tribe. `enqueue` raises unless the job is stored.
+"""
+from . import step, track
+from ._background import flush
+from ._breakers import Breaker, breaker
+from ._cache import adelete, aget, ainvalidate, aset, delete, get, invalidate, set
+from ._cached import cached
+from ._errors import BreakerOpen, Discard, StepFailed, TribeError, Unavailable
+from ._job_options import Options
+from ._job_requests import (
+    acancel_job,
+    aget_job,
+    alist_jobs,
+    anotify,
+    anotify_tagged,
+    aretry_job,
+    aschedule,
+    aunschedule,
+    cancel_job,
+    get_job,
+    list_jobs,
+    notify,
+    notify_tagged,
+    retry_job,
+    schedule,
+    unschedule,
+)
+from ._jobs import Job, Prepared, aenqueue, aenqueue_many, enqueue, enqueue_many, job
+from ._runs import Run, around_job, current_job
+from ._settings import configure
+
+__all__ = [
+    "Breaker", "BreakerOpen", "Discard", "Job", "Options", "Prepared", "Run", "StepFailed", "TribeError", "Unavailable",
+    "acancel_job", "adelete", "aenqueue", "aenqueue_many", "aget", "aget_job", "ainvalidate", "alist_jobs", "anotify",
+    "anotify_tagged", "aretry_job", "around_job", "aschedule", "aset", "aunschedule", "breaker", "cached", "cancel_job",
+    "configure", "current_job", "delete", "enqueue", "enqueue_many", "flush", "get", "get_job", "invalidate", "job",
+    "list_jobs", "notify", "notify_tagged", "retry_job", "schedule", "set", "step", "track", "unschedule",
+]

@@ -1,0 +1,138 @@
+"""Reads and changes single values of the cache. The rules are those of cache.ts.
+
+Nothing here raises because of Tribe. Without TRIBE_URL, nothing is cached.
+"""
+import math
+from collections.abc import Sequence
+from typing import Any
+
+from ._cache_memory import memory
+from ._cache_repairs import STORE_PATIENCE, deletion_of, send_change
+from ._connection import Request, all_nodes, try_to_ask
+from ._io import IO, both
+from ._log import warn_once
+from ._text import segment, to_json
+from ._time import Span, seconds_of, span_text
+from ._values import decode, encode
+
+STALE_SECONDS_MAX = 3650 * 86_400
+
+
+class Lifetime:
+    """How long a value is fresh, and then stale. Raises ValueError for a span that is invalid or over at once."""
+
+    def __init__(self, ttl: Span | None, stale: Span) -> None:
+        self.fresh_seconds = math.inf if ttl is None else seconds_of(ttl)
+        self.stale_seconds = min(seconds_of(stale), STALE_SECONDS_MAX)
+        if self.fresh_seconds <= 0:
+            raise ValueError(f"ttl: {ttl!r} is over at once; for a value that stays, pass None")
+
+    def query_with(self, tags: Sequence[str]) -> str:
+        """The query of a PUT."""
+        parts = []
+        if self.fresh_seconds < math.inf:
+            parts.append(f"ttl={span_text(self.fresh_seconds)}")
+            if self.stale_seconds > 0:
+                parts.append(f"stale={span_text(self.stale_seconds)}")
+        if tags:
+            parts.append(f"tags={','.join(map(segment, tags))}")
+        return "&".join(parts)
+
+
+def path_of(key: str) -> str | None:
+    """None: nothing is cached under this key."""
+    if not isinstance(key, str):
+        raise TypeError(f"a cache key is text, not {type(key).__name__}")
+    if not key:
+        warn_once("nothing is cached under the empty key")
+    return f"/v1/cache/{segment(key)}" if key and all_nodes() else None
+
+
+def list_of(tags: str | Sequence[str]) -> list[str]:
+    return [tags] if isinstance(tags, str) else list(tags)
+
+
+async def _get(io: IO, key: str, type: Any = Any, *, default: Any = None) -> Any:
+    """The cached value, converted to `type`. Returns `default` if there is none, or if it does not fit."""
+    if not (path := path_of(key)):
+        return default
+    known = memory()
+    change_count = known.change_count
+    answer = await try_to_ask(io, Request("GET", path))
+
+    text = None
+    if answer is None:
+        text = known.recall(key)
+    elif answer.status == 200:
+        text = known.remember_answer(key, answer, change_count)
+    else:
+        known.forget(key)
+
+    try:
+        return default if text is None else decode(text, type)
+    except ValueError:
+        warn_once(f"get ignores a cached value that is no {type}")
+        return default
+
+
+async def _set(
+    io: IO, key: str, value: Any, *, ttl: Span | None = None, stale: Span = 0, tags: str | Sequence[str] = (),
+) -> bool:
+    """Caches a value, by default until it is deleted. Raises TypeError if JSON cannot hold it.
+
+    False: no node has confirmed it. In an outage, the key is then deleted as by `delete`.
+    """
+    text = to_json(encode(value, is_exact=False))
+    lifetime = Lifetime(ttl, stale)
+    if not (path := path_of(key)):
+        return False
+
+    request = Request("PUT", f"{path}?{lifetime.query_with(list_of(tags))}", text, patience=STORE_PATIENCE)
+    try:
+        is_stored = await send_change(io, path, request)
+    finally:
+        change_count = memory().note_change(key)
+    memory().remember(key, text, lifetime.fresh_seconds, change_count)
+    return is_stored
+
+
+async def _delete(io: IO, key: str) -> bool:
+    """Deletes a cached value. False: no node has confirmed it.
+
+    After silence or a 5xx, the client goes on trying in the background for 15 seconds. If that fails too, others may
+    get the old value until its `ttl` ends.
+    """
+    path = path_of(key)
+    return path is None or await remove(io, path, key)
+
+
+async def _invalidate(io: IO, *, tag: str | Sequence[str] | None = None, prefix: str | None = None) -> bool:
+    """Deletes every cached value with a tag, or whose key has a prefix. With a list of tags, one of them is enough.
+
+    False: no node has confirmed it, for one tag at least. It is then tried again like `delete`.
+    """
+    if (tag is None) == (prefix is None):
+        raise TypeError("invalidate takes either tag= or prefix=")
+    if prefix is not None:
+        queries = [f"prefix={segment(prefix)}"]
+    else:
+        queries = [f"tag={segment(each)}" for each in dict.fromkeys(list_of(() if tag is None else tag))]
+    if not all_nodes():
+        return True
+    # A node takes one tag in a request.
+    results = [await remove(io, f"/v1/cache?{query}", None) for query in queries]
+    return all(results)
+
+
+async def remove(io: IO, path: str, key: str | None) -> bool:
+    """`key` is None if `path` names a tag or prefix."""
+    try:
+        return await send_change(io, path, deletion_of(path))
+    finally:
+        memory().note_change(key)
+
+
+get, aget = both(_get)
+set, aset = both(_set)
+delete, adelete = both(_delete)
+invalidate, ainvalidate = both(_invalidate)

@@ -1,0 +1,138 @@
+"""Makes up for cache requests that failed. The rules are those of cache-changes.ts.
+
+A change that meets silence or a 5xx may leave an old value in the cache. A repair then deletes that value in the
+background. It never repeats a `set`: a late deletion costs one miss, but a late write could replace a newer value.
+"""
+import dataclasses
+import threading
+import time
+
+from ._background import run_later
+from ._connection import Request, ask_for_verdict, try_to_ask
+from ._io import BLOCKING, IO, finish
+from ._log import warn_once
+from ._process import per_process
+
+LEASE_HEADER = "X-Tribe-Refresh"
+STORE_PATIENCE = 1
+DELETE_PATIENCE = 2
+INVALIDATE_PATIENCE = 5
+REPAIR_SECONDS = 15
+"""Long enough for a cluster to replace a silent node."""
+PAUSE_MIN = 0.25
+PAUSE_MAX = 2
+ROUND_SECONDS_MAX = 1
+"""After this time, the background thread turns to its other chores."""
+REPAIRS_MAX = 1000
+
+
+@dataclasses.dataclass
+class _Repair:
+    path: str
+    """Names a key, or has a tag or prefix in its query."""
+    lease_name: str | None
+    """With this, the repair deletes nothing, but gives back the refresh lease that has this name."""
+    failed_at: float
+
+
+class _Repairs:
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._pending: dict[tuple[str, str | None], _Repair] = {}
+        self._pause = PAUSE_MIN
+
+    def add(self, path: str, lease_name: str | None, delay: float) -> None:
+        with self._lock:
+            has_room = len(self._pending) < REPAIRS_MAX or (path, lease_name) in self._pending
+            if has_room:
+                self._pending[path, lease_name] = _Repair(path, lease_name, time.monotonic())
+        if has_room:
+            run_later(self._run_round, delay)
+        else:
+            warn_once(f"{REPAIRS_MAX} cache repairs are pending, so further ones are dropped; old values may stay")
+
+    def note_success(self, path: str, began: float) -> None:
+        """A change that began after a failed one has made its repair needless."""
+        repair = self._pending.get((path, None))
+        if repair and repair.failed_at <= began:
+            self._remove(repair)
+
+    def _run_round(self) -> None:
+        """Ends at the first failure, and moves that repair to the end of the line."""
+        began = time.monotonic()
+        with self._lock:
+            repairs = list(self._pending.values())
+
+        has_failed = False
+        for repair in repairs:
+            now = time.monotonic()
+            if now > repair.failed_at + REPAIR_SECONDS:
+                self._give_up(repair)
+            elif not has_failed and now < began + ROUND_SECONDS_MAX and self._is_pending(repair):
+                has_failed = not finish(_perform_repair(repair))
+                self._remove(repair, is_kept_for_later=has_failed)
+
+        self._pause = min(self._pause * 2, PAUSE_MAX) if has_failed else PAUSE_MIN
+        if self._pending:
+            run_later(self._run_round, self._pause if has_failed else 0)
+
+    def _give_up(self, repair: _Repair) -> None:
+        if self._is_pending(repair) and not repair.lease_name:
+            text = f"gave up on DELETE {repair.path} after {REPAIR_SECONDS} s; old values may stay in the cache"
+            warn_once(text, "repair")
+        self._remove(repair)
+
+    def _is_pending(self, repair: _Repair) -> bool:
+        return self._pending.get((repair.path, repair.lease_name)) is repair
+
+    def _remove(self, repair: _Repair, is_kept_for_later: bool = False) -> None:
+        with self._lock:
+            if self._is_pending(repair):
+                del self._pending[repair.path, repair.lease_name]
+                if is_kept_for_later:
+                    self._pending[repair.path, repair.lease_name] = repair
+
+
+_repairs = per_process(_Repairs)
+
+
+async def _perform_repair(repair: _Repair) -> bool:
+    """False: another try may succeed."""
+    if not repair.lease_name:
+        return await ask_for_verdict(BLOCKING, deletion_of(repair.path)) is not None
+
+    # A repeat under the lease's name gets its token.
+    question = Request("GET", f"{repair.path}?refresh=1s", headers={LEASE_HEADER: repair.lease_name}, insists=True)
+    answer = await ask_for_verdict(BLOCKING, question)
+    if answer and (token := answer.header(b"x-tribe-refresh")):
+        await give_back_lease(BLOCKING, repair.path, token)
+    return answer is not None
+
+
+def deletion_of(path: str) -> Request:
+    return Request("DELETE", path, patience=INVALIDATE_PATIENCE if "?" in path else DELETE_PATIENCE, insists=True)
+
+
+async def send_change(io: IO, path: str, request: Request) -> bool:
+    """Whether a node has made the change. If that stays unknown, even by a cancellation, `path` is repaired."""
+    began = time.monotonic()
+    answer = None
+    try:
+        answer = await ask_for_verdict(io, request)
+    finally:
+        if answer is None:
+            _repairs().add(path, None, PAUSE_MIN)
+    if answer is None or answer.status >= 300:
+        return False
+    _repairs().note_success(path, began)
+    return True
+
+
+async def give_back_lease(io: IO, path: str, token: str) -> None:
+    """Lets the next caller load, who would otherwise wait for a value that does not come."""
+    await try_to_ask(io, Request("DELETE", f"{path}/refresh", headers={LEASE_HEADER: token}, insists=True))
+
+
+def give_back_lease_later(path: str, lease_name: str) -> None:
+    """For a caller that was cancelled, or whose request got no answer, and that may hold the lease."""
+    _repairs().add(path, lease_name, 0)

@@ -1,0 +1,251 @@
+"""Caches what a function returns, with one load at a time for each key. The rules are those of cache.ts.
+
+A load always runs in its caller, also when it refreshes a stale value. The caller's request, transaction and session
+live there, and would be gone or unsafe to use in a background thread.
+"""
+import dataclasses
+import functools
+import os
+import re
+import string
+import time
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from ._cache import Lifetime, list_of, path_of
+from ._cache_memory import LOAD_SECONDS, SharedLoad, memory
+from ._cache_repairs import (
+    LEASE_HEADER,
+    STORE_PATIENCE,
+    deletion_of,
+    give_back_lease,
+    give_back_lease_later,
+)
+from ._connection import Request, try_to_ask
+from ._failures import is_not_found, returned_error
+from ._hidden_work import begin_load
+from ._hints import hint_of, signature_of
+from ._http import Answer
+from ._io import IO, P, T, wrap
+from ._log import warn_once
+from ._text import to_json
+from ._time import Span
+from ._values import decode, encode
+
+JOINS_MAX = 2
+"""A caller waits in vain for so many loads of its process, and then loads by itself."""
+
+
+def cached(
+    key: str, *, ttl: Span | None = None, stale: Span = 0, tags: str | Sequence[str] = (),
+) -> Callable[[Callable[P, T]], Callable[P, T]]:
+    """Caches a function, blocking or async. Of all callers that miss a key together, in all processes, one loads.
+
+    - `key` and `tags` are format strings over the function's parameters, such as "tour:{id}" or "cart:{user.id}".
+    - `ttl` is how long the value is fresh. Default: until it is deleted.
+    - `stale` is how long after that others still get the old value, while one caller loads a new one.
+
+    The value travels as JSON, and comes back as the type that the function is annotated to return.
+    """
+    lifetime = Lifetime(ttl, stale)
+    tag_formats = list_of(tags)
+
+    def decorate(function: Callable[P, T]) -> Callable[P, T]:
+        signature = signature_of(function)
+        for template in (key, *tag_formats):
+            _check_template(template, list(signature.parameters))
+
+        async def call(io: IO, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
+            bound = signature.bind(*args, **kwargs)
+            bound.apply_defaults()
+            full_key = key.format_map(bound.arguments)
+            load = functools.partial(function, *args, **kwargs)
+            if not (path := path_of(full_key)):
+                return await io.call(load)
+
+            full_tags = [tag.format_map(bound.arguments) for tag in tag_formats]
+            hint = hint_of(function, "return")
+            return await _Lookup(io, full_key, path, load, hint, lifetime, full_tags, key).find_or_join()
+
+        return wrap(function, call)
+
+    return decorate
+
+
+def _check_template(template: str, parameters: list[str]) -> None:
+    if not isinstance(template, str):
+        raise TypeError('cached takes a key, as in @cached("tour:{id}")')
+    for _, field, _, _ in string.Formatter().parse(template):
+        if field is not None and re.split(r"[.\[]", field)[0] not in parameters:
+            raise ValueError(f"{{{field}}} in '{template}' is none of the parameters: {', '.join(parameters)}")
+
+
+@dataclasses.dataclass
+class _Found:
+    value: Any
+    text: str
+    """The JSON from which other callers make their copies. Empty if the value has none."""
+
+
+@dataclasses.dataclass
+class _Lookup:
+    """One call of a cached function."""
+
+    io: IO
+    key: str
+    path: str
+    load: Callable[[], Any]
+    hint: Any
+    lifetime: Lifetime
+    tags: list[str]
+    template: str
+    lease_name: str = ""
+    lease_token: str = ""
+    may_hold_lease: bool = False
+    """A node may count this call as the key's loader."""
+
+    async def find_or_join(self) -> Any:
+        """Joins the load that this process has under way, or begins one. If a loader leaves, a waiter takes over."""
+        vain_joins = 0
+        while vain_joins < JOINS_MAX:
+            shared, is_mine = memory().join_or_begin_load(self.io, self.key)
+            if is_mine:
+                return await self._find_for_all(shared)
+            if not await self.io.wait_for_future(shared.outcome, max(shared.until - time.monotonic(), 0) + 0.01):
+                vain_joins += 1
+                continue
+
+            outcome = shared.outcome.result()
+            if isinstance(outcome, Exception):
+                raise outcome
+            if outcome is not None:
+                found = self._decode(outcome) if outcome else None
+                return found.value if found else await self.io.call(self.load)
+        return await self.io.call(self.load)
+
+    async def _find_for_all(self, shared: SharedLoad) -> Any:
+        known = memory()
+        outcome: str | Exception | None = None
+        try:
+            found = await self._find_or_load(lambda text: known.end_load(self.io, self.key, shared, text))
+            outcome = found.text
+            return found.value
+        except Exception as error:
+            outcome = error
+            raise
+        finally:
+            if self.may_hold_lease:
+                give_back_lease_later(self.path, self.lease_name)
+            known.end_load(self.io, self.key, shared, outcome)
+
+    async def _find_or_load(self, share_stale: Callable[[str], None]) -> _Found:
+        known = memory()
+        change_count = known.change_count
+        for is_first_try in (True, False):
+            answer = await self._ask_for_value()
+            if answer is None:
+                text = known.recall(self.key)
+                return (self._decode(text) if text else None) or await self._load_missing(change_count)
+            if answer.status != 200:
+                break
+
+            found = self._decode(known.remember_answer(self.key, answer, change_count))
+            if found and self.lease_token:
+                share_stale(found.text)
+                return await self._refresh(found, change_count)
+            if found:
+                return found
+            # It is from a release with another model. Deleting it also ends a lease.
+            if is_first_try:
+                await self._delete_value()
+        return await self._load_missing(change_count)
+
+    async def _ask_for_value(self) -> Answer | None:
+        """One caller gets the lease, and the others wait. The first request has no wait, to find a node that hangs."""
+        self.lease_name = self.lease_name or os.urandom(12).hex()
+        path = f"{self.path}?refresh={LOAD_SECONDS}s"
+        headers = {LEASE_HEADER: self.lease_name}
+
+        self.may_hold_lease = True  # In case this call is cancelled.
+        request = Request("GET", path, headers=headers)
+        answer = await try_to_ask(self.io, request)
+        if answer and answer.status == 404 and not answer.header(b"x-tribe-refresh"):
+            request = Request("GET", f"{path}&wait={LOAD_SECONDS}s", headers=headers, wait=LOAD_SECONDS)
+            answer = await try_to_ask(self.io, request)
+
+        self.lease_token = answer.header(b"x-tribe-refresh") if answer else ""
+        self.may_hold_lease = bool(self.lease_token) if answer else request.was_given_up
+        return answer
+
+    async def _load_missing(self, change_count: int) -> _Found:
+        """The caller sees a failure. A success is reported, as it ends the alert for failed refreshes."""
+        call = begin_load(self.key)
+        try:
+            value = await self.io.call(self.load)
+        except Exception:
+            await self._give_back_lease()
+            raise
+        if returned_error(value):
+            await self._give_back_lease()
+            return _Found(value, "")
+        call.note_success()
+        return await self._store(value, change_count)
+
+    async def _refresh(self, stale: _Found, change_count: int) -> _Found:
+        """Replaces a stale value. If the load finds that the thing is gone, deletes it. After a failure it stays."""
+        call = begin_load(self.key)
+        try:
+            value = await self.io.call(self.load)
+            if failure := returned_error(value):
+                raise failure
+        except Exception as error:
+            if is_not_found(error):
+                call.note_success()
+                await self._delete_value()
+                raise
+            call.note_failure(error)
+            text = f"a refresh of '{self.template}' has failed, so callers get the stale value"
+            warn_once(text, f"{text} {type(error)}", error)
+            await self._give_back_lease()
+            return stale
+        call.note_success()
+        return await self._store(value, change_count)
+
+    async def _store(self, value: Any, change_count: int) -> _Found:
+        """Returns the decoded form, so that a miss and a hit give the same."""
+        try:
+            text = to_json(encode(value, self.hint))
+        except TypeError as error:
+            warn_once(f"nothing is cached under '{self.template}': {error}")
+            await self._give_back_lease()
+            return _Found(value, "")
+
+        memory().remember(self.key, text, self.lifetime.fresh_seconds, change_count)
+        if self.lease_token:
+            path = f"{self.path}?{self.lifetime.query_with(self.tags)}"
+            request = Request("PUT", path, text, {LEASE_HEADER: self.lease_token}, STORE_PATIENCE)
+            if await try_to_ask(self.io, request):
+                self._forget_lease()
+            await self._give_back_lease()
+        return self._decode(text) or _Found(value, "")
+
+    async def _delete_value(self) -> None:
+        memory().forget(self.key)
+        if await try_to_ask(self.io, deletion_of(self.path)):
+            self._forget_lease()
+
+    async def _give_back_lease(self) -> None:
+        if self.lease_token:
+            await give_back_lease(self.io, self.path, self.lease_token)
+            self._forget_lease()
+
+    def _forget_lease(self) -> None:
+        self.lease_token = ""
+        self.may_hold_lease = False
+
+    def _decode(self, text: str) -> _Found | None:
+        """None: the text does not fit the function's annotation."""
+        try:
+            return _Found(decode(text, self.hint), text)
+        except ValueError:
+            return None

@@ -1,0 +1,52 @@
+"""The exceptions of this package."""
+
+
+class TribeError(Exception):
+    """A node has refused a request, or none has answered.
+
+    `status` is that of the answer, or 0. `code` is the node's word for the problem, which `/v1/errors/{code}` explains.
+    """
+
+    ids: list[str | None] | None = None
+    """From `enqueue_many`: for each job its id, or None if no node has confirmed it."""
+
+    def __init__(self, message: str, status: int = 0, code: str = "unreachable") -> None:
+        super().__init__(message)
+        self.status = status
+        self.code = code
+
+
+class Unavailable(TribeError):
+    """No node could serve the request. It may still have taken effect, and another try may succeed."""
+
+
+class BreakerOpen(TribeError):
+    """A circuit breaker is open, so the guarded call was not made."""
+
+
+class Discard(Exception):
+    """Raised by a handler: the job has failed for good, and is not tried again."""
+
+
+class StepFailed(Discard):
+    """The saved failure of a `step.attempt`. Every run meets it again, so the job is dead unless it is caught.
+
+    `kind` is the name of the original exception's class.
+    """
+
+    def __init__(self, step: str, kind: str, message: str) -> None:
+        super().__init__(step, kind, message)
+        self.step = step
+        self.kind = kind
+        self.message = message
+
+    def __str__(self) -> str:
+        return f"The step '{self.step}' has failed: {self.kind}: {self.message}"
+
+
+class Stopped(BaseException):
+    """Unwinds a handler whose run has ended. Catching it changes nothing, because the ending is already noted."""
+
+
+class Interrupted(Stopped):
+    """Unwinds a blocking handler that is over its time limit, or has lost its job."""

@@ -1,0 +1,135 @@
+"""The options of a job, and their form in a request. They are those of the TypeScript client, in snake case."""
+from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
+from typing import Any, Literal, NotRequired, Required, TypedDict
+
+from ._time import Span, span_text, time_text
+from ._values import encode_plain
+
+
+class Backoff(TypedDict, total=False):
+    kind: Literal["fixed", "linear", "exponential"]
+    base: Span
+    max: Span
+    jitter: float
+
+
+class Unique(TypedDict):
+    key: str
+    until: NotRequired[Span]
+    """Frees the key when the job has "finished" (the default), has "started", or a time after it was enqueued."""
+
+
+Debounce = TypedDict("Debounce", {"key": str, "for": Span, "max": NotRequired[Span]})
+
+
+class Rate(TypedDict):
+    count: int
+    per: Span
+
+
+class Limit(TypedDict, total=False):
+    key: Required[str]
+    concurrency: int
+    rate: Rate
+
+
+class FollowUp(TypedDict, total=False):
+    """A job for the same queue. Its handler has the parameters `payload` and `parent`."""
+
+    type: Required[str]
+    payload: Any
+    priority: int
+    max_attempts: int
+    backoff: Backoff
+    timeout: Span
+    limit: Limit
+
+
+class Options(TypedDict, total=False):
+    """How a job is enqueued. None stands for the default."""
+
+    queue: str | None
+    delay: Span | None
+    run_at: datetime | None
+    priority: int | None
+    """9 goes first, and 0 last. Default: 5."""
+    max_attempts: int | None
+    """The first attempt included. Default: 20."""
+    backoff: Backoff | None
+    tags: Sequence[str] | None
+    unique: str | Unique | None
+    """While a job has this key, its queue takes no other with it, and `enqueue` returns the first one's id."""
+    debounce: Debounce | None
+    """Runs the job once no other of its type has come with this key `for` some time, and with the newest payload."""
+    limit: Limit | None
+    """Limits all jobs of the queue with this key together."""
+    on_complete: FollowUp | None
+    on_dead: FollowUp | None
+    idempotency_key: object
+    """Of all calls with the same key within 24 hours, one adds a job. It is turned into text."""
+    trace: bool | None
+    """False: the job begins a trace of its own."""
+
+
+class EnqueueOptions(Options, total=False):
+    timeout: Span | None
+    """How long a node waits for the answer when it pushes the job."""
+
+
+_CLIENT_OPTIONS = ("idempotency_key", "trace")
+_WIRE_NAMES = {"run_at": "runAt", "max_attempts": "maxAttempts", "on_complete": "onComplete", "on_dead": "onDead"}
+
+
+def check_options(options: Mapping[str, Any], known: type = Options) -> None:
+    """Raises TypeError or ValueError for an unknown option, or one of the wrong form. Ranges are left to the node."""
+    names = known.__annotations__.keys()
+    for name in options.keys() - names:
+        raise TypeError(f"'{name}' is not an option here; there are {', '.join(names)}")
+    members_of(options)
+
+
+def members_of(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Options as a node takes them. They are sorted, because an idempotency key covers the bytes of a request."""
+    members = {}
+    for name, value in sorted(options.items()):
+        if value is None or name in _CLIENT_OPTIONS:
+            continue
+        try:
+            members[_WIRE_NAMES.get(name, name)] = _FORMS[name](value) if name in _FORMS else value
+        except (TypeError, ValueError) as error:
+            kind = TypeError if isinstance(error, TypeError) else ValueError
+            raise kind(f"{name}: {error}") from None
+    return members
+
+
+def _group_of(options: object) -> dict[str, Any]:
+    if not isinstance(options, Mapping):
+        raise TypeError(f"expected a dict, got {type(options).__name__}")
+    return members_of(options)
+
+
+def _unique_of(unique: object) -> dict[str, Any]:
+    members = _group_of(unique if isinstance(unique, Mapping) else {"key": unique})
+    until = members.setdefault("until", "finished")
+    if until in ("finished", "started"):
+        return members
+    return members | {"until": "window", "window": span_text(until)}
+
+
+def _tags_of(tags: Sequence[str]) -> list[str]:
+    if isinstance(tags, str):
+        raise TypeError("expected a list, got text")
+    return sorted(tags) if isinstance(tags, set | frozenset) else list(tags)
+
+
+# By the name of an option, or of a member of one.
+_FORMS: dict[str, Callable[[Any], Any]] = {
+    **dict.fromkeys(["delay", "timeout", "base", "max", "for", "per"], span_text),
+    **dict.fromkeys(["backoff", "debounce", "limit", "rate", "on_complete", "on_dead"], _group_of),
+    "run_at": time_text,
+    "unique": _unique_of,
+    "tags": _tags_of,
+    "key": str,
+    "payload": encode_plain,
+}

@@ -1,0 +1,243 @@
+"""Finds, cancels, retries, notifies and schedules jobs. The rules are those of jobs.ts."""
+from collections.abc import AsyncIterator, Iterator, Mapping
+from datetime import datetime
+from typing import Any, Literal, TypedDict, Unpack
+
+from ._connection import insist
+from ._errors import TribeError, Unavailable
+from ._io import ASYNC, BLOCKING, IO, both, finish
+from ._jobs import Prepared, payload_of
+from ._text import is_name, segment
+from ._time import Span, seconds_of, span_text
+from ._values import encode
+
+LIST_PAGE_JOBS = 200
+FAMILY_CANCEL_SECONDS = 240
+"""How long a node may take to cancel a family."""
+FAMILY_REPEAT_SECONDS = 15
+"""How long that request is repeated: enough for a new leader to take over."""
+
+_FINISHED_STATES = ("completed", "dead", "cancelled")
+
+
+class JobFilter(TypedDict, total=False):
+    """A job has to match every member that is not None."""
+
+    queue: str | None
+    type: str | None
+    state: str | None
+    tag: str | None
+    parent: str | None
+    """The id of a job. Its direct children match, and its follow-ups do not."""
+
+
+async def _get_job(io: IO, id: str, *, wait: Span = 0) -> dict[str, Any] | None:
+    """The job as the node describes it, or None. `wait`: for up to a minute, until the job has ended."""
+    seconds = max(seconds_of(wait), 0)
+    job = await _ask_about_job(io, "GET", id, f"?wait={span_text(seconds)}" if seconds else "", wait=seconds)
+    return job and job | {"payload": payload_of(job)}
+
+
+def list_jobs(**filter: Unpack[JobFilter]) -> Iterator[dict[str, Any]]:
+    """Yields the matching jobs with their payloads, results and last errors, and fetches them page by page.
+
+    It raises `Unavailable` if a part of the job store does not answer, so a loop that ends has seen the whole list.
+    """
+    pages = _whole_job_pages(filter)
+    while pages.has_more:
+        yield from _listed_jobs(finish(pages.fetch_next(BLOCKING)), pages)
+
+
+async def alist_jobs(**filter: Unpack[JobFilter]) -> AsyncIterator[dict[str, Any]]:
+    """Like `list_jobs`, for `async for`."""
+    pages = _whole_job_pages(filter)
+    while pages.has_more:
+        for job in _listed_jobs(await pages.fetch_next(ASYNC), pages):
+            yield job
+
+
+class Pages:
+    """Follows the cursor of a list. A page may be empty before the end."""
+
+    def __init__(self, path: str, query: Mapping[str, object]) -> None:
+        self._path = path
+        self._query = dict(query)
+        self.has_more = True
+        self.is_partial = False
+        """A partition has not answered for one of the pages."""
+
+    async def fetch_next(self, io: IO) -> list[dict[str, Any]]:
+        query = "&".join(f"{name}={segment(str(value))}" for name, value in self._query.items() if value is not None)
+        page = await insist(io, "GET", f"{self._path}?{query}")
+        self._query["cursor"] = page.get("next")
+        self.has_more = page.get("next") is not None
+        self.is_partial |= bool(page.get("missing"))
+        return list(page["items"])
+
+    async def fetch_all(self, io: IO) -> list[dict[str, Any]]:
+        items = []
+        while self.has_more:
+            items += await self.fetch_next(io)
+        return items
+
+
+def _whole_job_pages(filter: Mapping[str, object]) -> Pages:
+    # A filter that was ignored would list jobs that the caller may go on to cancel.
+    for name in filter.keys() - JobFilter.__annotations__.keys():
+        raise TypeError(f"'{name}' is not a filter; there are {', '.join(JobFilter.__annotations__)}")
+    return Pages("/v1/jobs", {**filter, "with": "lastError,payload,result", "limit": LIST_PAGE_JOBS})
+
+
+def _listed_jobs(jobs: list[dict[str, Any]], pages: Pages) -> list[dict[str, Any]]:
+    if pages.is_partial:
+        raise Unavailable("The list would miss some jobs, because their partition does not answer", 503, "no_quorum")
+    return [job | {"payload": payload_of(job)} for job in jobs]
+
+
+async def _cancel_job(io: IO, id: str, *, children: bool = False) -> bool:
+    """Cancels a job. False: it has already ended, or is unknown.
+
+    With `children`, it also cancels the job's unfinished descendants, even if the job itself has ended. If that
+    raises, repeat it.
+    """
+    if not children:
+        return await _ask_about_job(io, "POST", id, "/cancel", {}) is not None
+    if not id:
+        return False
+
+    path = f"/v1/jobs/{segment(id)}/cancel?children=true"
+    try:
+        job = await insist(io, "POST", path, {}, seconds=FAMILY_REPEAT_SECONDS, wait=FAMILY_CANCEL_SECONDS)
+    except TribeError as error:
+        if error.status == 404:
+            return False
+        # Only an older node refuses a job that has ended.
+        if error.status != 409:
+            raise
+        job = {}
+    if "cancelledChildren" not in job:
+        message = "The job has ended, but its children were not cancelled: that needs Tribe 0.9.0 on all nodes"
+        raise Unavailable(message, 503, "upgrade_pending")
+    return bool(job["state"] == "cancelled" or job["cancelledChildren"])
+
+
+async def _retry_job(io: IO, id: str, *, safe: bool = False) -> bool:
+    """Runs a job now that has ended or is delayed. False: it is running, is unknown, or was spared.
+
+    This also reruns a completed job, and ends a wait as if its time were up. `safe` spares both.
+    """
+    job = await _ask_about_job(io, "GET", id, "")
+    if job is None or job["state"] == "leased":
+        return False
+    if job["state"] in ("ready", "held"):
+        return True
+
+    # Without the condition, a request that is sent again would also end the job's next wait.
+    condition = {"state": job["state"], "at": job.get("runAt") or job.get("finishedAt")}
+    try:
+        await insist(io, "POST", f"/v1/jobs/{segment(id)}/retry{'?safe=true' if safe else ''}", {"if": condition})
+    except TribeError as error:
+        if error.status not in (404, 409):
+            raise
+        # A conflict may come from this call's own first try, whose answer was lost.
+        return error.status == 409 and error.code != "job_spared"
+    return True
+
+
+async def _notify(io: IO, id: str, name: str, data: Any = None) -> bool:
+    """Ends a job's wait for this name. False: it came too late, or there is no such job.
+
+    A job that is not waiting yet keeps the notification, and the first one stands.
+    """
+    return await _send_notification(io, id, {"name": name, "result": encode(data, is_exact=False)})
+
+
+async def _notify_tagged(io: IO, tag: str, name: str, data: Any = None, *, queue: str | None = None) -> bool:
+    """Like `notify`, for all jobs with a tag. If some of them are unfinished, only those decide the answer.
+
+    If some queues cannot be searched, it notifies the jobs of the others, and then raises `Unavailable`.
+    """
+    if not is_name(tag):
+        raise ValueError(f"{tag!r} is not a tag")
+    content = {"name": name, "result": encode(data, is_exact=False)}
+    pages = Pages("/v1/jobs", {"tag": tag, "queue": queue})
+    finished: list[bool] = []
+    unfinished: list[bool] = []
+    while pages.has_more:
+        for job in await pages.fetch_next(io):
+            answers = finished if job["state"] in _FINISHED_STATES else unfinished
+            answers.append(await _send_notification(io, job["id"], content))
+
+    if pages.is_partial:
+        raise Unavailable(f"Some queues could not be searched for the tag '{tag}'", 503, "no_quorum")
+    # A job that ended long ago may have had the same tag and the same notification.
+    return any(unfinished or finished)
+
+
+async def _send_notification(io: IO, id: str, content: object) -> bool:
+    step = await _ask_about_job(io, "POST", id, "/notify", content)
+    return step is not None and step["state"] == "notified"
+
+
+async def _schedule(
+    io: IO, id: str, cron: str, job: Prepared, *, time_zone: str | None = None,
+    misfire: Literal["fire_once", "skip"] | None = None,
+) -> list[datetime]:
+    """Has Tribe enqueue a prepared job at each tick of `cron`, and returns the next five ticks.
+
+    Calling it again with the same `id` replaces the schedule and loses no tick. `time_zone` is a name such as
+    "Europe/Brussels"; the default is UTC. `misfire` says whether ticks that were missed get one job, or none.
+    """
+    if not isinstance(job, Prepared):
+        raise TypeError("schedule takes a prepared job, such as report.prepare()")
+    if job.idempotency_key:
+        raise ValueError("A scheduled job cannot have an idempotency_key")
+    body = job.body()
+    body.pop("queue", None)
+
+    content = {"cron": cron, "job": body}
+    if time_zone is not None:
+        content["timeZone"] = str(time_zone)
+    if misfire is not None:
+        content["misfire"] = misfire
+    answer = await insist(io, "PUT", _schedule_path(id, job.queue), content)
+    return [datetime.fromisoformat(tick) for tick in answer["next"]]
+
+
+async def _unschedule(io: IO, id: str, *, queue: str = "default") -> bool:
+    """Deletes a schedule. False: there was none."""
+    return await _ask_if_there(io, "DELETE", _schedule_path(id, queue)) is not None
+
+
+def _schedule_path(id: str, queue: str) -> str:
+    if not is_name(id):
+        raise ValueError(f"{id!r} is no id for a schedule: it needs 1 to 512 bytes without control characters")
+    return f"/v1/queues/{segment(queue)}/schedules/{segment(id)}"
+
+
+async def _ask_about_job(
+    io: IO, method: str, id: str, rest: str, content: object = None, wait: float = 0,
+) -> dict[str, Any] | None:
+    # Without an id, the path would name the list of all jobs.
+    return await _ask_if_there(io, method, f"/v1/jobs/{segment(id)}{rest}", content, wait) if id else None
+
+
+async def _ask_if_there(
+    io: IO, method: str, path: str, content: object = None, wait: float = 0,
+) -> dict[str, Any] | None:
+    """None: it is unknown, or not in a state for this."""
+    try:
+        return await insist(io, method, path, content, wait=wait)
+    except TribeError as error:
+        if error.status in (404, 409):
+            return None
+        raise
+
+
+get_job, aget_job = both(_get_job)
+cancel_job, acancel_job = both(_cancel_job)
+retry_job, aretry_job = both(_retry_job)
+notify, anotify = both(_notify)
+notify_tagged, anotify_tagged = both(_notify_tagged)
+schedule, aschedule = both(_schedule)
+unschedule, aunschedule = both(_unschedule)

@@ -1,0 +1,332 @@
+"""Declares and enqueues jobs. The rules are those of jobs.ts."""
+import copy
+import dataclasses
+import functools
+import inspect
+import os
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any, Generic, Unpack, overload
+
+from ._connection import RESTART_SECONDS, error_of, insist
+from ._errors import TribeError, Unavailable
+from ._hints import hint_of, signature_of
+from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
+from ._job_options import EnqueueOptions, Options, check_options, members_of
+from ._process import per_process
+from ._text import header_text, is_name, to_json
+from ._time import Span, seconds_of
+from ._tracing import TraceContext, current_trace, send_span, trace_header
+from ._values import encode, has_marks, typed, unmarked
+
+TYPED_TAG = "tribe:typed"
+"""Marks a job whose payload has marks. Other payloads are plain JSON, whatever their text looks like."""
+PAGE_JOBS_MAX = 1000
+PAGE_BYTES_MAX = 3 << 20
+
+registry: dict[str, "Job[..., Any]"] = {}
+"""The declared jobs, by type."""
+captures: list[list["Prepared"]] = []
+"""While `testing.capture` has a list here, jobs go into it and not to a node."""
+_queues_in_outage = per_process(set[str])
+
+
+@dataclasses.dataclass(frozen=True)
+class Prepared:
+    """A job that is ready to be enqueued. Its arguments are encoded, so later changes to them do not reach it."""
+
+    type: str
+    payload: Any
+    options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+    trace: TraceContext = dataclasses.field(default_factory=current_trace, compare=False, repr=False)
+
+    @property
+    def queue(self) -> str:
+        return self.options.get("queue") or "default"
+
+    @property
+    def idempotency_key(self) -> str:
+        """The caller's key, or the empty text."""
+        key = self.options.get("idempotency_key")
+        return "" if key is None else str(key)
+
+    @property
+    def is_traced(self) -> bool:
+        return self.options.get("trace") is not False
+
+    def body(self) -> dict[str, Any]:
+        """The job as a node takes it."""
+        members = members_of(self.options)
+        # A debounced job keeps its first tags, and may get a payload with marks later.
+        if "debounce" in members or has_marks(self.payload):
+            members["tags"] = [*members.get("tags", []), TYPED_TAG]
+        return {"type": self.type, "payload": self.payload, **members}
+
+    def enqueue(self) -> str:
+        """Returns the job's id once it is stored. Raises `Unavailable` if it may not be."""
+        return finish(send(BLOCKING, self))
+
+    async def aenqueue(self) -> str:
+        """Like `enqueue`, for asyncio."""
+        return await send(ASYNC, self)
+
+
+class Job(Generic[P, T]):
+    """A function that `@job` has declared. Calling it runs it here and now, like any other function."""
+
+    def __init__(
+        self, function: Callable[P, T], name: str, options: Mapping[str, Any], timeout: float | None = None,
+        keep_result: bool = False, waits_for_breakers: bool = False,
+    ) -> None:
+        functools.update_wrapper(self, function, ("__module__", "__name__", "__qualname__", "__doc__"), ())
+        self.function = function
+        self.name = name
+        self.options = options
+        self.timeout = timeout
+        self.keep_result = keep_result
+        self.waits_for_breakers = waits_for_breakers
+        self.is_async = inspect.iscoroutinefunction(function)
+        self._signature = signature_of(function)
+        self._whole_payload = _whole_payload_parameter(name, self._signature)
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self.function(*args, **kwargs)
+
+    def __repr__(self) -> str:
+        return f"<Job {self.name}>"
+
+    def using(self, **options: Unpack[Options]) -> "Job[P, T]":
+        """The same job with further options, as in `send_mail.using(delay="1h").enqueue(to)`."""
+        check_options(options)
+        changed = copy.copy(self)
+        changed.options = {**self.options, **copy.deepcopy(options)}
+        return changed
+
+    def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> Prepared:
+        """Encodes a call for later. Raises TypeError if an argument would not reach the handler as it is."""
+        bound = self._signature.bind(*args, **kwargs)
+        if self._whole_payload:
+            bound.apply_defaults()
+
+        payload = {}
+        for name, value in bound.arguments.items():
+            try:
+                payload[name] = encode(value, hint_of(self.function, name), marks_dates=False)
+            except TypeError as error:
+                raise TypeError(f"The argument '{name}' of the job '{self.name}': {error}") from error.__cause__
+        return Prepared(self.name, payload[self._whole_payload] if self._whole_payload else payload, self.options)
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
+        """Has a worker call the function. Returns the job's id once it is stored, or raises `Unavailable`."""
+        return self.prepare(*args, **kwargs).enqueue()
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
+        """Like `enqueue`, for asyncio."""
+        return await self.prepare(*args, **kwargs).aenqueue()
+
+    def call_with(self, payload: Any) -> T:
+        """Calls the function with the arguments in a payload, whose marks are already undone."""
+        function: Callable[..., T] = self.function
+        if self._whole_payload:
+            return function(self._decode_argument(self._whole_payload, payload))
+        if not isinstance(payload, dict | None):
+            advice = "a handler that takes any payload has one positional-only parameter"
+            raise TypeError(f"The payload of the job '{self.name}' is not an object of its arguments; {advice}")
+        return function(**{name: self._decode_argument(name, data) for name, data in (payload or {}).items()})
+
+    def _decode_argument(self, name: str, data: Any) -> Any:
+        if name not in self._signature.parameters:
+            raise TypeError(f"The job '{self.name}' has no parameter '{name}'")
+        try:
+            return typed(data, hint_of(self.function, name))
+        except ValueError as error:
+            raise TypeError(f"The argument '{name}' of the job '{self.name}' does not fit its annotation") from error
+
+
+def _whole_payload_parameter(job_name: str, signature: inspect.Signature) -> str | None:
+    """The name of a lone positional-only parameter. Raises TypeError for parameters that a payload cannot name."""
+    parameters = list(signature.parameters.values())
+    for parameter in parameters:
+        if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+            raise TypeError(f"The job '{job_name}' cannot take *args or **kwargs; name its parameters")
+        if parameter.kind is parameter.POSITIONAL_ONLY:
+            if len(parameters) > 1:
+                raise TypeError(f"A positional-only parameter is the whole payload, so '{job_name}' can have no other")
+            return parameter.name
+    return None
+
+
+@overload
+def job(function: Callable[P, T], /) -> Job[P, T]: ...
+
+
+@overload
+def job(
+    *, name: str | None = None, timeout: Span | None = None, keep_result: bool = False,
+    waits_for_breakers: bool = False, **options: Unpack[Options],
+) -> Callable[[Callable[P, T]], Job[P, T]]: ...
+
+
+def job(
+    function: Callable[..., Any] | None = None, /, *, name: str | None = None, timeout: Span | None = None,
+    keep_result: bool = False, waits_for_breakers: bool = False, **options: Unpack[Options],
+) -> Any:
+    """Declares a function, blocking or async, as the handler of a job.
+
+    - `name` is the job's type. Default: the function's name.
+    - `timeout` ends a run that takes longer, which fails its attempt. Default: no limit.
+    - `keep_result` stores what the handler returns, up to 64 KiB of JSON, for `get_job`.
+    - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
+    """
+    check_options(options)
+    seconds = None if timeout is None else seconds_of(timeout)
+    if seconds is not None and seconds <= 0:
+        raise ValueError(f"timeout: {timeout!r} is over at once")
+
+    def declare(handler: Callable[P, T]) -> Job[P, T]:
+        if not callable(handler):
+            raise TypeError("job takes only keyword arguments, such as name=")
+        if inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
+            raise TypeError(f"{handler.__qualname__} is a generator, whose code a worker would never run")
+        job_type = handler.__name__ if name is None else name
+        declared = Job(handler, job_type, options, seconds, keep_result, waits_for_breakers)
+        _register(declared)
+        return declared
+
+    return declare if function is None else declare(function)
+
+
+def _register(declared: Job[..., Any]) -> None:
+    if not is_name(declared.name):
+        raise ValueError(f"{declared.name!r} is no name for a job: it needs 1 to 512 bytes without control characters")
+    # A module that is loaded again declares the same functions again.
+    earlier = registry.get(declared.name, declared)
+    if _origin_of(earlier) != _origin_of(declared):
+        origins = f"{_origin_of(earlier)} and {_origin_of(declared)}"
+        raise ValueError(f"Two jobs are called '{declared.name}': {origins}; give one of them another name=")
+    registry[declared.name] = declared
+
+
+def _origin_of(declared: Job[..., Any]) -> str:
+    return f"{declared.__module__}.{getattr(declared, '__qualname__', declared.name)}"
+
+
+def payload_of(job: Mapping[str, Any]) -> Any:
+    """The payload of a job from a node, without its marks."""
+    return unmarked(job.get("payload")) if TYPED_TAG in job.get("tags", ()) else job.get("payload")
+
+
+async def send(io: IO, job: Prepared) -> str:
+    """Enqueues one job, and returns its id."""
+    body = job.body()
+    if captures:
+        captures[-1].append(job)
+        return f"{len(captures[-1]):016x}"
+
+    with send_span(job.type, job.queue, job.trace) as span:
+        id: str = (await _ask_queue(io, "/v1/jobs", body, job))["id"]
+        span.set_job_id(id)
+    return id
+
+
+async def _ask_queue(io: IO, path: str, content: object, job: Prepared) -> dict[str, Any]:
+    """The first caller in an outage waits for its end. Those after it try once."""
+    if job.idempotency_key:
+        headers = {"Idempotency-Key": header_text(job.idempotency_key)}
+    else:
+        headers = {"Idempotency-Key": _new_key()}
+        path += "?keyFor=10m"
+    if job.is_traced:
+        headers |= trace_header(current_trace() or job.trace)
+
+    outages = _queues_in_outage()
+    seconds = 0 if job.queue in outages else RESTART_SECONDS
+    try:
+        answer = await insist(io, "POST", path, content, headers=headers, seconds=seconds)
+    except Unavailable as error:
+        # A refused option says nothing about the queue's other requests.
+        if error.code != "upgrade_pending":
+            outages.add(job.queue)
+        raise
+    outages.discard(job.queue)
+    return answer
+
+
+def _new_key() -> str:
+    """Begins with the time, as nodes keep keys sorted on disk. It avoids `random`, which applications seed."""
+    return f"{time.time_ns() // 1_000_000:x}-{os.urandom(12).hex()}"
+
+
+async def _enqueue(io: IO, type: str, payload: Any = None, **options: Unpack[EnqueueOptions]) -> str:
+    """Enqueues a job whose handler is elsewhere, as in TypeScript, and returns its id once it is stored.
+
+    No annotation says what the payload becomes again, so a `datetime` or `Decimal` in it arrives as text.
+    """
+    if not isinstance(type, str):
+        raise TypeError("enqueue takes the name of a type; a declared or prepared job has its own method enqueue")
+    check_options(options, EnqueueOptions)
+    return await send(io, Prepared(type, encode(payload, marks_dates=False, is_exact=False), options))
+
+
+async def _enqueue_many(io: IO, jobs: Iterable[Prepared]) -> list[str]:
+    """Enqueues prepared jobs in pages of up to 1,000, and returns their ids in the same order.
+
+    Each page is stored whole or not at all. If one fails, the error's `ids` tells which jobs are stored.
+    """
+    prepared = list(jobs)
+    if not all(isinstance(each, Prepared) for each in prepared):
+        raise TypeError("enqueue_many takes prepared jobs, such as send_mail.prepare(to)")
+    if captures:
+        return [await send(io, each) for each in prepared]
+
+    bodies = [each.body() for each in prepared]
+    ids: dict[int, str] = {}
+    try:
+        for page in _split_into_pages(prepared, bodies):
+            ids.update(zip(page, await _send_page(io, prepared[page[0]], [bodies[index] for index in page])))
+    except TribeError as error:
+        error.ids = [ids.get(index) for index in range(len(prepared))]
+        error.add_note(f"{len(ids)} of {len(prepared)} jobs are stored; this error's `ids` tells which.")
+        raise
+    return [ids[index] for index in range(len(prepared))]
+
+
+def _split_into_pages(jobs: list[Prepared], bodies: list[dict[str, Any]]) -> Iterator[list[int]]:
+    """Yields the indexes of jobs that can share a request: it has one trace and one key, and is atomic in one queue."""
+    indexes_by_queue: dict[str, list[int]] = {}
+    for index, each in enumerate(jobs):
+        indexes_by_queue.setdefault(each.queue, []).append(index)
+
+    for indexes in indexes_by_queue.values():
+        page: list[int] = []
+        page_bytes = 0
+        for index in indexes:
+            job_bytes = len(to_json(bodies[index]).encode(errors="replace"))
+            is_full = len(page) == PAGE_JOBS_MAX or page_bytes + job_bytes > PAGE_BYTES_MAX
+            if page and (is_full or not _may_share_request(jobs[page[0]], jobs[index])):
+                yield page
+                page = []
+                page_bytes = 0
+            page.append(index)
+            page_bytes += job_bytes
+        yield page
+
+
+def _may_share_request(first: Prepared, other: Prepared) -> bool:
+    has_same_trace = first.trace == other.trace and first.is_traced == other.is_traced
+    return has_same_trace and not first.idempotency_key and not other.idempotency_key
+
+
+async def _send_page(io: IO, first: Prepared, bodies: list[dict[str, Any]]) -> list[str]:
+    if len(bodies) == 1:
+        return [await send(io, first)]
+    with send_span(first.type, first.queue, first.trace):
+        results = (await _ask_queue(io, "/v1/jobs/batch", {"jobs": bodies}, first))["results"]
+    for result in results:
+        if result["status"] >= 300:
+            raise error_of(result["status"], result.get("problem", {}))
+    return [result["id"] for result in results]
+
+
+enqueue, aenqueue = both(_enqueue)
+enqueue_many, aenqueue_many = both(_enqueue_many)

@@ -1,0 +1,227 @@
+"""A run: one call of a handler, and how it ends. The rules are those of workers.ts and run-end.ts.
+
+A run ends by raising `Stopped` through the handler, after it has noted its ending. So `finally` and `with` blocks run,
+and a bare `except:` changes nothing.
+"""
+import contextlib
+import contextvars
+import dataclasses
+import inspect
+import time
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from typing import Any, NoReturn, TypeVar
+
+from ._connection import insist
+from ._errors import Discard, Stopped, TribeError
+from ._failures import describe, is_breaker_open, returned_error
+from ._io import ASYNC, IO
+from ._jobs import payload_of, registry
+from ._log import log, warn_once
+from ._text import segment, to_json
+from ._tracing import process_span
+from ._values import encode_plain
+
+RESULT_BYTES_MAX = 65_536
+"""Of a job's result or a step's."""
+RUN_SECONDS_MAX = 20
+"""After this time, or a third of its time limit, a run that has saved a step leaves the next one to a new run."""
+BREAKER_WAIT = "5s"
+
+Ending = dict[str, Any]
+"""The members of a settlement. The outcome `wait` needs no settlement, because the node has ended the lease."""
+
+Hook = TypeVar("Hook", bound=Callable[["Run"], Iterator[None] | AsyncIterator[None]])
+
+hooks: list[Callable[["Run"], contextlib.AbstractContextManager[None]]] = []
+async_hooks: list[Callable[["Run"], contextlib.AbstractAsyncContextManager[None]]] = []
+step_checks: list[Callable[[str], None]] = []
+"""Each is called with a step's name before the step, and may raise `Discard`."""
+current_run: contextvars.ContextVar["Run"] = contextvars.ContextVar("tribe.run")
+
+
+def current_job() -> "Run":
+    """The job whose handler is running. Raises LookupError anywhere else."""
+    try:
+        return current_run.get()
+    except LookupError:
+        raise LookupError("No job is running here. In a test, call the handler with tribe_sdk.testing.run") from None
+
+
+def around_job(hook: Hook) -> Hook:
+    """Registers a generator that takes the running job and yields once, while the handler runs.
+
+    A failure is raised at the `yield`; a wait is none. An async generator wraps only async handlers.
+    """
+    generator: Callable[..., Any] = hook
+    if inspect.isasyncgenfunction(generator):
+        async_hooks.append(contextlib.asynccontextmanager(generator))
+    elif inspect.isgeneratorfunction(generator):
+        hooks.append(contextlib.contextmanager(generator))
+    else:
+        raise TypeError("around_job takes a generator function that yields once")
+    return hook
+
+
+@dataclasses.dataclass
+class Progress:
+    """What a run knows of its job's steps. A label is a kind and a name, such as `step 'pay'` or `wait 'paid'`."""
+
+    late_at: float
+    stored: dict[str, dict[str, Any]] | None = None
+    """By label. None: no step has needed them yet."""
+    used_labels: set[str] = dataclasses.field(default_factory=set)
+    open_label: str | None = None
+    has_saved: bool = False
+
+
+class Run:
+    """A running job. Handlers read `id`, `type`, `queue`, `attempt`, `max_attempts` and `key`."""
+
+    def __init__(self, leased: Mapping[str, Any], lease_seconds: float = 30) -> None:
+        self.id: str = leased["id"]
+        self.type: str = leased["type"]
+        self.queue: str = leased["queue"]
+        self.attempt: int = leased["attempt"]
+        """1 for the first. Saving a step starts the count again."""
+        self.max_attempts: int = leased["maxAttempts"]
+        self.key = self.id
+        """An idempotency key for other services: the job's id, followed inside a step by the step's name."""
+
+        self.leased = leased
+        self.job = registry[self.type]
+        run_seconds = min(self.job.timeout / 3, RUN_SECONDS_MAX) if self.job.timeout else RUN_SECONDS_MAX
+        self.progress = Progress(late_at=time.monotonic() + run_seconds)
+        self.ending: Ending | None = None
+        self.error: BaseException | None = None
+        self.is_in_handler = False
+        self.is_worker_ending = False
+        self.was_interrupted = False
+        self._lease_seconds = lease_seconds
+
+    async def perform(self, io: IO) -> Ending:
+        """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
+        entered = current_run.set(self)
+        with process_span(self.leased) as span:
+            try:
+                async with contextlib.AsyncExitStack() as stack:
+                    for hook in hooks:
+                        stack.enter_context(hook(self))
+                    for async_hook in async_hooks if io is ASYNC else ():
+                        await stack.enter_async_context(async_hook(self))
+                    value = await self._call_handler(io)
+                if not self.ending:
+                    self.ending = {"outcome": "complete", **self._kept_result(value)}
+            except BaseException as error:  # noqa: BLE001 (also sys.exit, and a stray CancelledError)
+                self.fail(error)
+            if self.error:
+                span.note_failure(self.error)
+        current_run.reset(entered)
+        assert self.ending
+        return self.ending
+
+    def fail(self, error: BaseException) -> None:
+        """Notes a failure. The first ending stands, unless a later failure forbids a retry."""
+        is_final = _is_discard(error)
+        if self.ending and not (is_final and self.ending["outcome"] == "fail" and "retry" not in self.ending):
+            return
+        if self.job.waits_for_breakers and is_breaker_open(error) and not is_final:
+            self.ending = {"outcome": "release", "retryIn": BREAKER_WAIT}
+            return
+
+        words = describe(error)
+        words["message"] = self._with_open_step(words["message"])
+        self.error = error
+        self.ending = {"outcome": "fail", "error": words}
+        if is_final:
+            self.ending["retry"] = False
+        log.error("job %s (%s) failed in attempt %d", self.id, self.type, self.attempt, exc_info=error)
+
+    def abort(self, ending: Ending) -> bool:
+        """Notes an ending that comes from outside, such as the time limit. False: the run had its own already."""
+        if self.ending:
+            return False
+        words = ending["error"]
+        self.ending = ending | {"error": words | {"message": self._with_open_step(words["message"])}}
+        self.error = TimeoutError(words["message"]) if words["class"] == "TimeoutError" else None
+        return True
+
+    def stop(self, ending: Ending) -> NoReturn:
+        self.ending = self.ending or ending
+        raise Stopped
+
+    def discard(self, message: str, cause: BaseException | None = None) -> NoReturn:
+        """For a mistake that every attempt would meet again."""
+        try:
+            raise Discard(message) from cause
+        except Discard as error:
+            self.fail(error)
+            raise
+
+    def is_late(self) -> bool:
+        """Whether the next step belongs to a new run. Time alone ends no run before it has made progress."""
+        return self.is_worker_ending or (self.progress.has_saved and time.monotonic() >= self.progress.late_at)
+
+    async def ask_node(
+        self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
+    ) -> dict[str, Any]:
+        """Tries for as long as a lease lasts, because a step that is not saved runs again."""
+        method = "GET" if content is None else "POST"
+        body = content and {"token": self.leased["token"], **content}
+        path = f"/v1/jobs/{segment(self.id)}/{route}"
+        return await insist(
+            io, method, path, body, headers=headers, seconds=self._lease_seconds, is_lasting=awaits_upgrade)
+
+    async def _call_handler(self, io: IO) -> Any:
+        """Raises the run's failure, even one that the handler has caught, so that the hooks see it."""
+        value = None
+        try:
+            try:
+                self.is_in_handler = True
+                if not self.ending:
+                    value = await io.call(self.job.call_with, payload_of(self.leased))
+            finally:
+                self.is_in_handler = False
+            if self.progress.open_label and not self.ending:
+                raise Discard(f"The handler has returned during the {self.progress.open_label}; await each step")
+            if failure := returned_error(value):
+                raise failure
+        except BaseException as error:  # noqa: BLE001
+            if self.ending and not self.error and isinstance(error, Exception) and not is_breaker_open(error):
+                log.warning("job %s (%s) raised an error after its run had ended", self.id, self.type, exc_info=error)
+            self.fail(error)
+        if self.error:
+            raise self.error
+        return value
+
+    def _kept_result(self, value: Any) -> dict[str, Any]:
+        """A result that cannot be kept is no reason to do the job again."""
+        if not self.job.keep_result:
+            return {}
+        try:
+            result = encode_plain(value)
+        except TypeError as error:
+            reason = str(error)
+        else:
+            if len(to_json(result).encode()) <= RESULT_BYTES_MAX:
+                return {"result": result}
+            reason = "it has more than 64 KiB"
+        warn_once(f"the result of a job '{self.type}' is not kept: {reason}")
+        return {}
+
+    def _with_open_step(self, message: str) -> str:
+        """The dashboard reads this ending."""
+        label = self.progress.open_label
+        return f"{message} (in the {label})" if label and label not in message else message
+
+
+def awaits_upgrade(error: TribeError) -> bool:
+    """Whether an older node, or a cluster with such nodes, has refused a kind of step."""
+    is_unknown_member = error.status == 422 and any(
+        f" /{member} unknown member" in str(error) for member in ("on", "children"))
+    return is_unknown_member or error.code in ("upgrade_pending", "no_such_route")
+
+
+def _is_discard(error: BaseException) -> bool:
+    if isinstance(error, BaseExceptionGroup):
+        return any(map(_is_discard, error.exceptions))
+    return isinstance(error, Discard)

@@ -1,0 +1,233 @@
+"""Turns values into JSON and back, without ever pickling.
+
+Pydantic does the work, guided by annotations. On top come the marks of values.ts, for what JSON cannot say:
+`"$date:2026-01-31T00:00:00Z"`, `"$bigint:5"`, `["$set:", 1, 2]` and `["$map:", [1, 2]]`. Text that looks like a mark
+gets another `$`.
+"""
+import dataclasses
+import functools
+import json
+import math
+import re
+from collections.abc import Hashable, Iterator
+from datetime import datetime
+from decimal import Decimal
+from typing import Any
+
+import pydantic
+from pydantic_core import to_jsonable_python
+
+from ._text import to_json
+
+MARK = re.compile(r"\$+(date|bigint|map|set):")
+ADAPTERS_MAX = 4096
+SAFE_INTEGER_MAX = 2**53 - 1
+"""JavaScript would round a greater number."""
+
+
+def encode(value: Any, hint: Any = Any, *, marks_dates: bool = True, is_exact: bool = True) -> Any:
+    """Returns the value as JSON data with marks. Raises TypeError if JSON cannot hold it, or if it does not fit `hint`.
+
+    With `is_exact`, it also raises TypeError if `typed(unmarked(data), hint)` would give something else.
+    """
+    try:
+        _refuse_lost_value(value)
+        value = typed(value, hint)
+        dumped = _adapter_of(hint).dump_python(value, by_alias=True, round_trip=True, warnings=False)
+        data = marked(dumped, marks_dates)
+        restored = typed(unmarked(data), hint)
+    except (ValueError, TypeError, RecursionError, pydantic.PydanticUserError) as error:
+        target = "JSON" if hint is Any else _name_of(hint)
+        raise TypeError(f"this {type(value).__name__} cannot travel as {target}: {_reason_of(error)}") from error
+
+    if is_exact and (change := _find_change(value, restored)):
+        raise TypeError(f"{change}; annotate its exact type")
+    return data
+
+
+def encode_plain(value: Any, hint: Any = Any) -> Any:
+    """JSON data without marks, for a job's result and a follow-up's payload. Raises TypeError like `encode`."""
+    return _without_marks(encode(value, hint, marks_dates=False, is_exact=False))
+
+
+def decode(text: str, hint: Any = Any) -> Any:
+    """Reads a cached value. Raises ValueError if it does not fit `hint`."""
+    try:
+        data = json.loads(text)
+    except (ValueError, RecursionError):
+        data = text  # Something other than a client has stored it.
+    else:
+        data = unmarked(data) if '"$' in text else data
+    return typed(data, hint)
+
+
+def typed(data: Any, hint: Any) -> Any:
+    """Converts data to the type `hint`. Raises ValueError if it does not fit."""
+    if hint is Any:
+        return data
+    try:
+        return _adapter_of(hint).validate_python(data, strict=False)
+    except (TypeError, pydantic.PydanticUserError) as error:
+        raise ValueError(_reason_of(error)) from error
+
+
+def check_hint(hint: Any) -> None:
+    """Raises TypeError if no value of this type can be stored."""
+    try:
+        is_complete = getattr(_adapter_of(hint), "pydantic_complete", True)
+    except (pydantic.PydanticUserError, NameError) as error:
+        raise TypeError(f"{_name_of(hint)} cannot travel as JSON: {_reason_of(error)}") from error
+    if not is_complete:
+        raise TypeError(f"{_name_of(hint)} cannot travel as JSON: one of its annotations cannot be resolved")
+
+
+def has_marks(data: Any) -> bool:
+    return MARK.search(to_json(data)) is not None
+
+
+def marked(value: Any, marks_dates: bool) -> Any:
+    """Turns Python's own types into JSON data with marks. Raises ValueError for what would be lost."""
+    match value:
+        case None | bool():
+            return value
+        case str() if type(value) is str:
+            value.encode()  # Half a character is no valid JSON.
+            return f"${value}" if MARK.match(value) else value
+        case int() if type(value) is int:
+            return f"$bigint:{value}" if abs(value) > SAFE_INTEGER_MAX else value
+        case float():
+            if not math.isfinite(value):
+                raise ValueError(f"JSON has no {value}")
+            return float(value)
+        case datetime() if marks_dates and value.utcoffset() is not None:
+            return f"$date:{value.isoformat()}"
+        case dict():
+            return {_key_text(key): marked(each, marks_dates) for key, each in value.items()}
+        case list() | tuple():
+            return [marked(each, marks_dates) for each in value]
+        case set() | frozenset():
+            # Each process has its own order, and an idempotency key covers the bytes of a request.
+            return ["$set:", *sorted((marked(each, marks_dates) for each in value), key=repr)]
+
+    _refuse_lost_value(value)
+    simpler = to_jsonable_python(value)
+    if type(simpler) is type(value):
+        return simpler
+    return marked(simpler, marks_dates)
+
+
+def unmarked(data: Any) -> Any:
+    """Undoes `marked`. Raises ValueError for a mark that no client writes."""
+    match data:
+        case str() if MARK.match(data):
+            mark, _, rest = data.partition(":")
+            if mark == "$date":
+                return datetime.fromisoformat(rest)
+            return int(rest) if mark == "$bigint" else data.removeprefix("$")
+        case ["$map:", *pairs]:
+            entries = unmarked(pairs)
+            try:
+                return dict(entries)
+            except TypeError:  # A key of JavaScript's Map may be an object.
+                return entries
+        case ["$set:", *members]:
+            members = unmarked(members)
+            return set(members) if all(isinstance(each, Hashable) for each in members) else members
+        case list():
+            return [unmarked(each) for each in data]
+        case dict():
+            return {key: unmarked(each) for key, each in data.items()}
+    return data
+
+
+def _without_marks(data: Any) -> Any:
+    match data:
+        case ["$set:", *members]:
+            return _without_marks(members)
+        case list():
+            return [_without_marks(each) for each in data]
+        case dict():
+            return {key: _without_marks(each) for key, each in data.items()}
+    return unmarked(data)
+
+
+def _key_text(key: Any) -> str:
+    _refuse_lost_value(key)
+    text = key if type(key) is str else str(to_jsonable_python(key))
+    text.encode()
+    return text
+
+
+def _refuse_lost_value(value: Any) -> None:
+    """Pydantic would write a secret as asterisks, and would use up an iterator."""
+    if hasattr(type(value), "get_secret_value"):
+        raise ValueError("a secret would be stored as asterisks")
+    if isinstance(value, Iterator):
+        raise ValueError("an iterator can be read only once; pass a list")  # noqa: TRY004
+
+
+def _find_change(sent: Any, restored: Any) -> str | None:
+    """Says how a value has changed on its way through JSON. A tuple that has become a list does not count."""
+    pairs = _pair_parts(sent, restored)
+    if pairs is not None:
+        return next(filter(None, (_find_change(*pair) for pair in pairs)), None)
+
+    if isinstance(sent, set | frozenset) and isinstance(restored, set | frozenset):
+        is_same = sent == restored or set(map(type, sent)) == set(map(type, restored))
+    elif isinstance(sent, int):
+        is_same = sent == restored  # Python lets an int stand for a float.
+    elif isinstance(sent, str | bytes | float | Decimal):
+        is_same = isinstance(sent, type(restored)) and sent == restored
+    else:
+        # Only types are compared here, because `==` is false for a time in the hour that autumn repeats.
+        is_same = isinstance(sent, type(restored)) and not isinstance(sent, dict | list | tuple)
+    if is_same:
+        return None
+    article = "another" if type(sent) is type(restored) else "a"
+    return f"a value of type {type(sent).__name__} would come back as {article} {type(restored).__name__}"
+
+
+def _pair_parts(sent: Any, restored: Any) -> list[tuple[Any, Any]] | None:
+    """The corresponding parts of two containers of the same kind and size. None for anything else."""
+    if isinstance(sent, dict) and isinstance(restored, dict) and len(sent) == len(restored):
+        if sent.keys() == restored.keys():
+            return [(each, restored[key]) for key, each in sent.items()]
+        return list(zip(sent.items(), restored.items()))
+    if isinstance(sent, list | tuple) and isinstance(restored, list | tuple) and len(sent) == len(restored):
+        has_lost_names = hasattr(sent, "_fields") and type(sent) is not type(restored)
+        return None if has_lost_names else list(zip(sent, restored))
+    if type(sent) is not type(restored):
+        return None
+    if isinstance(sent, pydantic.BaseModel):
+        return [(dict(sent), dict(restored))]
+    if dataclasses.is_dataclass(sent):
+        names = [field.name for field in dataclasses.fields(sent)]
+        return [(getattr(sent, name, None), getattr(restored, name, None)) for name in names]
+    return None
+
+
+def _adapter_of(hint: Any) -> "pydantic.TypeAdapter[Any]":
+    try:
+        hash(hint)
+    except TypeError:
+        return pydantic.TypeAdapter(hint)
+    return _cached_adapter_of(hint)
+
+
+@functools.lru_cache(ADAPTERS_MAX)
+def _cached_adapter_of(hint: Any) -> "pydantic.TypeAdapter[Any]":
+    return pydantic.TypeAdapter(hint)
+
+
+def _name_of(hint: Any) -> str:
+    return hint.__name__ if isinstance(hint, type) else str(hint)
+
+
+def _reason_of(error: Exception) -> str:
+    """One line that quotes no value, since values may be customers' data."""
+    if isinstance(error, pydantic.ValidationError):
+        first = error.errors()[0]
+        return " ".join([*map(str, first["loc"]), first["msg"]])
+    if isinstance(error, pydantic.PydanticSchemaGenerationError):
+        return "Pydantic does not know the type; use an id, a dataclass or a model"
+    return str(error).partition("\n")[0]

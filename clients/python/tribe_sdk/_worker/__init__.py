@@ -1,0 +1,13 @@
+"""The worker: a supervisor, and the runners that it starts.
+
+One call into C can hold the GIL for longer than a lease, and a thread cannot be killed. So the supervisor runs no code
+of the application. It leases, renews and settles jobs, and ends runners that do not stop. Runners are fresh processes,
+each with a process group of its own, that import the application and call its handlers.
+
+The two exchange lines of JSON, each an object with a `kind`:
+
+    runner to supervisor    hello (types, settings), ended (number, ending, pause)
+    supervisor to runner    run (number, job), abort (number, ending), wind_down, exit
+
+A run goes by a number of its own, because a job can come back from a wait before its last run has unwound.
+"""

@@ -1,0 +1,86 @@
+"""The worker's command line."""
+import argparse
+import dataclasses
+import logging
+from collections.abc import Callable, Sequence
+
+from .._time import seconds_of
+
+QUEUES_MAX = 100
+"""In one request for jobs."""
+LOG_FORMAT = "%(asctime)s %(levelname)s %(name)s[%(process)d]: %(message)s"
+
+
+@dataclasses.dataclass(frozen=True)
+class WorkerOptions:
+    """Times are in seconds."""
+
+    modules: list[str]
+    queues: list[str]
+    processes: int
+    concurrency: int
+    lease: float
+    grace: float
+    max_jobs: int | None
+    log_level: str
+
+
+def parse_options(arguments: Sequence[str] | None = None) -> WorkerOptions:
+    """Exits with 2 and a message if the arguments are invalid."""
+    parser = argparse.ArgumentParser("python -m tribe_sdk", description="Tribe's client for Python.")
+    worker = parser.add_subparsers(required=True, metavar="COMMAND").add_parser(
+        "worker", help="run jobs", description="Runs the jobs that some modules declare, until SIGTERM or Ctrl-C.")
+    worker.add_argument("modules", nargs="+", metavar="MODULE", help="a module to import, such as shop.jobs")
+    worker.add_argument(
+        "--queue", action="append", default=[], dest="queues", metavar="NAME",
+        help="take jobs from this queue; repeat it for a strict order (default: the declared queues, in turns)")
+    worker.add_argument(
+        "--processes", type=_count_up_to(1000), default=2, metavar="N", help="processes that run jobs (default: 2)")
+    worker.add_argument(
+        "--concurrency", type=_count_up_to(10_000), default=1, metavar="N",
+        help="jobs that each process runs at once (default: 1)")
+    worker.add_argument(
+        "--lease", type=_span_between(1, 86_400), default=30, metavar="SPAN",
+        help="if this worker dies, its jobs go to others after this time (default: 30s)")
+    worker.add_argument(
+        "--grace", type=_span_between(0, 86_400), default=25, metavar="SPAN",
+        help="after SIGTERM, how long jobs may go on before they are released (default: 25s)")
+    worker.add_argument(
+        "--max-jobs", type=_count_up_to(10**9), metavar="N",
+        help="replace a process after this many runs (default: never)")
+    worker.add_argument(
+        "--log-level", type=str.lower, choices=["debug", "info", "warning", "error"], default="info",
+        help="for the worker, and for an application that sets up no logging (default: info)")
+
+    options = WorkerOptions(**vars(parser.parse_args(arguments)))
+    if len(options.queues) > QUEUES_MAX:
+        worker.error(f"a worker takes up to {QUEUES_MAX} queues")
+    return options
+
+
+def set_up_logging(level: str) -> None:
+    """Leaves alone what the application has set up."""
+    if not logging.getLogger("tribe").hasHandlers():
+        logging.basicConfig(level=level.upper(), format=LOG_FORMAT)
+
+
+def _count_up_to(most: int) -> Callable[[str], int]:
+    def parse(text: str) -> int:
+        if not (text.isascii() and text.isdigit() and 1 <= int(text) <= most):
+            raise argparse.ArgumentTypeError(f"expected a number from 1 to {most}, got '{text}'")
+        return int(text)
+
+    return parse
+
+
+def _span_between(least: float, most: float) -> Callable[[str], float]:
+    def parse(text: str) -> float:
+        try:
+            seconds = seconds_of(text)
+        except ValueError:
+            raise argparse.ArgumentTypeError(f"expected a time span such as 30s or 5m, got '{text}'") from None
+        if not least <= seconds <= most:
+            raise argparse.ArgumentTypeError(f"expected {least}s to {most}s, got '{text}'")
+        return seconds
+
+    return parse

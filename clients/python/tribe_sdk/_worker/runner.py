@@ -1,0 +1,232 @@
+"""A process that runs handlers. Only the supervisor starts it.
+
+Blocking handlers use threads, and async handlers share one event loop. At concurrency 1, a blocking handler has the
+main thread, which a signal can interrupt.
+"""
+import asyncio
+import contextlib
+import contextvars
+import ctypes
+import dataclasses
+import importlib
+import json
+import os
+import queue
+import signal
+import socket
+import sys
+import threading
+import time
+import traceback
+from types import FrameType
+from typing import Any
+
+from .._errors import Interrupted
+from .._failures import DETAIL_BYTES_MAX, is_rate_limit, retry_after_of
+from .._io import ASYNC, BLOCKING, IO, finish
+from .._jobs import registry
+from .._log import log
+from .._runs import Ending, Run, current_run
+from .._settings import read_settings
+from .._text import tail_of
+from .options import WorkerOptions, set_up_logging
+
+PAUSE_SECONDS_DEFAULT = 1
+PAUSE_SECONDS_MAX = 10
+"""After a 429, no job of that type is started for as long as the service asks, up to this time."""
+INTERRUPT_SIGNAL = signal.SIGUSR2
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+PR_SET_PDEATHSIG = 1
+
+
+class Runner:
+    def __init__(self, link: socket.socket, options: WorkerOptions) -> None:
+        self._link = link
+        self._options = options
+        self._pid = os.getpid()
+        self._sending = threading.Lock()
+        self._runs: dict[int, Run] = {}
+        self._blocking_numbers: queue.SimpleQueue[int | None] = queue.SimpleQueue()
+        """The runs that wait for a thread. None ends a thread."""
+        self._loop = asyncio.new_event_loop()
+        self._tasks: dict[int, asyncio.Task[None]] = {}
+
+    def serve(self) -> None:
+        """Returns when the supervisor says so."""
+        signal.signal(INTERRUPT_SIGNAL, _interrupt_handler)
+        targets = [self._read_messages]
+        if any(job.is_async for job in registry.values()):
+            targets.append(self._run_event_loop)
+        if not all(job.is_async for job in registry.values()):
+            targets += [self._run_blocking_handlers] * (self._options.concurrency - 1)
+        for target in targets:
+            threading.Thread(target=target, name="tribe-runner", daemon=True).start()
+
+        types = {
+            name: {"queue": job.options.get("queue") or "default", "timeout": job.timeout, "is_async": job.is_async}
+            for name, job in registry.items()
+        }
+        self._send({"kind": "hello", "types": types, "settings": dataclasses.asdict(read_settings())})
+        self._run_blocking_handlers()
+
+    def _read_messages(self) -> None:
+        try:
+            for line in self._link.makefile("rb"):
+                self._handle_message(json.loads(line))
+        except OSError:
+            pass
+        except Exception:  # noqa: BLE001
+            log.exception("a runner cannot follow its supervisor")
+        # The supervisor is gone, so no lease is renewed any more.
+        os.killpg(self._pid, signal.SIGKILL)
+
+    def _handle_message(self, message: dict[str, Any]) -> None:
+        match message["kind"]:
+            case "run":
+                self._start_run(message["number"], Run(message["job"], self._options.lease))
+            case "abort":
+                self._abort_run(message["number"], message["ending"])
+            case "wind_down":
+                for run in list(self._runs.values()):
+                    run.is_worker_ending = True
+            case "exit":
+                for _ in range(self._options.concurrency):
+                    self._blocking_numbers.put(None)
+
+    def _start_run(self, number: int, run: Run) -> None:
+        self._runs[number] = run
+        if run.job.is_async:
+            self._loop.call_soon_threadsafe(self._start_task, number)
+        else:
+            self._blocking_numbers.put(number)
+
+    def _abort_run(self, number: int, ending: Ending) -> None:
+        run = self._runs.get(number)
+        if run is None:
+            return
+        # A run that has begun to wait has given up its lease, and is only unwinding.
+        if not run.abort(ending) and run.ending and run.ending["outcome"] != "fail":
+            return
+        if run.job.is_async:
+            self._loop.call_soon_threadsafe(self._cancel_task, number)
+        elif self._options.concurrency == 1:
+            signal.pthread_kill(threading.main_thread().ident or 0, INTERRUPT_SIGNAL)
+
+    def _run_blocking_handlers(self) -> None:
+        while (number := self._blocking_numbers.get()) is not None:
+            contextvars.Context().run(finish, self._perform(BLOCKING, number))
+
+    def _run_event_loop(self) -> None:
+        asyncio.set_event_loop(self._loop)
+        while True:
+            # Raised in a task that a handler has started, these would end the loop for all.
+            with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                self._loop.run_forever()
+
+    def _start_task(self, number: int) -> None:
+        self._tasks[number] = self._loop.create_task(self._perform(ASYNC, number), context=contextvars.Context())
+
+    def _cancel_task(self, number: int) -> None:
+        run = self._runs.get(number)
+        # Outside its handler, a run sees its ending by itself.
+        if run and run.is_in_handler:
+            run.was_interrupted = True
+            self._tasks[number].cancel()
+
+    async def _perform(self, io: IO, number: int) -> None:
+        run = self._runs[number]
+        began = time.monotonic()
+        ending = await run.perform(io)
+        if os.getpid() != self._pid:  # The handler has forked, and its child has left it by `return` or `sys.exit`.
+            os._exit(_exit_code_of(run.error))
+
+        del self._runs[number]
+        self._tasks.pop(number, None)
+        log.debug("job %s (%s): %s after %.3f s", run.id, run.type, ending["outcome"], time.monotonic() - began)
+        self._send({"kind": "ended", "number": number, "ending": ending, "pause": _pause_after(run.error)})
+
+    def _send(self, message: dict[str, Any]) -> None:
+        line = json.dumps(message).encode() + b"\n"
+        with self._sending:
+            self._link.sendall(line)
+
+
+def _interrupt_handler(_: int, frame: FrameType | None) -> None:
+    """Raises inside the handler on the main thread, and notes where it was."""
+    run = current_run.get(None)
+    if run and run.is_in_handler and run.ending and "error" in run.ending:
+        run.was_interrupted = True
+        run.ending["error"].setdefault("detail", tail_of("".join(traceback.format_stack(frame)), DETAIL_BYTES_MAX))
+        raise Interrupted
+
+
+def _pause_after(error: BaseException | None) -> float:
+    """Without a pause, every waiting job would spend an attempt on the same rate limit."""
+    if error is None or not is_rate_limit(error):
+        return 0
+    return min(retry_after_of(error) or PAUSE_SECONDS_DEFAULT, PAUSE_SECONDS_MAX)
+
+
+def _exit_code_of(error: BaseException | None) -> int:
+    code = error.code if isinstance(error, SystemExit) else error
+    return code if isinstance(code, int) else int(code is not None)
+
+
+def _ignore_stop_signals() -> None:
+    """systemd signals every process, but only the supervisor may act. Subprocesses would inherit SIG_IGN."""
+    for number in STOP_SIGNALS:
+        signal.signal(number, lambda *_: None)
+
+
+def _let_signals_end_forks() -> None:
+    """`multiprocessing.Pool` ends its processes by SIGTERM, and would wait for ever. It may come right after a fork."""
+
+    def unblock_signals() -> None:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
+
+    def restore_signals() -> None:
+        for number in STOP_SIGNALS:
+            signal.signal(number, signal.SIG_DFL)
+        unblock_signals()
+
+    os.register_at_fork(
+        before=lambda: signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS),
+        after_in_parent=unblock_signals, after_in_child=restore_signals)
+
+
+def _import_application(modules: list[str]) -> None:
+    for module in modules:
+        try:
+            importlib.import_module(module)
+        except ModuleNotFoundError as error:
+            if not f"{module}.".startswith(f"{error.name}."):
+                raise
+            sys.exit(f"There is no module '{module}'. Give its name as for `import`, from the folder {os.getcwd()}.")
+
+
+def main() -> None:
+    if os.getpgrp() != os.getpid():
+        sys.exit("Only the supervisor starts a runner. Use: python -m tribe_sdk worker MODULE")
+    descriptor = int(sys.argv[1])
+    options = WorkerOptions(**json.loads(sys.argv[2]))
+
+    _ignore_stop_signals()
+    _let_signals_end_forks()
+    if sys.platform == "linux":
+        # The kernel ends this process with its supervisor, even while a handler holds the GIL.
+        ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    os.set_inheritable(descriptor, False)
+    # What a handler has printed must not be lost when its runner is killed.
+    if reconfigure := getattr(sys.stdout, "reconfigure", None):
+        reconfigure(line_buffering=True)
+
+    _import_application(options.modules)
+    _ignore_stop_signals()  # A library may have set its own.
+    set_up_logging(options.log_level)
+    link = socket.socket(fileno=descriptor)
+    link.settimeout(None)  # The application may have set a default.
+    Runner(link, options).serve()
+
+
+if __name__ == "__main__":
+    main()

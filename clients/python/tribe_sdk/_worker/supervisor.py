@@ -1,0 +1,338 @@
+"""Keeps the runners alive, gives them jobs, and ends the runs that must stop. The rules are those of workers.ts."""
+import asyncio
+import contextlib
+import itertools
+import math
+import os
+import signal
+import socket
+import time
+from collections.abc import Awaitable
+from typing import Any
+
+from .._connection import all_nodes, insist
+from .._errors import TribeError
+from .._io import ASYNC
+from .._log import log
+from .._runs import Ending
+from .._settings import configure
+from .._time import span_text
+from .options import QUEUES_MAX, WorkerOptions
+from .runner_process import KILL_SECONDS, Assignment, RunnerProcess
+from .settler import Settler
+
+POLL_SECONDS = 5
+LEASE_JOBS_MAX = 1000
+LEASE_TYPES_MAX = 100
+UNKNOWN_TYPE_SECONDS = 5
+"""A job that this worker has no handler for is left to others for this long."""
+REPEAT_PAUSE = 1
+IMPORT_SECONDS_MAX = 300
+LAST_POLL_SECONDS = 0.5
+"""At the end, an answer with jobs may be on its way. Dropping it would strand them for a lease."""
+SIGNAL_ECHO_SECONDS = 0.5
+"""A wrapper may pass on a signal that has already reached this process. That is no second signal."""
+HURRIED_REPORT_SECONDS = 2
+
+_RELEASE: Ending = {"outcome": "release"}
+
+
+class Supervisor:
+    def __init__(self, options: WorkerOptions) -> None:
+        self._options = options
+        self._loop = asyncio.get_running_loop()
+        self._group = asyncio.TaskGroup()
+        self._settler = Settler(options.lease)
+        self._runners: list[RunnerProcess] = []
+        self._exits: set[asyncio.Task[int]] = set()
+        self._types: dict[str, dict[str, Any]] = {}
+        """Those of the newest runner."""
+        self._paused_until: dict[str, float] = {}
+        """By type, after a rate limit."""
+        self._run_numbers = itertools.count()
+        self._has_news = asyncio.Event()
+        """There may be room for a job."""
+        self._ending = asyncio.Event()
+        self._ending_since = math.inf
+        self._hurried = asyncio.Event()
+        self._exit_code = 0
+
+    async def run(self) -> int:
+        """Works until a signal or a fatal error, and returns the exit code."""
+        for number in (signal.SIGTERM, signal.SIGINT):
+            self._loop.add_signal_handler(number, self._handle_signal)
+
+        async with self._group as group:
+            keepers = [group.create_task(self._keep_runner()) for _ in range(self._options.processes)]
+            leasing = group.create_task(self._lease_jobs())
+            renewing = group.create_task(self._renew_leases())
+            settling = group.create_task(self._settler.run())
+            await self._ending.wait()
+
+            grace_timer = self._loop.call_later(self._options.grace, self._kill_runners)
+            await asyncio.wait([leasing], timeout=LAST_POLL_SECONDS)
+            leasing.cancel()
+            await asyncio.wait(keepers)
+            await asyncio.gather(*self._exits)
+            grace_timer.cancel()
+            renewing.cancel()
+
+            await _wait_for_first(self._settler.is_idle.wait(), self._hurried.wait())
+            await _wait_for_first(self._settler.is_idle.wait(), seconds=HURRIED_REPORT_SECONDS)
+            settling.cancel()
+        return self._exit_code
+
+    # Ending
+
+    def _handle_signal(self) -> None:
+        if not self._ending.is_set():
+            running = self._count_runs()
+            log.info("stopping; %d running jobs have %g s, or until a second signal", running, self._options.grace)
+            self._begin_ending()
+        elif time.monotonic() > self._ending_since + SIGNAL_ECHO_SECONDS:
+            self._hurried.set()
+            self._kill_runners()
+
+    def _give_up(self, reason: str) -> None:
+        if not self._ending.is_set():
+            log.error("%s", reason)
+            self._exit_code = 1
+            self._begin_ending()
+
+    def _begin_ending(self) -> None:
+        self._ending.set()
+        self._ending_since = time.monotonic()
+        self._has_news.set()
+        for runner in self._runners:
+            runner.send({"kind": "wind_down"})
+            runner.retire()
+
+    def _kill_runners(self) -> None:
+        for runner in self._runners:
+            runner.kill()
+
+    # Runners
+
+    async def _keep_runner(self) -> None:
+        """Starts a runner, and another as soon as that takes no more jobs."""
+        while not self._ending.is_set():
+            runner = RunnerProcess(self._handle_ended)
+            await runner.start(self._options)
+            exit = self._group.create_task(self._watch_exit(runner))
+            self._exits.add(exit)
+            exit.add_done_callback(self._exits.discard)
+
+            await _wait_for_first(runner.hello, exit, self._ending.wait(), seconds=IMPORT_SECONDS_MAX)
+            if runner.hello.done() and self._admit_runner(runner):
+                await runner.retired.wait()
+            else:
+                await self._dismiss_runner(runner, exit)
+            if not runner.run_count:
+                await _wait_for_first(self._ending.wait(), seconds=REPEAT_PAUSE)
+
+    def _admit_runner(self, runner: RunnerProcess) -> bool:
+        if not runner.types:
+            self._give_up(f"there is no job in {', '.join(self._options.modules)}; declare one with @tribe_sdk.job")
+        if not self._types:
+            # The application may have called `configure`.
+            with contextlib.suppress(ValueError):
+                configure(**runner.hello.result()["settings"])
+            if not all_nodes():
+                self._give_up("TRIBE_URL is not set, or has no valid address")
+        if self._ending.is_set() or runner.retired.is_set():
+            return False
+
+        is_first = not self._types
+        self._types = runner.types
+        if is_first:
+            queues = ", ".join(self._options.queues or self._declared_queues())
+            log.info("taking jobs from %s: %s", queues, ", ".join(self._types))
+        self._runners.append(runner)
+        self._has_news.set()
+        return True
+
+    async def _dismiss_runner(self, runner: RunnerProcess, exit: asyncio.Task[int]) -> None:
+        """For a runner that has not begun to work."""
+        runner.kill()
+        code = await exit
+        # A signal to all processes may reach a runner before it can ignore it.
+        if runner.hello.done() or code in (-signal.SIGTERM, -signal.SIGINT):
+            return
+        reason = f"it took more than {IMPORT_SECONDS_MAX} s" if runner.was_killed else _describe_exit(code)
+        self._give_up(f"cannot import {', '.join(self._options.modules)}: {reason}")
+
+    async def _watch_exit(self, runner: RunnerProcess) -> int:
+        """A crash fails the runner's attempts. If it was killed for one job's sake, its other jobs are released."""
+        code = await runner.wait_for_exit()
+        if runner in self._runners:
+            self._runners.remove(runner)
+            if code and not runner.was_killed and not runner.assignments:
+                log.warning("an idle runner is replaced: %s", _describe_exit(code))
+
+        lost = _RELEASE if runner.was_killed else _failure("WorkerLost", _describe_exit(code))
+        for number, assignment in list(runner.assignments.items()):
+            if not assignment.forced_ending and lost is not _RELEASE:
+                log.error("job %s (%s) failed: %s", assignment.id, assignment.type, _describe_exit(code))
+            self._end_run(runner, number, assignment.forced_ending or lost)
+        return code
+
+    # Runs
+
+    def _count_runs(self) -> int:
+        return sum(len(runner.assignments) for runner in self._runners)
+
+    def _room_in(self, runner: RunnerProcess) -> int:
+        if runner.retired.is_set():
+            return 0
+        runs_left = (self._options.max_jobs or math.inf) - runner.run_count
+        return int(min(self._options.concurrency - len(runner.assignments), runs_left))
+
+    def _count_room(self) -> int:
+        """The jobs of retired runners count too, which also limits how many of those there can be."""
+        total = self._options.processes * self._options.concurrency
+        return min(sum(map(self._room_in, self._runners)), total - self._count_runs())
+
+    def _start_run(self, job: dict[str, Any]) -> None:
+        assignment = Assignment(job["id"], job["token"], job["type"])
+        able = [runner for runner in self._runners if assignment.type in runner.types and self._room_in(runner)]
+        is_known = assignment.type in self._types
+        pause = self._paused_until.get(assignment.type, 0) - time.monotonic() if is_known else UNKNOWN_TYPE_SECONDS
+        if pause > 0 or not able:
+            self._report(assignment, _RELEASE | {"retryIn": span_text(pause)} if pause > 0 else _RELEASE)
+            return
+
+        runner = max(able, key=self._room_in)
+        number = next(self._run_numbers)
+        runner.assignments[number] = assignment
+        runner.run_count += 1
+        runner.send({"kind": "run", "number": number, "job": job})
+        if limit := runner.types[assignment.type]["timeout"]:
+            ending = _failure("TimeoutError", f"No result within {limit:g} s")
+            assignment.timer = self._loop.call_later(limit, self._abort_run, runner, number, ending)
+        if runner.run_count == self._options.max_jobs:
+            runner.retire()
+
+    def _abort_run(self, runner: RunnerProcess, number: int, ending: Ending) -> None:
+        """The attempt is reported only once its code has stopped, so that the next one cannot overlap it."""
+        assignment = runner.assignments.get(number)
+        if assignment is None or assignment.forced_ending:
+            return
+        log.error("job %s (%s) is stopped: %s", assignment.id, assignment.type, ending["error"]["message"])
+        assignment.forced_ending = ending
+        if assignment.timer:
+            assignment.timer.cancel()
+        assignment.timer = self._loop.call_later(KILL_SECONDS, runner.kill)
+        runner.send({"kind": "abort", "number": number, "ending": ending})
+        # An interruption may leave a lock held or a connection half used.
+        if not runner.types[assignment.type]["is_async"]:
+            runner.retire()
+
+    def _handle_ended(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
+        if message["pause"]:
+            self._paused_until[runner.assignments[message["number"]].type] = time.monotonic() + message["pause"]
+        self._end_run(runner, message["number"], message["ending"])
+        runner.maybe_exit()
+
+    def _end_run(self, runner: RunnerProcess, number: int, ending: Ending) -> None:
+        assignment = runner.assignments.pop(number)
+        if assignment.timer:
+            assignment.timer.cancel()
+        self._report(assignment, ending)
+        self._has_news.set()
+
+    def _report(self, assignment: Assignment, ending: Ending) -> None:
+        if ending["outcome"] != "wait":
+            self._settler.add({"id": assignment.id, "token": assignment.token, **ending})
+
+    # Leases
+
+    async def _lease_jobs(self) -> None:
+        """Leases no more jobs than can start at once: a job that waits here could be done elsewhere."""
+        name = f"{socket.gethostname()}-{os.getpid()}"
+        last_problem = None
+        turn = 0
+        while not self._ending.is_set():
+            if self._count_room() <= 0:
+                self._has_news.clear()
+                await self._has_news.wait()
+                continue
+            wanted = self._next_lease_request(turn)
+            if wanted is None:
+                await asyncio.sleep(0.05)
+                continue
+
+            turn += 1
+            try:
+                answer = await insist(ASYNC, "POST", "/v1/lease", wanted | {"worker": name}, wait=wanted["wait"])
+            except TribeError as error:
+                if error.status in (400, 422):
+                    self._give_up(f"a node refuses this worker's request for jobs: {error}")
+                elif error.code != last_problem:
+                    log.warning("the worker gets no jobs, and goes on trying: %s", error)
+                last_problem = error.code
+                await asyncio.sleep(REPEAT_PAUSE)
+                continue
+
+            if last_problem:
+                log.info("the worker gets jobs again")
+            last_problem = None
+            for job in answer["jobs"]:
+                self._start_run(job)
+
+    def _next_lease_request(self, turn: int) -> dict[str, Any] | None:
+        """None: no job is wanted for now."""
+        now = time.monotonic()
+        self._paused_until = {name: until for name, until in self._paused_until.items() if until > now}
+        types = [name for name in self._types if name not in self._paused_until]
+        if not types or self._settler.is_backed_up:
+            return None
+
+        queues = self._options.queues
+        if not queues:
+            declared = self._declared_queues()
+            first = turn % len(declared)
+            queues = (declared[first:] + declared[:first])[:QUEUES_MAX]
+        return {
+            "queues": queues,
+            "types": types if len(types) <= LEASE_TYPES_MAX else [],
+            "max": min(self._count_room(), LEASE_JOBS_MAX),
+            "lease": self._options.lease,
+            "wait": round(min([POLL_SECONDS, *(until - now for until in self._paused_until.values())]), 3),
+        }
+
+    def _declared_queues(self) -> list[str]:
+        return sorted({each["queue"] for each in self._types.values()})
+
+    async def _renew_leases(self) -> None:
+        interval = self._options.lease / 3
+        began = time.monotonic()
+        while True:
+            await asyncio.sleep(began + interval - time.monotonic())
+            began = time.monotonic()
+            runs = {
+                (assignment.id, assignment.token): (runner, number)
+                for runner in self._runners for number, assignment in runner.assignments.items()
+            }
+            for lease in await self._settler.renew(list(runs)):
+                self._abort_run(*runs[lease], _failure("LeaseLost", "The job was cancelled, or has another worker"))
+
+
+def _failure(kind: str, message: str) -> Ending:
+    return {"outcome": "fail", "error": {"class": kind, "message": message}}
+
+
+def _describe_exit(code: int) -> str:
+    if code < 0:
+        return f"the process was ended by signal {-code} ({signal.strsignal(-code)})"
+    return f"the process has exited with {code}"
+
+
+async def _wait_for_first(*awaitables: Awaitable[Any], seconds: float | None = None) -> None:
+    """Coroutines among them are then cancelled. Tasks and futures go on."""
+    futures = [asyncio.ensure_future(each) for each in awaitables]
+    try:
+        await asyncio.wait(futures, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for future, given in zip(futures, awaitables):
+            if future is not given:
+                future.cancel()

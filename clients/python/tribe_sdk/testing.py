@@ -1,0 +1,186 @@
+"""Helps to test an application. Nothing here imitates a queue.
+
+`capture` and `run` need no node. For a queue's rules, such as `unique` and retries, `drain` uses `tribe dev`.
+"""
+import asyncio
+import contextlib
+import dataclasses
+import itertools
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from ._connection import insist
+from ._errors import BreakerOpen
+from ._io import ASYNC, BLOCKING, IO, both, finish
+from ._job_requests import Pages
+from ._jobs import Prepared, captures, registry
+from ._runs import Ending, Run
+from ._text import to_json
+from ._values import encode
+
+__all__ = ["Drained", "adrain", "arun", "capture", "drain", "run"]
+
+_DRAIN_RUNS_MAX = 10_000
+_LEASE_QUEUES_MAX = 100
+_LEASE_TYPES_MAX = 100
+
+_job_numbers = itertools.count(1)
+
+
+@contextlib.contextmanager
+def capture() -> Iterator[list[Prepared]]:
+    """Yields a list that gets every job which any thread enqueues meanwhile. None of them reaches a node."""
+    jobs: list[Prepared] = []
+    captures.append(jobs)
+    try:
+        yield jobs
+    finally:
+        captures[:] = [each for each in captures if each is not jobs]
+
+
+async def _run(io: IO, job: Prepared, events: Mapping[str, Any] | None = None) -> list[str]:
+    """Runs a prepared job and its children to their end, and returns the names of the job's steps and waits.
+
+    The handler starts again after each step, which shows code that cannot be replayed. `events` has the data of the
+    notifications, by name; all other waits run out at once. Each job has one attempt, and its failure is raised.
+    """
+    if not isinstance(job, Prepared):
+        raise TypeError("run takes a prepared job, such as booking.prepare(order)")
+    return await _Rehearsal(job.body(), events or {}).run_to_end(io)
+
+
+class _Rehearsal:
+    """One job, whose steps are kept in a list."""
+
+    def __init__(self, body: Mapping[str, Any], events: Mapping[str, Any]) -> None:
+        if body["type"] not in registry:
+            raise LookupError(f"No job '{body['type']}' is declared; import its module")
+        self._leased = {"id": f"{next(_job_numbers):016x}", "queue": "default", **body, "attempt": 1, "maxAttempts": 1}
+        self._events = events
+        self._steps: list[dict[str, Any]] = []
+        self._new_children: list[dict[str, Any]] = []
+        self._child_count = 0
+
+    async def run_to_end(self, io: IO) -> list[str]:
+        while True:
+            one = _RehearsedRun(_copy_of(self._leased), self)
+            ending = await _perform(io, one)
+            if one.error:
+                raise one.error
+            if "retryIn" in ending:
+                raise BreakerOpen(f"The job '{one.type}' would wait for a breaker", 503, "breaker_open")
+
+            while self._new_children:
+                await _Rehearsal({**self._new_children.pop(0), "queue": one.queue}, self._events).run_to_end(io)
+            if ending["outcome"] == "complete":
+                return [step["name"] for step in self._steps]
+
+    def answer(self, route: str, content: Mapping[str, Any]) -> dict[str, Any]:
+        if route == "steps":
+            return {"steps": _copy_of(self._steps)}
+        if route == "wait":
+            self._steps.append({**content, **self._end_of_wait(content)})
+            return {"state": "waiting"}
+
+        result = content.get("result")
+        if route == "children":
+            self._new_children += content["jobs"]
+            self._child_count += len(content["jobs"])
+            result = {"count": len(content["jobs"])}
+        self._steps.append({"name": content["name"], "state": "done", "result": result})
+        return dict(_copy_of(self._steps[-1]))
+
+    def _end_of_wait(self, wait: Mapping[str, Any]) -> dict[str, Any]:
+        if wait.get("children"):
+            counts = {"completed": self._child_count, "dead": 0, "cancelled": 0}
+            return {"state": "notified", "result": counts | dict(self._events.get(wait["name"], {}))}
+        for event, data in self._events.items():
+            if event in wait.get("on", [wait["name"]]):
+                return {"state": "notified", "event": event, "result": encode(data, is_exact=False)}
+        return {"state": "elapsed"}
+
+
+class _RehearsedRun(Run):
+    def __init__(self, leased: Mapping[str, Any], rehearsal: _Rehearsal) -> None:
+        super().__init__(leased)
+        self._rehearsal = rehearsal
+
+    async def ask_node(
+        self, io: IO, route: str, content: Mapping[str, Any] | None = None, headers: Mapping[str, str] | None = None,
+    ) -> dict[str, Any]:
+        await io.sleep(0)  # As with a node, other tasks get a turn, so steps that overlap are noticed.
+        return self._rehearsal.answer(route, content or {})
+
+
+def _copy_of(data: Any) -> Any:
+    return json.loads(to_json(data))
+
+
+async def _perform(io: IO, one: Run) -> Ending:
+    """Runs a handler on the caller's thread, which has the test's transaction and mocks."""
+    one.progress.late_at = 0
+    if not one.job.is_async:
+        return finish(one.perform(BLOCKING))
+    return await one.perform(ASYNC) if io is ASYNC else asyncio.run(one.perform(ASYNC))
+
+
+@dataclasses.dataclass
+class Drained:
+    """How the runs of a `drain` have ended."""
+
+    completed: int = 0
+    errors: list[BaseException] = dataclasses.field(default_factory=list)
+    """One for each failed attempt."""
+
+
+async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
+    """Runs the due jobs of the node at TRIBE_URL on this thread, until none is left. Never use it on real data.
+
+    `skip_waits` also ends delays and waits, the earliest first. A job that has failed waits for its next attempt.
+    """
+    drained = Drained()
+    for _ in range(_DRAIN_RUNS_MAX):
+        leased = await _lease_job(io)
+        if leased is None:
+            if skip_waits and await _end_earliest_wait(io):
+                continue
+            return drained
+
+        one = Run(leased)
+        report = dict(await _perform(io, one))
+        outcome = report.pop("outcome")
+        if outcome != "wait":
+            await insist(io, "POST", f"/v1/jobs/{one.id}/{outcome}", {"token": leased["token"], **report})
+        if outcome == "complete":
+            drained.completed += 1
+        if one.error:
+            drained.errors.append(one.error)
+    raise RuntimeError(f"Jobs are still left after {_DRAIN_RUNS_MAX} runs; does one enqueue itself?")
+
+
+async def _lease_job(io: IO) -> dict[str, Any] | None:
+    queues = [queue["name"] for queue in await Pages("/v1/queues", {}).fetch_all(io)]
+    for some_queues in _split(queues, _LEASE_QUEUES_MAX):
+        for some_types in _split(list(registry), _LEASE_TYPES_MAX):
+            wanted = {"queues": some_queues, "types": some_types, "lease": "1h", "worker": "drain"}
+            if jobs := (await insist(io, "POST", "/v1/lease", wanted))["jobs"]:
+                return dict(jobs[0])
+    return None
+
+
+def _split(names: list[str], length: int) -> list[list[str]]:
+    return [names[start:start + length] for start in range(0, len(names), length)]
+
+
+async def _end_earliest_wait(io: IO) -> bool:
+    """False: no job is waiting."""
+    scheduled = await Pages("/v1/jobs", {"state": "scheduled"}).fetch_all(io)
+    waiting = [job for job in scheduled if job["type"] in registry]
+    if waiting:
+        await insist(io, "POST", f"/v1/jobs/{min(waiting, key=lambda job: job['runAt'])['id']}/retry", {})
+    return bool(waiting)
+
+
+run, arun = both(_run)
+drain, adrain = both(_drain)
