@@ -28,6 +28,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         status, text = self.server.refuse(message) or (200, "ok")
+        # As the core rules of some firewalls do.
+        if not self.headers["User-Agent"]:
+            status, text = 403, "no User-Agent"
         if status == 200:
             self.server.taken.append(message)
         self.send_response(status)

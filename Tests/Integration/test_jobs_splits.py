@@ -1,7 +1,8 @@
 """Data directories that are restored, half deleted or copied: no job is lost in silence, and no history is split."""
 import shutil
 import sqlite3
-from contextlib import closing
+import threading
+from contextlib import closing, contextmanager, nullcontext
 
 import pytest
 from cluster import tribe
@@ -66,8 +67,27 @@ def test_a_copy_from_a_later_snapshot_is_set_aside_and_new_jobs_stay(tmp_path):
         wait_until_all_is_well(first)
 
 
-@pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
-def test_a_copy_whose_tables_differ_is_found_and_replaced(leads):
+@contextmanager
+def enqueueing(node):
+    """Enough writes for each copy to have a ring."""
+    done = threading.Event()
+
+    def enqueue():
+        while not done.wait(0.01):
+            try_to_fill(node)
+
+    thread = threading.Thread(target=enqueue)
+    thread.start()
+    try:
+        yield
+    finally:
+        done.set()
+        thread.join()
+
+
+@pytest.mark.parametrize("leads, is_busy", [(True, False), (False, False), (False, True)],
+                         ids=["leader", "follower", "busy follower"])
+def test_a_copy_whose_tables_differ_is_found_and_replaced(leads, is_busy):
     with running(jobPartitions=1) as cluster:
         ids = fill(cluster["n1"])
         wait_until_copied(cluster)
@@ -85,7 +105,8 @@ def test_a_copy_whose_tables_differ_is_found_and_replaced(leads):
             return has_all or wait_until_copied(cluster)
 
         wait_until(damage, "its tables hold all jobs", 60)
-        status_says(cluster.others(victim)[0], f"{victim.id}: 1 of its job files differed")
+        with enqueueing(leader) if is_busy else nullcontext():
+            status_says(cluster.others(victim)[0], f"{victim.id}: 1 of its job files differed")
         wait_until_settled(cluster.nodes)
         assert {job["attempt"] for job in all_jobs(victim).values()} == {0}
         assert [node for node in cluster.nodes if list(data(node).glob("*.diverged"))] == [victim]

@@ -33,7 +33,8 @@ def test_listings_have_one_plain_line_for_each_item_and_no_time_to_come(run):
     run("schedules", "set", "nightly", "0 3\n* * *", "report")
     assert len(run("schedules").stdout.splitlines()) == 2
     run("jobs", "enqueue", "later", "--delay", "1h")
-    assert datetime.fromisoformat(run("jobs", "list", "--type", "later").stdout.split()[-1]) <= datetime.now(UTC)
+    since = run("jobs", "list", "--type", "later").stdout.splitlines()[1].split()[5]
+    assert datetime.fromisoformat(since) <= datetime.now(UTC)
 
 
 def test_a_queue_shows_its_limits_and_an_unknown_breaker_gets_a_warning(run):
