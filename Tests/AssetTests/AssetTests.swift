@@ -14,8 +14,9 @@ struct AssetTests {
 
     @Test(arguments: Assets.names)
     func anAssetHasTheBytesOfItsFile(name: String) throws {
+        let client = name.hasSuffix(".whl") ? "python" : "typescript"
         let path =
-            name.hasPrefix("page/") ? "Sources/Node/Dashboard/\(name.dropFirst(5))" : "clients/typescript/dist/\(name)"
+            name.hasPrefix("page/") ? "Sources/Node/Dashboard/\(name.dropFirst(5))" : "clients/\(client)/dist/\(name)"
         let file = try Data(contentsOf: URL(filePath: "\(Self.root)/\(path)"))
         #expect(Assets.bytes(of: name).elementsEqual(file))
     }

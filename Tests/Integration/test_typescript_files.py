@@ -45,7 +45,8 @@ def guarded(start_node, tmp_path):
 
 @pytest.mark.parametrize("path, file, content_type", [
     ("/assets/tribe.ts", SOURCE, "text/plain; charset=utf-8"),
-    ("/assets/tribe-client.tgz", PACKAGE, "application/gzip")])
+    ("/assets/tribe-client.tgz", PACKAGE, "application/gzip"),
+    *((f"/assets/{wheel.name}", wheel, "application/zip") for wheel in REPOSITORY.glob("clients/python/dist/*.whl"))])
 def test_a_node_serves_them_to_everybody(guarded, path, file, content_type):
     response = guarded.request("GET", path)
     assert response.status == 200

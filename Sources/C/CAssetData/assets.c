@@ -1,4 +1,4 @@
-// The dashboard and the TypeScript client, which every node serves. SwiftPM's `embedInCode` would turn them into Swift
+// The dashboard and the clients, which every node serves. SwiftPM's `embedInCode` would turn them into Swift
 // array literals, which take half a minute to compile.
 #include "../CAssets/CAssets.h"
 
@@ -112,6 +112,9 @@ static const uint8_t tribe_browser_js[] = {
 static const uint8_t tribe_client_tgz[] = {
 #embed "../../../clients/typescript/dist/tribe-client.tgz"
 };
+static const uint8_t tribe_sdk_whl[] = {
+#embed "../../../clients/python/dist/tribe_sdk-0.9.0-py3-none-any.whl"
+};
 
 #define ASSET(name, bytes) {name, bytes, sizeof bytes}
 
@@ -152,6 +155,7 @@ static const tribe_asset assets[] = {
     ASSET("tribe.ts", tribe_ts),
     ASSET("tribe-browser.js", tribe_browser_js),
     ASSET("tribe-client.tgz", tribe_client_tgz),
+    ASSET("tribe_sdk-0.9.0-py3-none-any.whl", tribe_sdk_whl),
 };
 
 const tribe_asset *tribe_asset_at(size_t index) {

@@ -1,10 +1,11 @@
 import Host
 import Reactor
+import Settings
 import Web
 
-/// `GET /assets/…`: the client for web applications, from the node that it will talk to, so that their versions match.
+/// `GET /assets/…`: the clients, from the node that they will talk to, so that their versions match.
 ///
-/// Applications fetch it before they have a token, so it is open to everybody.
+/// Applications fetch them before they have a token, so they are open to everybody.
 enum ClientFiles {
     static let routes: [APIRoute] = [
         APIRoute(
@@ -17,11 +18,17 @@ enum ClientFiles {
             Route(
                 .get, "/assets/tribe-browser.js", .getBrowserClient,
                 .anywhere { _, exchange, _ in browser.answer(exchange) })),
+        APIRoute(
+            Route(
+                .get, "/assets/\(wheelName)", .getPythonClient, .anywhere { _, exchange, _ in wheel.answer(exchange) })),
     ]
 
     // Not video/mp2t, which `.ts` stands for in the registry of media types.
     private static let source = EmbeddedFile("tribe.ts", contentType: "text/plain; charset=utf-8")
     private static let package = EmbeddedFile("tribe-client.tgz", contentType: "application/gzip")
+    // pip refuses a wheel with any other form of name.
+    private static let wheelName = "tribe_sdk-\(TribeVersion.text)-py3-none-any.whl"
+    private static let wheel = EmbeddedFile(wheelName, contentType: "application/zip")
     // A page imports a module of another origin only with this field.
     private static let browser = EmbeddedFile(
         "tribe-browser.js", contentType: "text/javascript; charset=utf-8", headers: "Access-Control-Allow-Origin: *\r\n"
@@ -40,6 +47,12 @@ extension Operation {
         detail: "An ES module without imports.",
         tag: .system, role: .open,
         answers: answers(Content(type: "text/javascript", schema: .string)))
+
+    fileprivate static let getPythonClient = Operation(
+        "getPythonClient", "The client for Python, as a wheel",
+        detail: "For `pip install` with this address.",
+        tag: .system, role: .open,
+        answers: answers(Content(type: "application/zip", schema: .bytes)))
 
     fileprivate static let getClientPackage = Operation(
         "getClientPackage", "The client for web applications, as a package",
