@@ -38,7 +38,7 @@ def failed_job(shop: Tribe) -> str:
 def test_everybody_can_use_every_view(browser, shop, axe):
     page = open_page(browser, shop.port)
     page.evaluate(f"{axe}; 0")
-    for view in [*VIEWS, f"jobs/{failed_job(shop)}", "cache/product:3?prefix=product:"]:
+    for view in [*VIEWS, "jobs?tab=queues", f"jobs/{failed_job(shop)}", "cache/product:3?prefix=product:"]:
         show(page, view)
         judge(page, view)
     assert page.errors == []
@@ -112,13 +112,15 @@ def test_a_structure_shows_its_type_size_and_first_elements_as_text(browser, sta
 def test_operators_act_on_jobs_breakers_and_the_cache(browser, start_node):
     node = start_node()
     busy_shop.open_shop(node.port)
-    page = open_page(browser, node.port, "jobs?state=dead")
+    page = open_page(browser, node.port)
     with Connection(node.port) as client:
         def get(path: str) -> dict:
             return client.request("GET", path).json()
 
+        show(page, "jobs?tab=queues")
         click(page, "Pause mail")
         wait_until(lambda: get("/v1/queues/mail")["paused"], "the queue is paused")
+        show(page, "jobs?state=dead")
         click(page, "Retry all")
         page.tab_to(lambda name: name == "Retry all")
         page.press("Enter")
@@ -145,23 +147,30 @@ def test_schedules_targets_and_held_jobs_are_shown(browser, axe):
         assert send(node, "PUT", path, schedule).status == 200
         page = open_page(browser, node.port)
         page.evaluate(f"{axe}; 0")
-        show(page, "jobs")
-        for text in (name, "0 3 * * * Europe/Brussels", "pushed to http://127.0.0.1", "2 per 1s"):
+        show(page, "jobs?tab=queues")
+        for text in ("pushed to http://127.0.0.1", "2 per 1s"):
             page.wait(f"document.querySelector('main').textContent.includes({text!r})", text)
         held = page.evaluate("""(() => { const table = document.querySelector('main table')
             const column = [...table.rows[0].cells].findIndex((cell) => cell.textContent === 'Held')
             return [...table.rows].slice(1).map((row) => row.cells[column].textContent) })()""")
         assert "3" in held and page.evaluate("document.querySelectorAll('main img').length") == 0
-        judge(page, "schedules")
+        judge(page, "queues")
         assert page.evaluate("document.querySelector('main table').offsetWidth") <= 390, "the rules wrap"
-        schedule_text = "document.querySelector('[role=group][aria-label=Schedules] td').innerText"
-        assert page.evaluate(schedule_text).endswith("in mail"), "a phone shows the queue"
         page.look(1280, 800, False)
         assert page.evaluate("""[...document.querySelector('main table').querySelectorAll('td:first-child small')]
             .map((line) => line.scrollWidth <= line.clientWidth)""") == [True, True], "no rule is cut off"
+
+        show(page, "jobs?tab=schedules")
+        for text in (name, "0 3 * * * Europe/Brussels"):
+            page.wait(f"document.querySelector('main').textContent.includes({text!r})", text)
+        judge(page, "schedules")
+        schedule_text = "document.querySelector('[role=group][aria-label=Schedules] td').innerText"
+        assert page.evaluate(schedule_text).endswith("in mail"), "a phone shows the queue"
         click(page, f"Pause {name}")
         wait_until(lambda: node.get(path)["paused"], "the schedule is paused")
         click(page, f"Run now {name}")
+        click(page, "Run now")
+        assert page.evaluate("document.querySelectorAll('img').length") == 0
         wait_until(lambda: target.calls, "its job is pushed")
         assert page.errors == []
 
@@ -236,7 +245,8 @@ def test_the_role_read_shows_every_view_but_alerts(browser, start_node, tmp_path
     page.wait("document.activeElement.name === 'token'", "it asks for a token", 60)
     page.type(tokens.text("reader"))
     page.press("Enter")
-    for view in [*VIEWS, "application", f"jobs/{job}", "cache/greeting", "queue/mail"]:
+    tabs = [f"jobs?tab={tab}" for tab in ("queues", "schedules", "workers")]
+    for view in [*VIEWS, *tabs, "application", f"jobs/{job}", "cache/greeting", "queue/mail"]:
         show(page, view)
         assert page.evaluate("document.querySelector('.problem') !== null") == (view == "alerts"), view
 

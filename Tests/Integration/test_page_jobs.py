@@ -87,11 +87,16 @@ def test_errors_workers_and_run_times_are_readable_and_stay_text(browser, node, 
     dead = [bury(client, "mail", {"to": "ann@example.com", "name": MARKUP}), bury(client, "mail", type=MARKUP)]
     page = open_page(browser, node.port)
     page.evaluate(f"{axe}; 0")
-    show(page, "jobs")
+    show(page, "jobs?tab=workers")
     # Workers are listed for only a minute after they ask.
     lease(client, "reports", worker=MARKUP)
-    for card in ("Workers", "Run times", "Find jobs"):
+    for card in ("Workers", "Run times"):
         wait_for_text(page, MARKUP, f"section[aria-label='{card}']")
+    judge(page, "jobs-workers")
+    show(page, "jobs?tab=workers&queue=mail")
+    page.wait(f"{rows('Run times')}.map((row) => row.cells[0].textContent).join() === 'send_emailmail'", "one queue")
+    show(page, "jobs")
+    wait_for_text(page, MARKUP, "section[aria-label='Find jobs']")
     wait_for_text(page, f"SMTPError: {ERROR['message']}")
     judge(page, "jobs-all")
     show(page, "jobs?state=dead&search=mailbox")
@@ -179,7 +184,7 @@ def test_repeated_clicks_act_once_and_a_completed_job_asks_first(browser, node, 
     job = enqueue(client, "mail", delay="1d")
     schedule = json.dumps({"cron": "0 3 29 2 *", "job": {"type": "report"}}).encode()
     client.request("PUT", "/v1/queues/reports/schedules/leap", {"Content-Type": "application/json"}, schedule)
-    page = open_page(browser, node.port, f"jobs/{job}")
+    page = open_page(browser, node.port, "jobs?tab=schedules")
     page.evaluate("""{
         const send = fetch
         window.posts = 0
@@ -200,7 +205,10 @@ def test_repeated_clicks_act_once_and_a_completed_job_asks_first(browser, node, 
             return posts
         }})()""")
 
-    assert posts_after("[aria-label='Run now leap']", [1, 1]) == 1
+    assert posts_after("[aria-label='Run now leap']", [1, 1]) == 0
+    assert page.evaluate("document.querySelectorAll('dialog').length") == 1
+    assert posts_after("dialog .main", [1, 1]) == 1
+    show(page, f"jobs/{job}")
     assert posts_after(".details .main", [1, 1]) == 2
     wait_for_text(page, "Ready", ".details .headline")
     assert posts_after(".details .danger", [2]) == 2
@@ -222,6 +230,7 @@ def test_a_shared_address_keeps_its_queue_and_a_dying_queue_is_not_ok(browser, n
     wait_for_jobs(page, [dead])
     page.wait("document.querySelector('[name=queue]').options.length === 4", "the queues are known")
     assert page.evaluate("document.querySelector('[name=queue]').value") == "mail"
+    show(page, "jobs?tab=queues")
     page.wait(f"{rows('Queues')}[2].cells[1].textContent === 'Jobs dying'", "the queue says so")
 
 
@@ -229,15 +238,20 @@ def test_without_a_quorum_nothing_claims_that_there_are_no_jobs(browser, axe):
     with running() as cluster:
         first = cluster["n1"]
         fill(first)
-        page = open_page(browser, first.port, "jobs")
+        page = open_page(browser, first.port, "jobs?tab=queues")
         page.evaluate(f"{axe}; 0")
         wait_for_text(page, "16 queues")
         for other in cluster.others(first):
             other.kill()
-        for card in ("Queues", "Find jobs", "Run times"):
+        claims = ("No jobs", "No completed", "No schedules", "Queues appear", "OK", "All0")
+        cards = {"queues": "Queues", "schedules": "Schedules", "workers": "Run times", "jobs": "Find jobs"}
+        for tab, card in cards.items():
+            show(page, f"jobs?tab={tab}")
             wait_for_text(page, "Too few copies", f"section[aria-label='{card}']")
-        text = page.evaluate("document.querySelector('main').textContent")
-        assert [claim for claim in ("No jobs", "No completed", "Queues appear", "OK") if claim in text] == []
+            text = page.evaluate("document.querySelector('main').textContent")
+            assert [claim for claim in claims if claim in text] == [], tab
+        wait_for_text(page, "All–", ".states")
+        wait_for_text(page, "Queues1need attention", ".tabs")
         judge(page, "jobs-without-quorum")
 
 
@@ -245,7 +259,7 @@ def test_a_job_shows_its_payload_before_its_attempts(browser, node, client):
     page = open_page(browser, node.port, f"jobs/{bury(client, 'mail', 'ann')}")
     wait_for_text(page, "Attempts", ".details")
     headings = "[...document.querySelectorAll('.details h3')].map((heading) => heading.firstChild.data)"
-    assert page.evaluate(headings) == ["Payload", "Attempts"]
+    assert page.evaluate(headings) == ["Timeline", "Payload", "Attempts"]
 
 
 def test_on_a_phone_a_link_to_dead_jobs_lands_on_them(browser, node, client):
@@ -256,13 +270,13 @@ def test_on_a_phone_a_link_to_dead_jobs_lands_on_them(browser, node, client):
     page = browser.open(f"http://127.0.0.1:{node.port}/{address}", 390)
     page.wait = partial(page.wait, seconds=60)
     box, bar = f"{rows('Jobs')}[0].getBoundingClientRect()", "document.querySelector('nav ul').getBoundingClientRect()"
-    in_sight = f"{rows('Queues')}.length === 26 && {box}.top > 0 && {box}.bottom < {bar}.top"
+    in_sight = f"document.querySelector('[name=queue]').length === 27 && {box}.top > 0 && {box}.bottom < {bar}.top"
     page.wait(in_sight, "a shared address lands on the job")
     link = f"document.querySelector('main a[href=\"{address}\"]')"
-    for view in (address[2:], "overview", "jobs"):
+    for view in ("overview", "jobs?tab=queues"):
         show(page, view)
         page.wait(link, "there is a link")
-        page.evaluate(f"scrollTo(0, 0); {link}.click()")
+        page.evaluate(f"{link}.focus(); {link}.click()")
         wait_for_jobs(page, [dead])
         page.wait(in_sight, f"the link in {view} lands on the job")
         assert page.evaluate("document.activeElement.ariaLabel") == "Find jobs"

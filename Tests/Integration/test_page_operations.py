@@ -38,6 +38,9 @@ def test_each_database_in_use_has_a_row_that_leads_to_its_keys(browser, axe):
         assert_tables_fit(page)
         on_a_phone = page.evaluate(f"document.querySelector('{DATABASES}').innerText")
         assert f"Database 8\nDurable, served\nPrimary: {primary}\nCopies: n1, n2, n3" in on_a_phone
+        show(page, "cluster")
+        wait_for_text(page, "Durable keys count only at their primary.")
+        show(page, "cache")
         assert page.errors == []
         for node in cluster.others(viewer):
             node.kill()

@@ -35,7 +35,7 @@ def test_a_queue_has_a_short_row_and_a_page_with_everything(browser, node, axe):
               rate={"count": 2, "per": "1s"}, breaker="email")
     for _ in range(3):
         enqueue(node, "mail")
-    page = open_page(browser, node.port, "jobs")
+    page = open_page(browser, node.port, "jobs?tab=queues")
     page.evaluate(f"{axe}; 0")
     wait_for_text(page, origin)
     judge(page, "jobs-pushed")

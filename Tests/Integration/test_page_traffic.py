@@ -9,7 +9,7 @@ from browser import Page
 from busy_shop import MARKUP
 from cluster import ClusterMember
 from dashboard import JUDGE, assert_tables_fit, click, show
-from dashboard_jobs import confirm, rows, wait_for_text
+from dashboard_jobs import confirm, rows, texts, wait_for_text
 from expectations import post_json
 from http_client import Connection
 from job_client import enqueue, lease, look, settle
@@ -78,10 +78,6 @@ def sign_in(browser, cluster):
     yield open_page
     errors = [error for page in browser.pages.values() for error in page.errors]
     assert [error for error in errors if "responded with a status of 4" not in error] == []
-
-
-def texts(page: Page, selector: str) -> list[str]:
-    return page.evaluate(f"[...document.querySelectorAll({selector!r})].map((node) => node.textContent)")
 
 
 def fill(page: Page, **fields: str) -> None:
@@ -202,7 +198,7 @@ def test_a_queue_is_deleted_once_it_is_empty(owner, sign_in):
 
 def test_a_queue_without_workers_can_be_paused_on_a_phone(owner, sign_in):
     enqueue(owner, "notifications_for_caregivers_and_families")
-    page = sign_in("jobs")
+    page = sign_in("jobs?tab=queues")
     # Spares the half minute after which workers count as missing.
     page.evaluate("""{
         const parse = JSON.parse

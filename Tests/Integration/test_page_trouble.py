@@ -138,7 +138,7 @@ def test_behind_nginx_buttons_work_or_name_the_missing_line(browser, start_node,
     node = start_node()
     with Proxy(node.port, lines) as proxy, Connection(node.port) as client:
         busy_shop.post(client, "/v1/jobs", {"queue": "mail", "type": "receipt"})
-        page = open_page(browser, proxy.port, "jobs")
+        page = open_page(browser, proxy.port, "jobs?tab=queues")
         click(page, "Pause mail")
         if lines:
             wait_until(lambda: client.request("GET", "/v1/queues/mail").json()["paused"], "it is paused", SECONDS)

@@ -18,6 +18,10 @@ def rows(table: str) -> str:
     return f"[...document.querySelectorAll('[role=group][aria-label=\"{table}\"] tbody tr')]"
 
 
+def texts(page: Page, selector: str) -> list[str]:
+    return page.evaluate(f"[...document.querySelectorAll({selector!r})].map((node) => node.textContent)")
+
+
 def wait_for_text(page: Page, text: str, within: str = "main"):
     page.wait(f"document.querySelector({json.dumps(within)}).textContent.includes({json.dumps(text)})", text)
 

@@ -41,7 +41,7 @@ function attemptItem({ number, outcome, startedAt, endedAt, worker, error }) {
       took != null && h.span(`took ${milliseconds(took)}`),
       worker && h.span(`by ${worker}`)
     ),
-    error &&
+    Boolean(error?.class || error?.message || error?.detail) &&
       h.div(
         { class: 'error' },
         h.p(h.b(error.class), error.class && error.message && ': ', error.message),

@@ -75,7 +75,6 @@ export function jobDetails(id, job, back, changed) {
   if (!found) return section('Job', more, problem(job.problem) ?? empty('Loading…'))
 
   const steps = stepsOf(found)
-  const hasHistory = found.stepsProblem || steps.length > 0 || found.attempts.length > 0
   return section(
     found.type,
     more,
@@ -89,11 +88,18 @@ export function jobDetails(id, job, back, changed) {
     facts(found),
     found.children && children(found),
     timeline(found.attempts, steps),
-    h.div(
-      { class: 'halves', key: 'halves' },
-      h.div(values(found)),
-      hasHistory && h.div(stepList(found, steps, isOver(found.state)), attemptList(found.attempts))
-    )
+    halves(found, steps)
+  )
+}
+
+/** Steps get a column of their own, so that a long list does not push the errors of the attempts out of sight. */
+function halves(job, steps) {
+  const stepColumn = stepList(job, steps, isOver(job.state))
+  const attempts = attemptList(job.attempts)
+  return h.div(
+    { class: 'halves', key: 'halves' },
+    h.div({ key: 'values' }, values(job), stepColumn && attempts),
+    stepColumn ?? attempts
   )
 }
 

@@ -17,6 +17,8 @@ import { stepStates } from './steps.js'
  * @typedef {{ start: number, end: number, shortened: Stretch[], shareOf: (time: number) => number }} Scale
  */
 
+/** A node keeps only this many attempts of a job. */
+const attemptsMax = 10
 /** A pause is drawn at most this long, as a share of the time that all attempts took together. */
 const pauseShareMax = 0.25
 /** Steps that fall on the same one of this many places share a point. */
@@ -40,8 +42,9 @@ export function timeline(attempts, steps) {
   })
   const scale = scaleOf(runs, steps)
 
-  const contents = [plural(runs.length, 'attempt'), steps.length > 0 && plural(steps.length, 'step')].filter(Boolean)
-  const summary = `${contents.join(' and ')} in ${milliseconds(scale.end - scale.start)}`
+  const ofAttempts = `${runs.length >= attemptsMax ? 'the last ' : ''}${plural(runs.length, 'attempt')}`
+  const ofSteps = steps.length > 0 ? ` and ${plural(steps.length, 'step')}` : ''
+  const summary = `${ofAttempts}${ofSteps} in ${milliseconds(scale.end - scale.start)}`
   return h.div(
     { key: 'timeline' },
     h.h3('Timeline', h.small(summary, scale.shortened.length > 0 && '; hatched pauses are shortened')),
