@@ -16,19 +16,20 @@ class Shop(Server):
         super().__init__()
         self.cluster = cluster
         self.url = f"http://127.0.0.1:{self.port}"
-        self.flask = ["env", "-C", str(self.folder), sys.executable, "-B", "-m", "flask"]
+        self.python = ["env", "-C", str(self.folder), sys.executable]
 
     def command(self):
-        return [*self.flask, "run", "--port", str(self.port)]
+        return [*self.python, "-m", "flask", "run", "--port", str(self.port)]
 
     def environment(self):
         urls = ",".join(node.url for node in self.cluster.nodes)
-        return super().environment() | {"TRIBE_URL": urls, "FLASK_APP": str(REPOSITORY / "examples/python/app.py")}
+        path = f"{REPOSITORY}/examples/python:{REPOSITORY}/clients/python"
+        return super().environment() | {"TRIBE_URL": urls, "PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
 
 
 class Worker(Shop):
     def command(self):
-        return [*self.flask, "worker"]
+        return [*self.python, "-m", "tribe_sdk", "worker", "app"]
 
     def is_ready(self):
         return True

@@ -1,0 +1,1 @@
+"""A Django app for the tests of tribe_sdk.django."""

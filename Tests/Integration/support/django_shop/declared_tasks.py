@@ -1,0 +1,79 @@
+import os
+import signal
+import threading
+from pathlib import Path
+
+from django.contrib.auth.models import Group
+from django.dispatch import receiver
+from django.tasks import signals, task
+from tribe_sdk import Discard, step
+
+
+class SoldOut(Exception):
+    pass
+
+
+@task
+def echo(*args, **kwargs):
+    return [args, kwargs]
+
+
+@task
+async def count_groups():
+    return await Group.objects.acount()
+
+
+@task
+def sell_out():
+    raise SoldOut("no seat is left")
+
+
+@task
+async def fail_async():
+    raise KeyError("seat")
+
+
+@task
+def return_object():
+    return object()
+
+
+@task
+def crash():
+    os.kill(os.getpid(), signal.SIGKILL)
+
+
+@task(backend="hasty")
+def hang():
+    threading.Event().wait()
+
+
+@task(backend="patient", takes_context=True)
+def succeed_at_third_attempt(context):
+    if context.attempt < 3:
+        raise SoldOut(context.attempt)
+    return context.task_result.id
+
+
+@task(backend="patient")
+def give_up():
+    raise Discard("for good")
+
+
+@task
+def wait_between_steps():
+    step.wait_for("never", "10ms")
+    return "woken"
+
+
+@receiver([signals.task_enqueued, signals.task_started, signals.task_finished])
+def write_signal_down(task_result, **_):
+    """Also shows that a receiver may use the ORM."""
+    Group.objects.count()
+    with Path("signals").open("a") as file:
+        file.write(f"{task_result.id} {task_result.status}\n")
+
+
+@receiver(signals.task_finished)
+def fail_in_receiver(**_):
+    raise RuntimeError("a receiver has a bug")

@@ -1,0 +1,28 @@
+"""What the tests change in the settings of a new project."""
+import json
+import os
+
+BACKEND = "tribe_sdk.django.backend.Backend"
+
+
+def adapt(settings):
+    settings["INSTALLED_APPS"] += ["django_shop", "tribe_sdk.django"]
+    settings["MIDDLEWARE"].insert(0, "tribe_sdk.django.metrics")
+    settings["ROOT_URLCONF"] = "django_shop.urls"
+    settings["DEBUG"] = False
+    settings["ALLOWED_HOSTS"] = ["*"]
+    settings["TASKS"] = {
+        "default": {"BACKEND": BACKEND, "QUEUES": ["default", "mail"]},
+        "patient": {
+            "BACKEND": BACKEND,
+            "QUEUES": [],
+            "OPTIONS": {"max_attempts": 3, "backoff": {"kind": "fixed", "base": "10ms"}},
+        },
+        "hasty": {"BACKEND": BACKEND, "OPTIONS": {"timeout": "1s"}},
+    }
+    if port := os.environ.get("POSTGRES_PORT"):
+        database = {
+            "ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1", "PORT": port, "USER": "shop",
+            "NAME": "postgres", **json.loads(os.environ.get("DATABASE_OPTIONS", "{}")),
+        }
+        settings["DATABASES"] = {"default": database, "other": dict(database)}

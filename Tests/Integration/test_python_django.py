@@ -1,0 +1,150 @@
+"""tribe_sdk.django on Django 5.2 and a real PostgreSQL: enqueueing on commit, and `manage.py tribe_worker`."""
+import json
+
+import pytest
+import tribe_sdk as tribe
+from postgres import Postgres
+from python_client import *
+from python_client import wait_for_end
+from python_frameworks import django_shop, queued_notes
+from servers import free_port
+from waiting import wait_until
+
+pytestmark = pytest.mark.full
+
+WORKER = ("manage.py", "tribe_worker", "--processes", "1")
+PREAMBLE = """
+        import contextlib
+        from django.contrib.auth.models import Group
+        from django.db import IntegrityError, connection, transaction
+        from django_shop.jobs import note
+        from tribe_sdk import list_jobs
+        from tribe_sdk.django import enqueue_on_commit
+
+        def add(text, using=None):
+            enqueue_on_commit(note.using(queue="commits").prepare(text), using)
+"""
+
+
+@pytest.fixture(scope="module")
+def database():
+    with Postgres() as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def shop(tmp_path_factory, dev_node, database):
+    shop = django_shop(tmp_path_factory.mktemp("shop"), dev_node.url, POSTGRES_PORT=str(database.port))
+    shop.run("manage.py", "migrate")
+    return shop
+
+
+def run_job(type, queue="default", **payload):
+    return wait_for_end(tribe.enqueue(type, payload, queue=queue, max_attempts=1))
+
+
+def test_only_committed_transactions_and_savepoints_enqueue(dev, shop):
+    shop.shell(PREAMBLE + """
+        with transaction.atomic():
+            add("outer")
+            with transaction.atomic():
+                add("released")
+            with contextlib.suppress(KeyError), transaction.atomic():
+                with transaction.atomic():
+                    add("released inside a savepoint that is rolled back")
+                raise KeyError
+            assert not list(list_jobs(queue="commits"))
+
+        with contextlib.suppress(KeyError), transaction.atomic():
+            add("rolled back")
+            raise KeyError
+
+        with contextlib.suppress(IntegrityError), transaction.atomic():
+            # The foreign key is checked only by the commit.
+            Group.permissions.through.objects.create(group_id=10**6, permission_id=10**6)
+            add("refused at its commit")
+
+        with transaction.atomic():
+            with transaction.atomic("other"):
+                add("other database", "other")
+            transaction.set_rollback(True)
+
+        add("outside any transaction")
+    """)
+    assert queued_notes("commits") == ["outer", "released", "other database", "outside any transaction"]
+
+
+def test_an_outage_is_logged_and_later_callbacks_run(shop, database):
+    output = shop.shell(PREAMBLE + """
+        with transaction.atomic():
+            Group.objects.create(name="outage")
+            add("lost")
+            transaction.on_commit(lambda: print("the next callback has run"))
+        try:
+            enqueue_on_commit(note)
+        except TypeError as error:
+            print(error)
+    """, TRIBE_URL=f"http://127.0.0.1:{free_port()}")
+    assert "a job 'note' may be lost" in output
+    assert "the next callback has run" in output
+    assert "enqueue_on_commit takes a prepared job" in output
+    assert "outage" in database.query("SELECT name FROM auth_group")
+
+
+def test_an_application_can_test_its_jobs_in_a_test_case(shop):
+    assert "Ran 3 tests" in shop.run("manage.py", "test", "django_shop", TRIBE_URL="")
+
+
+def test_the_worker_minds_transactions_threads_and_connections(dev, shop, database):
+    with shop.start(*WORKER, "--concurrency", "2") as worker:
+        assert run_job("transaction_in_step", name="inside")["state"] == "completed"
+        dead = wait_for_end(tribe.enqueue("step_in_transaction", {"name": "around"}))
+        assert (dead["state"], dead["attempt"]) == ("dead", 1)
+        assert "is inside atomic()" in dead["attempts"][0]["error"]["message"]
+        assert database.query("SELECT name FROM auth_group WHERE name IN ('inside', 'around')") == ["inside"]
+
+        pair = [tribe.enqueue("meet_on_thread", max_attempts=1) for _ in range(2)]
+        assert [wait_for_end(id)["state"] for id in pair] == ["completed"] * 2
+        assert run_job("add_group_async", name="async")["result"] == "async"
+        assert run_job("hang_with_connection")["attempts"][0]["error"]["class"] == "TimeoutError"
+        wait_until(lambda: database.count_clients() == 0, "all connections are closed")
+        assert worker.stop() == 0
+
+
+@pytest.mark.parametrize(("options", "first_state"), [
+    ({}, "completed"),
+    ({"CONN_MAX_AGE": None, "CONN_HEALTH_CHECKS": True}, "completed"),
+    ({"CONN_MAX_AGE": None}, "dead"),
+], ids=["default", "checked", "unchecked"])
+def test_a_worker_outlives_a_restart_of_postgresql(dev, shop, database, key, options, first_state):
+    with shop.start(*WORKER, DATABASE_OPTIONS=json.dumps(options)):
+        before = [run_job("add_group", name=f"{key} {number}")["result"] for number in range(2)]
+        assert (before[0] == before[1]) == ("CONN_MAX_AGE" in options)
+
+        database.stop()
+        try:
+            assert run_job("add_group_async", name=f"{key} down")["state"] == "dead"
+        finally:
+            database.start()
+        assert run_job("add_group", name=f"{key} first")["state"] == first_state
+        assert run_job("add_group", name=f"{key} second")["state"] == "completed"
+        assert run_job("add_group_async", name=f"{key} async")["state"] == "completed"
+
+
+def test_the_command_passes_on_its_flags_modules_settings_and_import_path(dev, shop, tmp_path):
+    (tmp_path / "other_settings.py").write_text(
+        f"from mysite.settings import *\nimport tribe_sdk\ntribe_sdk.configure(url='{dev.url}')\nSHOP = 'other'\n")
+    (tmp_path / "reports.py").write_text(
+        "import os, tribe_sdk\nfrom django.conf import settings\n"
+        "@tribe_sdk.job(keep_result=True)\ndef report(): return [settings.SHOP, os.getpid()]\n")
+    flags = ["--settings", "other_settings", "--pythonpath", str(tmp_path), "--queue", "reports", "--max-jobs", "1"]
+
+    with shop.start(*WORKER, "reports", *flags, "--lease", "0.5m", TRIBE_URL=""):
+        first, second = [run_job("report", "reports")["result"] for _ in range(2)]
+    assert first[0] == second[0] == "other"
+    assert first[1] != second[1]
+
+
+def test_the_command_refuses_bad_flags_and_modules(shop):
+    assert "expected a number from 1 to 1000" in shop.run("manage.py", "tribe_worker", "--processes", "0", code=2)
+    assert "There is no module 'nowhere'" in shop.run(*WORKER, "nowhere", code=1)

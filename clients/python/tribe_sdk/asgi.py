@@ -1,0 +1,103 @@
+"""Metrics for FastAPI and Starlette, neither of which it imports.
+
+Their routers leave the matched route in the request's scope, but its pattern lacks the prefixes of mounts and of
+`include_router`. So the prefix is taken from the request's path, with names in place of its parameters' values.
+"""
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from typing import Any
+
+from . import track
+from ._request_timer import UNMATCHED, VISITOR_LEFT, RequestTimer
+
+__all__ = ["Metrics"]
+
+Scope = MutableMapping[str, Any]
+Message = MutableMapping[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+Application = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+_PREFIX_SEGMENTS_MAX = 16
+_UNKNOWN_PREFIX = "/*"
+
+
+class Metrics:
+    """Middleware that reports requests and unhandled exceptions: `app.add_middleware(tribe_sdk.asgi.Metrics)`.
+
+    A request's time ends with the head of its response, so streams and background tasks do not add to it.
+    """
+
+    def __init__(self, app: Application) -> None:
+        self.app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] != "http":
+            await self.app(scope, receive, send)
+            return
+        timer = RequestTimer(lambda: _find_route(scope))
+
+        async def count_and_send(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                timer.count(message["status"])
+            await send(message)
+
+        try:
+            await self.app(scope, receive, count_and_send)
+        except Exception as error:
+            if type(error).__name__ == "ClientDisconnect":
+                timer.count(VISITOR_LEFT)
+            else:
+                track.error(error, _find_route(scope))
+                timer.count(500)
+            raise
+        finally:
+            timer.count_if_unanswered()
+
+
+def _find_route(scope: Scope) -> str:
+    """The whole pattern that the request has matched, such as `/shops/{shop}/tours/{id}`."""
+    values = scope.get("path_params", {})
+    for route in _routes_to_endpoint(scope):
+        prefix = _find_prefix(scope["path"], route, values)
+        if prefix is not None:
+            outer_values = {name: value for name, value in values.items() if name not in route.param_convertors}
+            return _pattern_of_prefix(prefix, outer_values) + str(route.path_format)
+
+    # Only a mount sets this. The mounted application has no routes, like StaticFiles, or none that matches.
+    if "app_root_path" in scope:
+        return _pattern_of_prefix(scope["root_path"], values) + "/{path}"
+    return UNMATCHED
+
+
+def _routes_to_endpoint(scope: Scope) -> list[Any]:
+    """For Starlette's own kind of route, such as /docs, FastAPI notes only the endpoint."""
+    if "endpoint" not in scope:
+        return []
+    routes = [scope["route"]] if "route" in scope else getattr(scope.get("router"), "routes", [])
+    return [route for route in routes if hasattr(route, "endpoint") and route.endpoint is scope["endpoint"]]
+
+
+def _find_prefix(path: str, route: Any, values: Mapping[str, Any]) -> str | None:
+    """The start of the path, up to the part that the route has matched. None: it has matched no part."""
+    segments = path.split("/", _PREFIX_SEGMENTS_MAX + 1)[:_PREFIX_SEGMENTS_MAX + 1]
+    for count in range(1, len(segments) + 1):
+        prefix = "/".join(segments[:count])
+        match = route.path_regex.match(path.removeprefix(prefix))
+        if match and all(
+            route.param_convertors[name].convert(text) == values.get(name) for name, text in match.groupdict().items()
+        ):
+            return prefix
+    return None
+
+
+def _pattern_of_prefix(prefix: str, values: Mapping[str, Any]) -> str:
+    """Gives up on a value that is no whole segment, as in `/v{number}`: no visitor's text may become a route."""
+    segments = prefix.split("/")
+    end = len(segments)
+    for name, value in reversed(list(values.items())):
+        places = [index for index in range(end) if segments[index] == str(value)]
+        if not places:
+            return _UNKNOWN_PREFIX if prefix else ""
+        end = places[-1]
+        segments[end] = f"{{{name}}}"
+    return "/".join(segments)

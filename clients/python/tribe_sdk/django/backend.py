@@ -1,0 +1,168 @@
+"""A backend for django.tasks, which Django has from version 6.
+
+A task is a job whose type is the task's module path. A worker runs only the tasks that it has imported, and never
+imports a path that a job names.
+"""
+# Task and TaskResult take type arguments only in django-stubs, so annotations must not be evaluated.
+from __future__ import annotations
+
+import inspect
+import math
+import os
+import socket
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from asgiref.sync import sync_to_async
+from django.core.exceptions import ImproperlyConfigured
+from django.dispatch import Signal
+from django.tasks import Task, TaskContext, TaskResult, signals
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.exceptions import TaskResultDoesNotExist
+from django.utils.json import normalize_json
+from django.utils.module_loading import autodiscover_modules
+
+from .._failures import describe
+from .._io import ASYNC, BLOCKING, IO, P, T, finish
+from .._job_options import EnqueueOptions, check_options
+from .._job_requests import get_job
+from .._jobs import Prepared, further_queues, job
+from .._runs import Run, current_job
+from .._values import encode
+from ._results import WorkerLost, result_of
+
+__all__ = ["Backend", "WorkerLost"]
+
+_OPTION_NAMES = ("max_attempts", "backoff", "timeout", "tags", "limit")
+_PRIORITY_DEFAULT = 5
+
+_declared_tasks: dict[str, Task[..., Any]] = {}
+"""By module path."""
+
+
+class Backend(BaseTaskBackend):
+    """Enqueues each task at once, also inside a transaction.
+
+    `OPTIONS` may have `max_attempts`, `backoff`, `timeout`, `tags` and `limit`, as for `@job`. By default, a task has
+    one attempt.
+    """
+
+    supports_async_task = True
+    supports_defer = True
+    supports_get_result = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        super().__init__(alias, params)
+        try:
+            _check_backend_options(self.options)
+        except (TypeError, ValueError) as error:
+            raise ImproperlyConfigured(f"The OPTIONS of the task backend '{alias}': {error}") from None
+
+        self._job_options = {"max_attempts": 1, **self.options}
+        self._timeout = self._job_options.pop("timeout", None)
+
+    def validate_task(self, task: Task[..., Any]) -> None:
+        """Also registers the task for workers: Django tells a backend of a new task in no other way."""
+        super().validate_task(task)
+        # `using` can send a task to any of them.
+        further_queues.update(self.queues)
+        known = _declared_tasks.get(task.module_path)
+        if known is None or known.func is not task.func:
+            self._declare_job(task)
+
+    def enqueue(self, task: Task[P, T], args: list[Any], kwargs: dict[str, Any]) -> TaskResult[P, T]:
+        """Raises `tribe_sdk.Unavailable` if the task may not be stored."""
+        self.validate_task(task)
+        run_at = task.run_after.astimezone(UTC) if task.run_after else None
+        payload = normalize_json({
+            "args": args,
+            "kwargs": kwargs,
+            "backend": self.alias,
+            "priority": task.priority,
+            "run_after": run_at.isoformat() if run_at else None,
+        })
+        options = self._job_options | {"queue": task.queue_name, "priority": _priority_of(task), "run_at": run_at}
+        id = Prepared(task.module_path, encode(payload, is_exact=False), options).enqueue()
+
+        result = result_of(task, {"id": id, "queue": task.queue_name, "payload": payload, "enqueuedAt": _now()})
+        signals.task_enqueued.send(type(self), task_result=result)
+        return result
+
+    def get_result(self, result_id: str) -> TaskResult[..., Any]:
+        """A result exists for as long as its queue keeps the job."""
+        found = get_job(str(result_id))
+        if found and found["type"] not in _declared_tasks:
+            autodiscover_modules("tasks", "jobs")
+        if not found or found["type"] not in _declared_tasks:
+            raise TaskResultDoesNotExist(result_id)
+        return result_of(_declared_tasks[found["type"]], found)
+
+    def _declare_job(self, task: Task[..., Any]) -> None:
+        def run_blocking(payload: Any, /) -> Any:
+            return finish(self._run_task(BLOCKING, task, payload))
+
+        async def run_async(payload: Any, /) -> Any:
+            return await self._run_task(ASYNC, task, payload)
+
+        declare = job(name=task.module_path, queue=task.queue_name, timeout=self._timeout, keep_result=True)
+        declare(run_async if inspect.iscoroutinefunction(task.func) else run_blocking)
+        _declared_tasks[task.module_path] = task
+
+    async def _run_task(self, io: IO, task: Task[..., Any], payload: Any) -> Any:
+        """Sends `task_started` for each run, and `task_finished` once the task has succeeded or failed for good."""
+        run = current_job()
+        # A node knows a worker by the id of its supervisor.
+        attempt = {"outcome": "running", "startedAt": _now(), "worker": f"{socket.gethostname()}-{os.getppid()}"}
+        running = {**run.leased, "payload": payload, "state": "leased", "attempts": [attempt]}
+        started = result_of(task, running)
+        await self._send_signal(io, signals.task_started, started)
+
+        try:
+            context = [TaskContext(task_result=started)] if task.takes_context else []
+            value = normalize_json(await io.call(task.func, *context, *started.args, **started.kwargs))
+        except BaseException as error:
+            run.fail(error)
+            if _has_failed_for_good(run):
+                failed = attempt | {"error": describe(run.error or error)}
+                dead = running | {"state": "dead", "finishedAt": _now(), "attempts": [failed]}
+                await self._send_signal(io, signals.task_finished, result_of(task, dead))
+            raise
+
+        if not run.ending:
+            completed = running | {"state": "completed", "finishedAt": _now(), "result": value}
+            await self._send_signal(io, signals.task_finished, result_of(task, completed))
+        return value
+
+    async def _send_signal(self, io: IO, signal: Signal, result: TaskResult[..., Any]) -> None:
+        """Django logs a receiver's exception, which must not change how the task ends."""
+        send = sync_to_async(signal.send_robust) if io is ASYNC else signal.send_robust
+        await io.call(send, type(self), task_result=result)
+
+
+def _check_backend_options(options: Mapping[str, Any]) -> None:
+    for name in options:
+        if name not in _OPTION_NAMES:
+            raise TypeError(f"'{name}' is not an option here; there are {', '.join(_OPTION_NAMES)}")
+    check_options(options, EnqueueOptions)
+
+
+def _priority_of(task: Task[..., Any]) -> int:
+    """Maps Django's -100 to 100 onto a node's 0 to 9. Only 0 becomes the default, so 1 goes before it and -1 after."""
+    if task.priority > 0:
+        return _PRIORITY_DEFAULT + math.ceil(task.priority / 25)
+    return _PRIORITY_DEFAULT + math.floor(task.priority / 20)
+
+
+def _has_failed_for_good(run: Run) -> bool:
+    """A run also ends with an exception when it begins to wait between steps."""
+    if not run.ending or run.ending["outcome"] != "fail":
+        return False
+    # A node counts attempts from the last saved step.
+    attempt = 1 if run.progress.has_saved else run.attempt
+    return run.ending.get("retry") is False or attempt >= run.max_attempts
+
+
+def _now() -> str:
+    return datetime.now(UTC).isoformat()

@@ -1,1 +1,0 @@
-"""A small Flask shop on Tribe."""
