@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 import procfs
@@ -20,7 +21,7 @@ CACHE_GUIDE = (REPOSITORY / "docs/cache.md").read_text()
 BLOCK = re.compile(r"```\w*\n(.*?)```", re.DOTALL)
 RUN, TEST = re.findall(r"(?m)^    (\S+) +#", README)
 # A new block fails here until it has a test.
-INSTALL, CODE = BLOCK.findall(README)
+INSTALL, CODE, PYTHON_INSTALL, PYTHON_CODE = BLOCK.findall(README)
 PATH_LINE, CACHE, SESSION, JOB, BREAKER, METRICS, GROW, SURVIVORS, RESTART, STOP = BLOCK.findall(START)
 STORE, COUNTER, REFRESH = BLOCK.findall(CACHE_GUIDE)
 (SHOP,) = re.findall(r"`(node \S+)`", START)
@@ -33,6 +34,20 @@ const bank = { fetchRates: async () => { throw new Error('the bank is down') } }
 const lastRates = { USD: 1.1 }
 """
 VISIT = "console.log('page', JSON.stringify({ tours, rates }))\n"
+PYTHON_STAND_INS = """
+from types import SimpleNamespace
+
+database = SimpleNamespace(find_tours=lambda: ["Ghent"])
+mailer = SimpleNamespace(send=lambda to, subject: print("mail to", to, subject, flush=True))
+bank = SimpleNamespace(fetch_rates=lambda: {"USD": 1.2})
+"""
+PYTHON_VISIT = """
+import shop
+
+shop.tribe.delete("top-tours")
+print("page", shop.top_tours(), shop.fetch_rates(), shop.tribe.__file__)
+shop.book("grace@example.com")
+"""
 
 
 class Terminal(Server):
@@ -115,6 +130,20 @@ def test_the_application_caches_mails_and_falls_back(moved, tmp_path):
         wait_until(lambda: "mail to ada@example.com" in app.output(), "the mail is sent", 30)
         wait_until(lambda: ask(f"{node}/v1/cache/top-tours") == (200, ["Bruges"]), "the tours are cached")
         wait_until(lambda: "bank" in ask(f"{node}/api/admin/circuit-breakers")[1], "the breaker is shared", 30)
+
+
+def test_the_python_application_caches_mails_and_guards_a_call(moved, tmp_path):
+    (tmp_path / "shop.py").write_text(PYTHON_STAND_INS + PYTHON_CODE)
+    (tmp_path / "visit.py").write_text(PYTHON_VISIT)
+    worker = re.search(r"# (python -m .*)", PYTHON_CODE)[1]
+    commands = moved(f"{INSTALL.splitlines()[-1]}\n{PYTHON_INSTALL}python visit.py\nexec {worker}")
+    # The package goes into a folder of its own. The tests' Python has its dependencies.
+    site = str(tmp_path / "site")
+    variables = {"PIP_TARGET": site, "PYTHONPATH": site, "PIP_NO_DEPS": "1", "PIP_NO_INDEX": "1", "no_proxy": "*"}
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    with Terminal(commands, "mail to grace@example.com Booked", tmp_path, PATH=path, **variables) as app:
+        assert f"page ['Ghent'] {{'USD': 1.2}} {site}/" in app.output()
+        assert ask(moved("http://localhost:8082/v1/cache/top-tours")) == (200, ["Ghent"])
 
 
 def test_any_node_answers_for_a_key_until_its_tag_is_deleted(typed, moved):
