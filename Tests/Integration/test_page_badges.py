@@ -38,10 +38,10 @@ def test_jobs_are_counted_by_state_and_each_count_leads_to_its_jobs(browser, nod
     for number in range(101):
         enqueue(client, f"import-{number}")
     page = open_page(browser, node.port, "jobs")
-    wait_for_text(page, "All103Unfinished102Ready101Leased0Scheduled1Retrying0Held0Completed0Dead1", ".states")
+    wait_for_text(page, "All103Ready101Leased0Scheduled1Retrying0Held0Completed0Dead1", ".states")
 
     show(page, "jobs?queue=mail")
-    wait_for_text(page, "All2Unfinished1Ready0", ".states")
+    wait_for_text(page, "All2Ready0", ".states")
     page.tab_to(lambda name: name == "Dead1")
     page.press("Enter")
     page.wait(f"{rows('Jobs')}.map((row) => row.lastChild.textContent).join() === '{dead}'", "it is listed")

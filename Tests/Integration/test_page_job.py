@@ -157,6 +157,10 @@ def test_a_parents_unfinished_link_lists_only_those(browser, node, client):
     page.evaluate("document.querySelector('dialog .main').click()")
     wait_for_text(page, "2 jobs cancelled.", ".news")
     assert state(client, stranger) == "ready"
+    assert texts(page, ".states [aria-current] span") == ["Unfinished"]
+    page.evaluate("document.querySelector('.parent > a').click()")
+    wait_for_text(page, stranger, "tbody")
+    assert "Unfinished" not in texts(page, ".states span")
     assert page.errors == []
 
 

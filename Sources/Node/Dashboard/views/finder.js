@@ -155,7 +155,8 @@ function stateLinks(queues) {
   const isNarrowed = ['type', 'tag', 'parent', 'since', 'search'].some((name) => filter[name])
   return h.nav(
     { class: 'states', 'aria-label': 'Jobs by state', key: 'states' },
-    stateChoices.map(link),
+    // A node lists unfinished jobs only within a family or a tag, because it has to read the finished ones too.
+    stateChoices.filter(({ state }) => state !== 'unfinished' || filter.parent).map(link),
     isNarrowed && h.small(`These count all jobs${filter.queue ? ` of ${filter.queue}` : ''}, not only the matches.`)
   )
 }
@@ -204,7 +205,10 @@ const parentLine = () =>
   h.p(
     { class: 'parent', key: 'parent' },
     h.span('Only the children of ', h.a({ href: address(filter.parent) }, h.code(filter.parent)), '.'),
-    h.a({ href: address(null, { parent: null }) }, 'Show other jobs too')
+    h.a(
+      { href: address(null, { parent: null, state: filter.state === 'unfinished' ? null : filter.state }) },
+      'Show other jobs too'
+    )
   )
 
 // MARK: List
