@@ -32,14 +32,13 @@ HANG_SECONDS = 1
 """A call that is cancelled after this time has failed. Otherwise an outer `asyncio.timeout` would hide every hang."""
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass(frozen=True, eq=False)
 class _Guard:
-    breaker: "Breaker"
     state: BreakerState
     call: Call
 
 
-# Threads and tasks share a Breaker, so it cannot hold the state of a `with` block.
+# Threads and tasks share a Breaker, so only the context tells which guard a `with` block has opened.
 _open_guards: contextvars.ContextVar[tuple[_Guard, ...]] = contextvars.ContextVar("tribe.guards", default=())
 
 
@@ -69,6 +68,8 @@ class Breaker:
     name: str
     is_caller_error: Callable[[Exception], bool | None] | None = None
     is_failure: Callable[[Any], bool] | None = None
+    _guards: dict[_Guard, bool] = dataclasses.field(default_factory=dict, init=False, repr=False)
+    """Those that are open in any thread or task, oldest first."""
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         async def call(io: IO, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
@@ -104,14 +105,24 @@ class Breaker:
         call = await state.begin_call(io, is_nested=any(guard.state is state for guard in guards))
         if call is None:
             raise BreakerOpen(f"The circuit breaker '{self.name}' is open", 503, "breaker_open")
-        _open_guards.set((*guards, _Guard(self, state, call)))
+        guard = _Guard(state, call)
+        self._guards[guard] = True
+        _open_guards.set((*guards, guard))
+
+    def _close_guard(self) -> _Guard | None:
+        """Returns the guard that a block has opened. None: there are no nodes."""
+        guards = _open_guards.get()
+        for guard in reversed(guards):
+            if self._guards.pop(guard, False):
+                _open_guards.set(tuple(each for each in guards if each is not guard))
+                return guard
+        # A generator may end its block in another context, as a dependency of FastAPI does.
+        return next((guard for guard in list(self._guards) if self._guards.pop(guard, False)), None)
 
     def _exit(self, error: BaseException | None, value: Any = None, has_value: bool = False) -> None:
-        guards = _open_guards.get()
-        guard = next((each for each in reversed(guards) if each.breaker is self and not each.call.has_ended), None)
+        guard = self._close_guard()
         if guard is None:
             return
-        _open_guards.set(tuple(each for each in guards if each is not guard))
 
         seconds = time.monotonic() - guard.call.began
         if error is None and has_value and self.is_failure and self._apply_rule(self.is_failure, value):

@@ -26,6 +26,8 @@ PAGE_BYTES_MAX = 3 << 20
 
 registry: dict[str, "Job[..., Any]"] = {}
 """The declared jobs, by type."""
+further_queues: set[str] = set()
+"""What a worker without `--queue` serves besides the queues of the declared jobs."""
 captures: list[list["Prepared"]] = []
 """While `testing.capture` has a list here, jobs go into it and not to a node."""
 _queues_in_outage = per_process(set[str])

@@ -97,6 +97,8 @@ class Run:
         self.is_worker_ending = False
         self.was_interrupted = False
         self._lease_seconds = lease_seconds
+        self._refusal: BaseException | None = None
+        """The open breaker that the job waits for. That fails no attempt, but the handler's work is unfinished."""
 
     async def perform(self, io: IO) -> Ending:
         """Calls the handler inside its hooks, and returns how the run has ended. It never raises."""
@@ -113,7 +115,7 @@ class Run:
                     self.ending = {"outcome": "complete", **self._kept_result(value)}
             except BaseException as error:  # noqa: BLE001 (also sys.exit, and a stray CancelledError)
                 self.fail(error)
-            if self.error:
+            if self.error is not None:
                 span.note_failure(self.error)
         current_run.reset(entered)
         assert self.ending
@@ -126,6 +128,7 @@ class Run:
             return
         if self.job.waits_for_breakers and is_breaker_open(error) and not is_final:
             self.ending = {"outcome": "release", "retryIn": BREAKER_WAIT}
+            self._refusal = error
             return
 
         words = describe(error)
@@ -142,7 +145,8 @@ class Run:
             return False
         words = ending["error"]
         self.ending = ending | {"error": words | {"message": self._with_open_step(words["message"])}}
-        self.error = TimeoutError(words["message"]) if words["class"] == "TimeoutError" else None
+        is_timeout = words["class"] == "TimeoutError"
+        self.error = TimeoutError(words["message"]) if is_timeout else TribeError(words["message"], 409, "lease_lost")
         return True
 
     def stop(self, ending: Ending) -> NoReturn:
@@ -186,11 +190,15 @@ class Run:
             if failure := returned_error(value):
                 raise failure
         except BaseException as error:  # noqa: BLE001
-            if self.ending and not self.error and isinstance(error, Exception) and not is_breaker_open(error):
+            if self.ending and self.was_interrupted:
+                self.ending["error"].setdefault("detail", describe(error)["detail"])
+            elif self.ending and isinstance(error, Exception) and not (self.error or self._refusal):
                 log.warning("job %s (%s) raised an error after its run had ended", self.id, self.type, exc_info=error)
             self.fail(error)
-        if self.error:
+        if self.error is not None:
             raise self.error
+        if self._refusal is not None:
+            raise self._refusal
         return value
 
     def _kept_result(self, value: Any) -> dict[str, Any]:

@@ -178,9 +178,11 @@ def _find_change(sent: Any, restored: Any) -> str | None:
         is_same = sent == restored  # Python lets an int stand for a float.
     elif isinstance(sent, str | bytes | float | Decimal):
         is_same = isinstance(sent, type(restored)) and sent == restored
+    elif isinstance(sent, dict | list | tuple | pydantic.BaseModel) or dataclasses.is_dataclass(sent):
+        is_same = False
     else:
         # Only types are compared here, because `==` is false for a time in the hour that autumn repeats.
-        is_same = isinstance(sent, type(restored)) and not isinstance(sent, dict | list | tuple)
+        is_same = isinstance(sent, type(restored))
     if is_same:
         return None
     article = "another" if type(sent) is type(restored) else "a"

@@ -16,6 +16,7 @@ import bench_memory
 import bench_page
 import bench_pauses
 import bench_push
+import bench_python
 import bench_resp
 import bench_services
 import bench_snapshot
@@ -32,9 +33,9 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "snapshot": bench_snapshot, "page": bench_page, "services": bench_services, "pauses": bench_pauses,
            "forwarding": bench_forwarding, "count": bench_count, "push": bench_push, "types": bench_types,
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
-           "commands": bench_commands, "tails": bench_tails}
+           "commands": bench_commands, "tails": bench_tails, "python": bench_python}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands"}
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python"}
 
 
 def page(name: str) -> str:

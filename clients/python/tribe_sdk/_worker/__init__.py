@@ -6,7 +6,7 @@ each with a process group of its own, that import the application and call its h
 
 The two exchange lines of JSON, each an object with a `kind`:
 
-    runner to supervisor    hello (types, settings), ended (number, ending, pause)
+    runner to supervisor    hello (types, queues, settings), ended (number, ending, pause)
     supervisor to runner    run (number, job), abort (number, ending), wind_down, exit
 
 A run goes by a number of its own, because a job can come back from a wait before its last run has unwound.

@@ -31,31 +31,36 @@ def parse_options(arguments: Sequence[str] | None = None) -> WorkerOptions:
     worker = parser.add_subparsers(required=True, metavar="COMMAND").add_parser(
         "worker", help="run jobs", description="Runs the jobs that some modules declare, until SIGTERM or Ctrl-C.")
     worker.add_argument("modules", nargs="+", metavar="MODULE", help="a module to import, such as shop.jobs")
-    worker.add_argument(
-        "--queue", action="append", default=[], dest="queues", metavar="NAME",
-        help="take jobs from this queue; repeat it for a strict order (default: the declared queues, in turns)")
-    worker.add_argument(
-        "--processes", type=_count_up_to(1000), default=2, metavar="N", help="processes that run jobs (default: 2)")
-    worker.add_argument(
-        "--concurrency", type=_count_up_to(10_000), default=1, metavar="N",
-        help="jobs that each process runs at once (default: 1)")
-    worker.add_argument(
-        "--lease", type=_span_between(1, 86_400), default=30, metavar="SPAN",
-        help="if this worker dies, its jobs go to others after this time (default: 30s)")
-    worker.add_argument(
-        "--grace", type=_span_between(0, 86_400), default=25, metavar="SPAN",
-        help="after SIGTERM, how long jobs may go on before they are released (default: 25s)")
-    worker.add_argument(
-        "--max-jobs", type=_count_up_to(10**9), metavar="N",
-        help="replace a process after this many runs (default: never)")
-    worker.add_argument(
-        "--log-level", type=str.lower, choices=["debug", "info", "warning", "error"], default="info",
-        help="for the worker, and for an application that sets up no logging (default: info)")
+    add_worker_flags(worker)
 
     options = WorkerOptions(**vars(parser.parse_args(arguments)))
     if len(options.queues) > QUEUES_MAX:
         worker.error(f"a worker takes up to {QUEUES_MAX} queues")
     return options
+
+
+def add_worker_flags(parser: argparse.ArgumentParser) -> None:
+    """Each flag sets a field of `WorkerOptions`."""
+    parser.add_argument(
+        "--queue", action="append", default=[], dest="queues", metavar="NAME",
+        help="take jobs from this queue; repeat it for a strict order (default: the declared queues, in turns)")
+    parser.add_argument(
+        "--processes", type=_count_up_to(1000), default=2, metavar="N", help="processes that run jobs (default: 2)")
+    parser.add_argument(
+        "--concurrency", type=_count_up_to(10_000), default=1, metavar="N",
+        help="jobs that each process runs at once (default: 1)")
+    parser.add_argument(
+        "--lease", type=_span_between(1, 86_400), default=30, metavar="SPAN",
+        help="if this worker dies, its jobs go to others after this time (default: 30s)")
+    parser.add_argument(
+        "--grace", type=_span_between(0, 86_400), default=25, metavar="SPAN",
+        help="after SIGTERM, how long jobs may go on before they are released (default: 25s)")
+    parser.add_argument(
+        "--max-jobs", type=_count_up_to(10**9), metavar="N",
+        help="replace a process after this many runs (default: never)")
+    parser.add_argument(
+        "--log-level", type=str.lower, choices=["debug", "info", "warning", "error"], default="info",
+        help="for the worker, and for an application that sets up no logging (default: info)")
 
 
 def set_up_logging(level: str) -> None:

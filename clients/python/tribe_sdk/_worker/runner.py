@@ -24,7 +24,7 @@ from typing import Any
 from .._errors import Interrupted
 from .._failures import DETAIL_BYTES_MAX, is_rate_limit, retry_after_of
 from .._io import ASYNC, BLOCKING, IO, finish
-from .._jobs import registry
+from .._jobs import further_queues, registry
 from .._log import log
 from .._runs import Ending, Run, current_run
 from .._settings import read_settings
@@ -62,11 +62,12 @@ class Runner:
         for target in targets:
             threading.Thread(target=target, name="tribe-runner", daemon=True).start()
 
-        types = {
-            name: {"queue": job.options.get("queue") or "default", "timeout": job.timeout, "is_async": job.is_async}
-            for name, job in registry.items()
-        }
-        self._send({"kind": "hello", "types": types, "settings": dataclasses.asdict(read_settings())})
+        self._send({
+            "kind": "hello",
+            "types": {name: {"timeout": job.timeout, "is_async": job.is_async} for name, job in registry.items()},
+            "queues": sorted({job.options.get("queue") or "default" for job in registry.values()} | further_queues),
+            "settings": dataclasses.asdict(read_settings()),
+        })
         self._run_blocking_handlers()
 
     def _read_messages(self) -> None:

@@ -27,6 +27,10 @@ LEASE_TYPES_MAX = 100
 UNKNOWN_TYPE_SECONDS = 5
 """A job that this worker has no handler for is left to others for this long."""
 REPEAT_PAUSE = 1
+HOLD_SECONDS = 0.05
+"""While all types are paused or reports are backed up, the worker checks this often whether that is over."""
+UNWIND_SECONDS = 0.5
+"""A run that begins a wait also loses its lease. It gets this long to end before it is taken for cancelled."""
 IMPORT_SECONDS_MAX = 300
 LAST_POLL_SECONDS = 0.5
 """At the end, an answer with jobs may be on its way. Dropping it would strand them for a lease."""
@@ -46,7 +50,8 @@ class Supervisor:
         self._runners: list[RunnerProcess] = []
         self._exits: set[asyncio.Task[int]] = set()
         self._types: dict[str, dict[str, Any]] = {}
-        """Those of the newest runner."""
+        self._declared_queues: list[str] = []
+        """These two are those of the newest runner."""
         self._paused_until: dict[str, float] = {}
         """By type, after a rate limit."""
         self._run_numbers = itertools.count()
@@ -144,8 +149,9 @@ class Supervisor:
 
         is_first = not self._types
         self._types = runner.types
+        self._declared_queues = runner.hello.result()["queues"]
         if is_first:
-            queues = ", ".join(self._options.queues or self._declared_queues())
+            queues = ", ".join(self._options.queues or self._declared_queues)
             log.info("taking jobs from %s: %s", queues, ", ".join(self._types))
         self._runners.append(runner)
         self._has_news.set()
@@ -258,7 +264,7 @@ class Supervisor:
                 continue
             wanted = self._next_lease_request(turn)
             if wanted is None:
-                await asyncio.sleep(0.05)
+                await asyncio.sleep(HOLD_SECONDS)
                 continue
 
             turn += 1
@@ -289,7 +295,7 @@ class Supervisor:
 
         queues = self._options.queues
         if not queues:
-            declared = self._declared_queues()
+            declared = self._declared_queues
             first = turn % len(declared)
             queues = (declared[first:] + declared[:first])[:QUEUES_MAX]
         return {
@@ -299,9 +305,6 @@ class Supervisor:
             "lease": self._options.lease,
             "wait": round(min([POLL_SECONDS, *(until - now for until in self._paused_until.values())]), 3),
         }
-
-    def _declared_queues(self) -> list[str]:
-        return sorted({each["queue"] for each in self._types.values()})
 
     async def _renew_leases(self) -> None:
         interval = self._options.lease / 3
@@ -314,7 +317,8 @@ class Supervisor:
                 for runner in self._runners for number, assignment in runner.assignments.items()
             }
             for lease in await self._settler.renew(list(runs)):
-                self._abort_run(*runs[lease], _failure("LeaseLost", "The job was cancelled, or has another worker"))
+                ending = _failure("LeaseLost", "The job was cancelled, or has another worker")
+                self._loop.call_later(UNWIND_SECONDS, self._abort_run, *runs[lease], ending)
 
 
 def _failure(kind: str, message: str) -> Ending:
