@@ -53,22 +53,23 @@ def test_a_line_ends_with_when_its_job_is_due(node, client):
 
 def test_unfinished_jobs_are_found_behind_many_finished_ones(client):
     queue = new_queue()
-    unfinished = [enqueue(client, queue, "old", delay="1h"), enqueue(client, queue, "old")]
+    unfinished = [enqueue(client, queue, "old", tags=[queue], delay="1h"), enqueue(client, queue, "old", tags=[queue])]
     for _ in range(2):
-        post_json(client, "/v1/jobs/batch", {"jobs": [{"type": "done", "queue": queue}] * 600})
+        post_json(client, "/v1/jobs/batch", {"jobs": [{"type": "done", "queue": queue, "tags": [queue]}] * 600})
         done = [{"id": job["id"], "token": job["token"], "outcome": "complete"}
                 for job in lease(client, queue, max=600, types=["done"])]
         assert post_json(client, "/v1/jobs/settle", {"settlements": done}).status == 200
-    unfinished += [enqueue(client, queue, "new") for _ in range(3)]
+    unfinished += [enqueue(client, queue, "new", tags=[queue]) for _ in range(3)]
     assert len(lease(client, queue, types=["new"])) == 1
 
     pages, cursor = [], ""
     while cursor is not None:
-        page = client.request("GET", f"/v1/jobs?queue={queue}&state=unfinished&limit=2{cursor}").json()
+        page = client.request("GET", f"/v1/jobs?tag={queue}&state=unfinished&limit=2{cursor}").json()
         pages.append([job["id"] for job in page["items"]])
         cursor = page["next"] and f"&cursor={page['next']}"
     assert [job for page in pages for job in page] == unfinished[::-1]
     assert max(map(len, pages)) == 2 and len(pages) <= 4
+    assert client.request("GET", f"/v1/jobs?queue={queue}&state=unfinished").status == 422
 
 
 def test_redis_takes_a_database(node):
@@ -88,10 +89,12 @@ def test_traffic_counts_rest_commands_but_not_those_of_channels_or_the_dashboard
     post_json(client, "/", ["INCR", "visits"])
     client.request("GET", "/strlen/visits")
     own = {"Origin": f"http://localhost:{node.port}", "Host": f"localhost:{node.port}"}
-    assert client.request("POST", "/pipeline", own, b'[["TTL", "visits"]]').json() == [{"result": -1}]
+    assert client.request("POST", "/pipeline", own, b'[["TTL", "visits"], ["HLEN", "visits"]]').status == 200
+    post_json(client, "/multi-exec", [["GET"]])
 
     page = client.request("GET", "/metrics").body.decode()
     for command, count in {"incr": 5, "lpop": 1, "strlen": 1}.items():
         assert f'tribe_resp_commands_total{{command="{command}"}} {count}\n' in page
-    assert 'tribe_resp_errors_total{error="WRONGTYPE"} 1\n' in page
+    for code in ("WRONGTYPE", "EXECABORT"):
+        assert f'tribe_resp_errors_total{{error="{code}"}} 1\n' in page
     assert 'command="xadd"' not in page and 'command="ttl"' not in page

@@ -44,5 +44,10 @@ final class JobRatesTests {
         #expect(poll(["b": 5_000, "(others)": 104]) == 4)
         #expect(poll(["(others)": 50], isComplete: false) == 0)
         #expect(poll(["b": 5_001, "(others)": 104]) == 1)
+
+        // The member that reports `(others)` is late, and nothing may count twice.
+        #expect(poll(["b": 5_002], isComplete: false) == 0)
+        #expect(poll(["b": 5_003], isComplete: false) == 0)
+        #expect(poll(["b": 5_003, "(others)": 104]) == 2)
     }
 }

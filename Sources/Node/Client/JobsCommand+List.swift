@@ -8,7 +8,8 @@ extension JobsCommand {
             discussion: """
                 Newest first. With --state, unfinished jobs are listed in the order they will run, and dead or \
                 retrying ones with their last error. SINCE: when a job became ready or finished, else when it was \
-                enqueued. The line of a scheduled or retrying job ends with when it is due. --json prints one object per line.
+                enqueued. The line of a scheduled or retrying job ends with when it is due; a wait may end \
+                sooner. --json prints one object per line.
 
                 EXAMPLES
                   tribe jobs list
@@ -24,7 +25,7 @@ extension JobsCommand {
         @Option(
             help: ArgumentHelp(
                 "Only jobs in this state: scheduled, ready, held, leased, retrying, completed, dead, cancelled; "
-                    + "or unfinished, for any of the first five.",
+                    + "or, with --tag, unfinished.",
                 valueName: "state"))
         var state: String?
 

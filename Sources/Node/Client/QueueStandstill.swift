@@ -43,14 +43,23 @@ struct QueueStandstill {
 
         let age = queue.member("oldestAge")?.string.flatMap { try? DurationText.parse($0.utf8.span) }
         guard age?.milliseconds ?? 0 >= Self.patienceMilliseconds else { return nil }
-        let isPushed = queue.member("push") != nil
-        let workers = waitingWorkers[queue.member("name")?.string ?? ""]
-        if !isPushed, count("leased") == 0, workers == 0 { return "no worker asks for jobs" }
-        if let rate = queue.member("rate")?.member("count")?.int64,
-            let period = queue.member("rate")?.member("per")?.string
-        {
-            return "limited to \(rate) per \(Terminal.printable(period))"
+        guard queue.member("push") == nil, let workers = waitingWorkers[queue.member("name")?.string ?? ""] else {
+            return nil
         }
-        return !isPushed && count("leased") == 0 && workers != nil ? "its workers ask for other types" : nil
+        let isUnserved = workers == 0 && count("leased") == 0
+        guard let rate = Self.rateText(of: queue) else {
+            if isUnserved { return "no worker asks for jobs" }
+            return count("leased") == 0 ? "its workers ask for other types" : nil
+        }
+        // A worker that polls while the rate is used up looks the same as none.
+        if isUnserved { return "no worker is waiting, or its rate of \(rate) is used up" }
+        return workers > 0 ? "limited to \(rate)" : nil
+    }
+
+    private static func rateText(of queue: JSONValue) -> String? {
+        guard let count = queue.member("rate")?.member("count")?.int64,
+            let period = queue.member("rate")?.member("per")?.string
+        else { return nil }
+        return "\(count) per \(Terminal.printable(period))"
     }
 }

@@ -24,6 +24,11 @@ struct QueueStandstillTests {
             (#""name":"asked","rate":{"count":2,"per":"1m"},\#(old)"#, "limited to 2 per 1m"),
             (#""name":"asked","concurrency":2,"counts":{"ready":1,"leased":2}"#, "at its concurrency limit of 2"),
             (#""name":"asked","concurrency":2,"counts":{"leased":2}"#, nil),
+            (#""name":"idle","rate":{"count":2,"per":"1m"},"oldestAge":"9s","counts":{"ready":3,"leased":1}"#, nil),
+            (
+                #""name":"idle","rate":{"count":2,"per":"1m"},\#(old)"#,
+                "no worker is waiting, or its rate of 2 per 1m is used up"
+            ),
             (#""name":"asked","counts":{"held":2}"#, "jobs wait for the limits of their keys"),
             (
                 #""name":"asked","ordered":true,"counts":{"ready":1,"retrying":1}"#,

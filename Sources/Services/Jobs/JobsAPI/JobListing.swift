@@ -44,6 +44,8 @@ struct JobListing: Sendable {
         let isUnfinishedOnly = state == .some(nil)
         let family = parent(in: &query).map { (parent: $0, tag: filter.tag) }
         if let family { filter.tag = family.parent.parentTag }
+        // Otherwise it would scan every finished job that is kept.
+        if isUnfinishedOnly, filter.tag == nil { query.fault("state", "unfinished needs parent or tag.") }
         let text = query.text("search", max: JobLimits.nameBytesMax)
         let extras = extras(in: &query).union(text == nil ? [] : [.lastError])
         let limit = query.integer("limit", in: 1...JobLimits.rowsPerPageMax) ?? limitDefault

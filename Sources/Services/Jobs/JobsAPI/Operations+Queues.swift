@@ -15,7 +15,7 @@ extension Operation {
             .query("queue", .string, "Only jobs of this queue."),
             .query(
                 "state", .words(JobState.allCases.map(\.word) + [JobListing.unfinishedWord]),
-                "Only jobs in this state. unfinished: all but completed, dead and cancelled ones, the newest first."),
+                "Only jobs in this state. With parent or tag also unfinished: in any state but the last three."),
             .query("type", .string, "Only jobs of this type."),
             .query("tag", .string, "Only jobs with this tag."),
             .query("parent", .string, "Only the children of this job, without its follow-ups."),

@@ -24,7 +24,7 @@ struct JobRates {
         }
         let recent = complete.flatMap { wall <= $0.at + CounterRates.memory ? $0 : nil }
         // Queues move in and out of `(others)` with all their past, so only the sum of all can be compared.
-        let isSummed = counts[Self.others] != nil
+        let isSummed = counts[Self.others] != nil || (!hasAllQueues && recent?.isSummed == true)
         if isSummed {
             counts = hasAllQueues ? ["": counts.values.reduce([0, 0, 0]) { zip($0, $1).map(+) }] : [:]
         }

@@ -23,6 +23,7 @@ extension UpstashFront {
         guard replies.reduce(0, { $0 + $1.weight }) <= answerMax else {
             return answerError(exchange, .answerTooLarge)
         }
+        for case .error(let error) in replies { countError(error, of: exchange) }
         switch format {
         case .resp2:
             answerRESP(exchange) { writer in
@@ -63,6 +64,7 @@ extension UpstashFront {
     }
 
     func answerError(_ exchange: HTTPExchange, _ error: CommandError) {
+        countError(error, of: exchange)
         answerError(exchange, HTTPStatus(error.isRefusalOfAccess ? 403 : 400), error.upstashText)
     }
 

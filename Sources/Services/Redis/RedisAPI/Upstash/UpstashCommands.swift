@@ -33,7 +33,6 @@ extension UpstashFront {
             noteDone(command, reply, in: database)
             return .reply(reply, mayWrite: command.mayWrite)
         } catch {
-            executor.statistics.countRejection(error, of: nil)
             return .reply(.error(error))
         }
     }
@@ -82,10 +81,7 @@ extension UpstashFront {
     /// Records a command's refusal, if any, and advances the sync token after a write.
     @inline(__always)
     func noteDone(_ command: Command, _ reply: Reply, in database: DatabaseID) {
-        if case .error(let error) = reply {
-            executor.noteRefusal(error, of: command, in: database)
-            executor.statistics.countFailure(error, of: executor.table.row(of: command))
-        }
+        if case .error(let error) = reply { executor.noteRefusal(error, of: command, in: database) }
         if command.mayWrite { executor.redis.countUpstashWrite() }
     }
 }
@@ -100,6 +96,11 @@ extension UpstashFront {
     func countCall(_ arguments: Arguments) {
         guard arguments.count > 0, let command = try? executor.table.resolve(arguments) else { return }
         executor.part.resp.count(executor.table.row(of: command))
+    }
+
+    /// Counts an error by its code when it is answered. By then its command is not known.
+    func countError(_ error: CommandError, of exchange: HTTPExchange) {
+        if exchange.isAnswerable, isCounted(exchange) { executor.statistics.countRejection(error, of: nil) }
     }
 
     func countCalls(_ batch: ArgumentBatch, of exchange: HTTPExchange) {
