@@ -59,6 +59,8 @@ class _Repairs:
 
     def _run_round(self) -> None:
         """Ends at the first failure, and moves that repair to the end of the line."""
+        if self is not _repairs():  # `configure` may have named another cluster.
+            return
         began = time.monotonic()
         with self._lock:
             repairs = list(self._pending.values())

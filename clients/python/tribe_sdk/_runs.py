@@ -84,7 +84,7 @@ class Run:
         self.attempt: int = leased["attempt"]
         """1 for the first. Saving a step starts the count again."""
         self.max_attempts: int = leased["maxAttempts"]
-        self.key = self.id
+        self.key: str = self.id
         """An idempotency key for other services: the job's id, followed inside a step by the step's name."""
 
         self.leased = leased

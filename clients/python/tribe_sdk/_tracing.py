@@ -65,10 +65,10 @@ def trace_header(trace: TraceContext) -> dict[str, str]:
 
 
 def send_span(job_type: str, queue: str, trace: TraceContext) -> contextlib.AbstractContextManager[Span]:
-    """Continues the trace in which a job was prepared."""
+    """Continues the trace in which a job was prepared, or else the current one."""
     if not is_tracing():
         return _NO_SPAN
-    parent = None if trace == current_trace() else trace
+    parent = trace if trace and trace != current_trace() else None
     return _open_span(f"send {job_type}", "PRODUCER", _messaging_attributes("send", queue), parent)
 
 

@@ -66,7 +66,7 @@ class _Rehearsal:
         while True:
             one = _RehearsedRun(_copy_of(self._leased), self)
             ending = await _perform(io, one)
-            if one.error:
+            if one.error is not None:
                 raise one.error
             if "retryIn" in ending:
                 raise BreakerOpen(f"The job '{one.type}' would wait for a breaker", 503, "breaker_open")
@@ -154,7 +154,7 @@ async def _drain(io: IO, *, skip_waits: bool = False) -> Drained:
             await insist(io, "POST", f"/v1/jobs/{one.id}/{outcome}", {"token": leased["token"], **report})
         if outcome == "complete":
             drained.completed += 1
-        if one.error:
+        if one.error is not None:
             drained.errors.append(one.error)
     raise RuntimeError(f"Jobs are still left after {_DRAIN_RUNS_MAX} runs; does one enqueue itself?")
 

@@ -137,7 +137,12 @@ class Runner:
     async def _perform(self, io: IO, number: int) -> None:
         run = self._runs[number]
         began = time.monotonic()
-        ending = await run.perform(io)
+        try:
+            ending = await run.perform(io)
+        except BaseException:  # noqa: BLE001
+            # Without an ending, the supervisor would renew this job's lease for ever.
+            log.exception("job %s (%s) cannot be ended, so its runner exits", run.id, run.type)
+            os._exit(os.EX_SOFTWARE)
         if os.getpid() != self._pid:  # The handler has forked, and its child has left it by `return` or `sys.exit`.
             os._exit(_exit_code_of(run.error))
 
