@@ -136,7 +136,7 @@ extension Blob {
     }
 
     /// Appends the next piece. Returns false if there is no memory for it.
-    package func arrive(_ bytes: Span<UInt8>, expected: Int) -> Bool {
+    package func appendArriving(_ bytes: Span<UInt8>, expected: Int) -> Bool {
         let needed = count + bytes.count
         precondition(isArriving && needed <= expected, "\(needed) bytes of \(expected) that were to arrive")
         guard needed <= room || grow(to: min(expected, max(needed, 2 * room)), expected: expected) else { return false }

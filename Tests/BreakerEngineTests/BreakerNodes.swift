@@ -95,7 +95,7 @@ struct BreakerNodes {
     mutating func takeProbe(_ name: String, at node: NodeID) -> UInt32? {
         var news = BreakerNews(epoch: verdict(name, at: node).epoch)
         let allowance = probes[node]![name]
-        let probe = allowance?.epoch == news.epoch ? allowance?.take() : nil
+        let probe = allowance?.epoch == news.epoch ? allowance?.acquireProbe() : nil
         if let probe { news.taken.append(probe) } else { news.lacksProbes = true }
         tell(news, of: name, at: node)
         return probe
@@ -111,7 +111,7 @@ struct BreakerNodes {
     }
 
     private mutating func tell(_ news: BreakerNews, of name: String, at node: NodeID) {
-        step(node) { core, moment, _ in core.take([(name: name, news: news)], at: moment) }
+        step(node) { core, moment, _ in core.handleNews([(name: name, news: news)], at: moment) }
     }
 
     mutating func set(_ rules: BreakerRules) {
@@ -157,7 +157,7 @@ struct BreakerNodes {
             probes[id]![name] = ProbeAllowance(epoch: epoch, left + granted)
         case .withdraw(let name):
             guard let allowance = probes[id]!.removeValue(forKey: name) else { return }
-            cores[id]!.giveBack(allowance.withdraw(), of: name, epoch: allowance.epoch)
+            cores[id]!.returnProbes(allowance.withdraw(), of: name, epoch: allowance.epoch)
         case .forget(let names): for name in names { statuses[id]![name] = nil }
         }
     }
@@ -177,6 +177,6 @@ struct BreakerNodes {
             }
         }
         if fate == .losesAnswer { answer = nil }
-        step(id) { core, moment, _ in core.answered(token, answer, at: moment) }
+        step(id) { core, moment, _ in core.handleResponse(token, answer, at: moment) }
     }
 }

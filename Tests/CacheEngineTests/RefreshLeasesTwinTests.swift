@@ -80,7 +80,7 @@ private struct NaiveLeases {
             return []
         }
         let next = flights[index].waiters.removeFirst()
-        return [.grant(next.id, grant(index, lease: next.lease, at: moment))]
+        return [.validateLease(next.id, grant(index, lease: next.lease, at: moment))]
     }
 
     mutating func passOn(prefix: String, at moment: RefreshLeases.Moment) -> [RefreshLeases.Directive] {
@@ -161,12 +161,12 @@ private struct Duel {
         let label: Comment = "seed \(seed), step \(number)"
         switch roll(0..<20) {
         case 0..<9: request(key, at: moment, label)
-        case 9 where roll(0..<scale) == 0: check(leases.stored(key.utf8.span), naive.stored(key), label)
+        case 9 where roll(0..<scale) == 0: check(leases.handleStored(key.utf8.span), naive.stored(key), label)
         case 10 where roll(0..<scale) == 0:
-            let directives = leases.invalidated(key.utf8.span, at: moment, using: &tokens)
+            let directives = leases.voidLeases(key.utf8.span, at: moment, using: &tokens)
             check(directives, naive.passOn(key, at: moment), label)
         case 11 where roll(0..<4) == 0:
-            let directives = leases.invalidated(prefix: key.utf8.span, at: moment, using: &tokens)
+            let directives = leases.voidLeases(prefix: key.utf8.span, at: moment, using: &tokens)
             check(directives, naive.passOn(prefix: key, at: moment), label)
         case 9...13: cancel(label)
         case 14, 15: giveUp(at: moment, label)
@@ -209,7 +209,7 @@ private struct Duel {
         #expect(directives == expected, label)
         for directive in directives {
             counts["\(directive)".prefix(8).description, default: 0] += 1
-            guard case .grant(let waiter, let token) = directive else { continue }
+            guard case .validateLease(let waiter, let token) = directive else { continue }
             granted.append((token, keyOfWaiter[waiter] ?? ""))
         }
     }
@@ -219,7 +219,7 @@ private struct Duel {
         #expect(leases.waiterCount == naive.waiterCount, label)
         #expect(leases.wakeAt == naive.wakeAt, label)
         for (token, key) in granted.suffix(8) {
-            let stamp = (try? leases.grant(token, on: key.utf8.span, now: now))?.stamp
+            let stamp = (try? leases.validateLease(token, on: key.utf8.span, now: now))?.stamp
             #expect(stamp == naive.grantedAt(token, key, now: now), label)
         }
     }

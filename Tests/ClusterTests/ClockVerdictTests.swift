@@ -20,6 +20,6 @@ struct ClockVerdictTests {
         for (node, error) in zip(nodes, errors) {
             ahead[node] = zip(nodes, errors).filter { $0.1 > error }.map(\.0)
         }
-        #expect(ClockVerdict.astray(among: nodes, ahead: ahead) == astray.map { nodes[$0] })
+        #expect(ClockVerdict.skewedNodes(among: nodes, ahead: ahead) == astray.map { nodes[$0] })
     }
 }

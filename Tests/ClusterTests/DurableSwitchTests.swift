@@ -13,7 +13,7 @@ struct DurableSwitchTests {
         -> DurableMode
     {
         (core.peers[second], core.peers[third]) = (one, other)
-        core.review(others: [second, third], hasAnySwitched: false, at: now)
+        core.updateGoal(others: [second, third], hasAnySwitched: false, at: now)
         return core.goal
     }
 

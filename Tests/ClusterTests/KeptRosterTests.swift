@@ -5,8 +5,8 @@ struct KeptRosterTests {
     private static let change = AddressChange(from: "10.0.0.1:11", to: "10.0.0.1:21")
 
     private static func roster(_ generation: Int, _ ports: [Int?]) -> Roster {
-        let nodes = ports.enumerated().compactMap { place, port in
-            port.map { RosterNode(id: NodeID("n\(place + 1)")!, host: "10.0.0.1", peer: $0, http: 1, resp: 2) }
+        let nodes = ports.enumerated().compactMap { index, port in
+            port.map { RosterNode(id: NodeID("n\(index + 1)")!, host: "10.0.0.1", peer: $0, http: 1, resp: 2) }
         }
         return Roster(cluster: "shop", generation: generation, nodes: nodes, replicas: 2)
     }

@@ -9,14 +9,14 @@ extension [UInt8] {
     /// At least one. The last has all the rest of the input.
     func fields(countMax: Int) -> [[UInt8]] {
         var fields: [[UInt8]] = []
-        var (start, place) = (0, 0)
-        while place + 1 < count, fields.count + 1 < countMax {
-            guard self[place] == separator, self[place + 1] == separator else {
-                place += 1
+        var (start, index) = (0, 0)
+        while index + 1 < count, fields.count + 1 < countMax {
+            guard self[index] == separator, self[index + 1] == separator else {
+                index += 1
                 continue
             }
-            fields.append(Array(self[start..<place]))
-            (start, place) = (place + 2, place + 2)
+            fields.append(Array(self[start..<index]))
+            (start, index) = (index + 2, index + 2)
         }
         fields.append(Array(self[start...]))
         return fields
@@ -27,9 +27,9 @@ extension [UInt8] {
         dropFirst(start).prefix(size).reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// The option that the byte at `place` selects.
-    func choice<Option>(at place: Int, among options: [Option]) -> Option {
-        options[Int(number(at: place)) % options.count]
+    /// The option that the byte at `index` selects.
+    func choice<Option>(at index: Int, among options: [Option]) -> Option {
+        options[Int(number(at: index)) % options.count]
     }
 
     init(littleEndian number: UInt64, size: Int) {

@@ -15,7 +15,7 @@ final class BreakerGateTests {
     init() throws { jobs = try RaisedMachine() }
 
     /// The workers all ask before the first gets its answer.
-    private func look(_ ids: [UInt64]) throws {
+    private func requestLeases(_ ids: [UInt64]) throws {
         let asked = ids.map { id in
             var request = LeaseRequest(queues: ["q"])
             request.types = [types[id]!]
@@ -24,32 +24,32 @@ final class BreakerGateTests {
         looks += ids.count
         for (id, (request, turns)) in asked {
             let leased = try jobs.lease(request, 1)
-            try look(gate.settle(turns, taken: leased))
+            try requestLeases(gate.returnUnusedTurns(turns, taken: leased))
             guard !leased.isEmpty else { continue }
             gate.leave(id, queues: ["q"])
             types[id + 1] = types.removeValue(forKey: id)
-            try look([id + 1])
+            try requestLeases([id + 1])
         }
     }
 
     private func pass(seconds: Int) throws {
         for _ in 0..<seconds * 10 {
             now += 100
-            if !gate.reopened(at: now, { _ in .trickle }).isEmpty { try look(types.keys.sorted()) }
+            if !gate.reopened(at: now, { _ in .trickle }).isEmpty { try requestLeases(types.keys.sorted()) }
         }
     }
 
     @Test func idleWorkersPassTheirTurnsOn() throws {
         try jobs.enqueue(Array(repeating: .make("booking"), count: 60))
         for id in 1...21 as ClosedRange<UInt64> { types[id] = id < 21 ? "report" : "booking" }
-        try look(types.keys.sorted())
+        try requestLeases(types.keys.sorted())
         try pass(seconds: 30)
         #expect(jobs.count(.leased) == 31)
     }
 
     @Test func workersOfAnEmptyQueueComeToRest() throws {
         for id in 1...20 as ClosedRange<UInt64> { types[id] = "report" }
-        try look(types.keys.sorted())
+        try requestLeases(types.keys.sorted())
         try pass(seconds: 30)
         #expect(looks == 39 && !gate.isBusy)
     }
@@ -59,7 +59,7 @@ final class BreakerGateTests {
         let turns = gate.admit(request, of: 1, at: 0) { _ in .trickle }.turns
         #expect(gate.admit(request, of: 2, at: 0) { _ in .trickle }.request.queues.isEmpty)
         gate.leave(2, queues: ["q"])
-        #expect(gate.settle(turns, taken: []).isEmpty)
+        #expect(gate.returnUnusedTurns(turns, taken: []).isEmpty)
         #expect(gate.reopened(at: 100) { _ in .trickle } == ["q"])
     }
 
@@ -68,7 +68,7 @@ final class BreakerGateTests {
         request.types = ["report"]
         func turns() -> [String] {
             let turns = gate.admit(request, of: 1, at: 0) { _ in .trickle }.turns
-            _ = gate.settle(turns, taken: [])
+            _ = gate.returnUnusedTurns(turns, taken: [])
             return turns
         }
         #expect(turns() == ["q", "r"])

@@ -18,7 +18,9 @@ struct CopyHealthTests {
         var comparison = StateComparison()
         let begun = comparison.begin(raft, at: 0)
         let probe = try #require(begun)
-        let odd = zip(members, values).flatMap { comparison.take(StateChecksum(probe, value: $1), from: $0, of: group) }
+        let odd = zip(members, values).flatMap {
+            comparison.compareChecksum(StateChecksum(probe, value: $1), from: $0, of: group)
+        }
         _ = comparison.begin(raft, at: 10_000)
         return (odd.map(\.member.id), comparison.isDisputed)
     }
@@ -77,7 +79,7 @@ struct CopyHealthTests {
         _ = paths.choose(linked: Set(both), present: both, unheard: [relay: []])
         for _ in 0..<3 { paths.tick() }
         #expect(paths.choose(linked: Set(both), present: both, unheard: [relay: []]) == [], "this node stood still")
-        paths.heard(relay)
+        paths.recordContact(relay)
         #expect(paths.choose(linked: Set(both), present: both, unheard: [relay: []]) == [far])
         #expect(paths.paths[far] == .through(relay))
         _ = paths.choose(linked: [relay], present: both, unheard: [relay: [far]])

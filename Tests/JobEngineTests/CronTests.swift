@@ -112,9 +112,9 @@ struct CronTests {
         }
         for _ in 0..<3_000 {
             var bytes = sound
-            let place = Int.random(
+            let index = Int.random(
                 in: (Bool.random(using: &random) ? 0 : sound.count - 40)..<sound.count, using: &random)
-            bytes[place] = .random(in: 0...255, using: &random)
+            bytes[index] = .random(in: 0...255, using: &random)
             if let rules = ZoneRules(tzif: bytes) { #expect(try #require(cron.next(after: start, in: rules)) > start) }
         }
     }

@@ -37,8 +37,8 @@ public func syncOrFail(_ descriptor: Int32) -> Int32 {
 }
 
 @_cdecl("pwrite64")
-public func writeOrFail(_ descriptor: Int32, _ bytes: UnsafeRawPointer?, _ count: Int, _ place: Int) -> Int {
-    guard DiskFaults.of(descriptor)?.isFull == true else { return unsafe pwrite(descriptor, bytes, count, place) }
+public func writeOrFail(_ descriptor: Int32, _ bytes: UnsafeRawPointer?, _ count: Int, _ index: Int) -> Int {
+    guard DiskFaults.of(descriptor)?.isFull == true else { return unsafe pwrite(descriptor, bytes, count, index) }
     errno = ENOSPC
     return -1
 }

@@ -61,11 +61,11 @@ struct FollowUpTests {
         let command = JobCommand.enqueue(EnqueueRequest(queue: "q", jobs: [parent]))
         try machine.begin()
         #expect(try machine.apply(command, id: nil, at: 1) == .refused(.upgradePending))
-        try machine.raise()
+        try machine.migrateToVersion3()
         try machine.undo()
         #expect(try machine.database.number(of: "user_version") == 2 && machine.automation == nil)
         try machine.begin()
-        for _ in 0..<2 { try machine.raise() }
+        for _ in 0..<2 { try machine.migrateToVersion3() }
         #expect(try machine.database.number(of: "user_version") == 3 && machine.last.number == 0)
         #expect(try machine.apply(command, id: nil, at: 1) != .refused(.upgradePending))
     }

@@ -53,7 +53,7 @@ private struct BootstrapNetwork {
             let (asking, id, question) = wires.removeFirst()
             let (answer, directives) = nodes[id]!.core.answer(question, from: asking)
             perform(directives, of: id)
-            perform(nodes[asking]!.core.answered(id, question, answer, using: &random), of: asking)
+            perform(nodes[asking]!.core.handleAnswer(id, question, answer, using: &random), of: asking)
         }
     }
 
@@ -62,7 +62,7 @@ private struct BootstrapNetwork {
             switch directive {
             case .keep:
                 nodes[id]!.disk = nodes[id]!.core.record
-                nodes[id]!.core.kept(nodes[id]!.disk)
+                nodes[id]!.core.handleSaved(nodes[id]!.disk)
                 perform(nodes[id]!.core.advance(using: &random), of: id)
             case .ask(let other, let question):
                 // Each question passes its codec.
@@ -171,12 +171,13 @@ struct JobBootstrapTests {
         #expect(network.manifest(a) != nil && network.manifest(a) != network.manifest(b))
         for now: MonotonicTime in [0, 2_000] {
             let use: [NodeID: JobUse] = [a: .unused, b: .unused, c: .unused]
-            network.perform(network.nodes[a]!.core.weigh(use, holders: [a], at: now), of: a)
+            network.perform(network.nodes[a]!.core.resolveRivals(use, holders: [a], at: now), of: a)
         }
         network.talk()
         #expect(network.manifest(a) == network.manifest(b))
         for id in [b, c] {
-            _ = network.nodes[id]!.core.weigh([a: .used, b: .unused, c: .unused], holders: [a, b, c], at: 2_001)
+            _ = network.nodes[id]!.core.resolveRivals(
+                [a: .used, b: .unused, c: .unused], holders: [a, b, c], at: 2_001)
             #expect(network.nodes[id]!.core.outrankedBy.isEmpty)
         }
     }

@@ -57,10 +57,10 @@ struct JobChildrenTests {
 
         func compare() throws {
             var counts = ChildCounts()
-            for (place, id) in ids.enumerated() {
-                states[place] =
-                    try jobs.machine.findJob(id)?.state ?? (states[place].isSettled ? states[place] : .cancelled)
-                counts[states[place]] += 1
+            for (index, id) in ids.enumerated() {
+                states[index] =
+                    try jobs.machine.findJob(id)?.state ?? (states[index].isSettled ? states[index] : .cancelled)
+                counts[states[index]] += 1
             }
             if ended == nil, counts.unfinished == 0 {
                 ended = #"{"completed":\#(counts.completed),"dead":\#(counts.dead),"cancelled":\#(counts.cancelled)}"#

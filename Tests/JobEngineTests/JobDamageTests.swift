@@ -16,7 +16,7 @@ final class JobDamageTests {
         folder = try HostFile.makeTemporaryFolder(prefix: "tribe-damage-")
         file = JobFile(path: folder + "/jobs")
         let jobs = try RaisedMachine(file.path)
-        try jobs.transact { try jobs.machine.raiseOrder() }
+        try jobs.transact { try jobs.machine.migrateToVersion8() }
         try jobs.setRules { $0.limit = JobLimit(concurrency: 9, rate: JobRate(count: 100, per: 1_000)) }
         let keyed = NewJob.keyed("k", JobLimit(concurrency: 1, rate: JobRate(count: 5, per: 1_000)))
         try jobs.enqueue(Array(repeating: .make(), count: 8) + [keyed, keyed])

@@ -51,7 +51,7 @@ struct JobDatabaseTests {
         let parts: [[UInt8]] = [[1, 9, 5], zeros, [1, 2], zeros, [3], zeros, [4], zeros, [1, 6, 0, 0, 0]]
         let bytes = Array(parts.joined())
         let tick = JobTick(
-            time: 5, leasesMayEnd: true, retention: JobRetention(count: 2, age: 3, bytes: 4), oldPlace: 6)
+            time: 5, leasesMayEnd: true, retention: JobRetention(count: 2, age: 3, bytes: 4), retentionCursor: 6)
         #expect(tick.bytes == bytes)
         #expect(try JobTick(reading: bytes.span) == tick)
     }

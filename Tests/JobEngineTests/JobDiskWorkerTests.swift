@@ -32,7 +32,7 @@ final class JobDiskWorkerTests {
         storage = try JobDiskWorker(TestJobStore.opening(file.path, purpose), JobStoreSettings())
     }
 
-    private func work(_ item: JobDiskWorker.Item) { storage?.work([item]) { reports.append($0) } }
+    private func work(_ item: JobDiskWorker.Item) { storage?.processItems([item]) { reports.append($0) } }
 
     private func tidy() { work(.order(.tasks([.tidy(time: nil)], commits: true))) }
 

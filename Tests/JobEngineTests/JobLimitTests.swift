@@ -86,7 +86,7 @@ struct JobLimitTests {
                 now.milliseconds % 60_000 < 2_000 ? .trickle : .none
             }
             let leased = request.queues.isEmpty ? [] : try jobs.lease(request, request.max)
-            _ = gate.settle(turns, taken: leased)
+            _ = gate.returnUnusedTurns(turns, taken: leased)
             for job in leased { try jobs.settle(job, .release(after: nil)) }
             tried += leased.count
         }

@@ -22,8 +22,8 @@ struct JobRequestTableTests {
         var table = table()
         #expect(table.begin(1, first, bytes: 10, deadline: 100, at: 0) == [.send(1, to: a)])
         #expect(table.begin(2, second, bytes: 10, deadline: 100, at: 0) == [.send(2, to: b)])
-        #expect(table.answered(1, by: a) == true)
-        #expect(table.answered(1, by: a) == false, "the answer has come twice")
+        #expect(table.acceptAnswer(1, by: a) == true)
+        #expect(table.acceptAnswer(1, by: a) == false, "the answer has come twice")
         #expect(table.tick(at: 99).isEmpty)
     }
 
@@ -38,9 +38,9 @@ struct JobRequestTableTests {
     @Test func requestsAreResentAfterALinkBreaks() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
-        table.lost(b, at: 10)
+        table.handleLinkLost(b, at: 10)
         #expect(table.tick(at: 10 + JobRequestTable.retryTime) == [.send(1, to: b)])
-        #expect(table.answered(1, by: b) == true)
+        #expect(table.acceptAnswer(1, by: b) == true)
     }
 
     @Test func duringAnElectionRequestsWaitAndWithoutAMajorityTheyEnd() {
@@ -58,7 +58,7 @@ struct JobRequestTableTests {
     @Test func aPatientRequestOutlivesItsLeadersDeath() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 30_000, isPatient: true, at: 0)
-        table.lost(b, at: 10)
+        table.handleLinkLost(b, at: 10)
         #expect(table.changed([.leader(a), .blocked(outage)]).isEmpty)
         #expect(table.tick(at: 5_000).isEmpty)
         #expect(table.changed([.leader(a), .leader(b)]) == [.send(1, to: b)])
@@ -70,9 +70,9 @@ struct JobRequestTableTests {
     @Test func aRequestThatDidNotLeaveIsTriedAgainAndDoesNotStand() {
         var table = table()
         _ = table.begin(1, second, bytes: 10, deadline: 1_000, at: 0)
-        table.unsent(1, at: 0)
+        table.handleUnsent(1, at: 0)
         #expect(table.tick(at: .zero + JobRequestTable.retryTime) == [.send(1, to: b)])
-        table.unsent(1, at: 500)
+        table.handleUnsent(1, at: 500)
         #expect(table.tick(at: 1_000) == [.end(1, .late(mayStand: false))])
     }
 
@@ -90,7 +90,7 @@ struct JobRequestTableTests {
         #expect(table.changed([.leader(a), .leader(a)]) == [.send(1, to: a)])
         table.turnedDown(1, by: b, at: 0)
         #expect(table.tick(at: 100).isEmpty)
-        #expect(table.answered(1, by: b) == false, "else a lease would wait at the new leader for nobody")
+        #expect(table.acceptAnswer(1, by: b) == false, "else a lease would wait at the new leader for nobody")
         table.turnedDown(1, by: a, at: 100)
         #expect(table.tick(at: 200) == [.send(1, to: a)])
     }

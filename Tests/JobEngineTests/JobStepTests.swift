@@ -80,15 +80,15 @@ struct JobStepTests {
         let ids = try copies.map { try $0.enqueue([new, new]) }[0]
         var models = [NaiveSteps(), NaiveSteps()]
         for round in 0..<600 {
-            for copy in copies where round == 300 { try copy.transact { try copy.machine.raiseSteps() } }
-            let place = Int.random(in: 0...1, using: &random)
-            let before = try copies[0].machine.namedJob(ids[place])
+            for copy in copies where round == 300 { try copy.transact { try copy.machine.migrateToVersion6() } }
+            let index = Int.random(in: 0...1, using: &random)
+            let before = try copies[0].machine.namedJob(ids[index])
             let command = Self.draw(for: before, round: round, using: &random)
             let answers = try copies.map { try $0.apply(command) }
-            let after = try copies[0].machine.namedJob(ids[place])
-            models[place].check(command, answers[0], before: before, after: after, at: copies[0].time)
-            #expect(try copies[0].machine.answer(.steps(ids[place])) == .steps(models[place].steps))
-            #expect(after.size == models[place].steps.reduce(new.payload.count) { $0 + $1.size })
+            let after = try copies[0].machine.namedJob(ids[index])
+            models[index].check(command, answers[0], before: before, after: after, at: copies[0].time)
+            #expect(try copies[0].machine.answer(.steps(ids[index])) == .steps(models[index].steps))
+            #expect(after.size == models[index].steps.reduce(new.payload.count) { $0 + $1.size })
             let pause = Interval.random(in: 0...300, using: &random)
             for copy in copies { try copy.pass(pause) }
         }
@@ -122,12 +122,12 @@ private struct NaiveSteps {
 
     mutating func check(_ command: JobCommand, _ answer: JobAnswer, before: JobRow, after: JobRow, at time: WallTime) {
         if case .retry = command, before.isParked {
-            for place in steps.indices where steps[place].state == .waiting { end(place, .elapsed, at: time) }
+            for index in steps.indices where steps[index].state == .waiting { end(index, .elapsed, at: time) }
         }
         guard case .step(let request) = command else { return }
         let isResult = if case .save = request.action { true } else { false }
-        let place = steps.firstIndex { $0.name == request.name && ($0.state == .done) == isResult } ?? steps.count
-        let old = place < steps.count ? steps[place] : nil
+        let index = steps.firstIndex { $0.name == request.name && ($0.state == .done) == isResult } ?? steps.count
+        let old = index < steps.count ? steps[index] : nil
         let (isOpen, isLate) = (old?.state == .waiting, old?.until ?? .never <= time)
         let hasLease =
             !before.state.isSettled && before.token.rawValue != 0 && [.running, .lost].contains(before.ending)
@@ -145,22 +145,22 @@ private struct NaiveSteps {
             if old == nil, case .after(let delay) = start {
                 steps.append(JobStep(name: request.name, state: .waiting, at: time, until: time + delay))
             }
-            if steps[place].state == .waiting, steps[place].until! <= time { end(place, .elapsed, at: time) }
-            let isWaiting = steps[place].state == .waiting
+            if steps[index].state == .waiting, steps[index].until! <= time { end(index, .elapsed, at: time) }
+            let isWaiting = steps[index].state == .waiting
             #expect(
-                isWaiting ? after.isParked && after.rank == steps[place].until?.milliseconds : after.state == .leased)
+                isWaiting ? after.isParked && after.rank == steps[index].until?.milliseconds : after.state == .leased)
         case .notify where [.completed, .cancelled].contains(before.state) && (old == nil || isOpen && !isLate):
             #expect(answer == .refused(.conflict))
             return
         case .notify(let result):
             if old == nil { steps.append(JobStep(name: request.name, state: .notified, at: time, result: result)) }
-            if isOpen { end(place, isLate ? .elapsed : .notified, isLate ? nil : result, at: time) }
+            if isOpen { end(index, isLate ? .elapsed : .notified, isLate ? nil : result, at: time) }
             #expect(after.isParked == (before.isParked && !isOpen))
         }
-        #expect(answer == .steps([steps[place]]))
+        #expect(answer == .steps([steps[index]]))
     }
 
-    private mutating func end(_ place: Int, _ state: JobStep.State, _ result: [UInt8]? = nil, at time: WallTime) {
-        (steps[place].state, steps[place].result, steps[place].at) = (state, result, time)
+    private mutating func end(_ index: Int, _ state: JobStep.State, _ result: [UInt8]? = nil, at time: WallTime) {
+        (steps[index].state, steps[index].result, steps[index].at) = (state, result, time)
     }
 }

@@ -86,11 +86,11 @@ import Testing
             store.close()
             var random = SeededRandom(seed: 17)
             var before = 0
-            for place in (0..<25).map({ _ in Int.random(in: 0..<log.count, using: &random) }).sorted() + [log.count] {
-                let copy = folder + "/copy-\(place)"
-                var damaged = log.prefix(place)
-                if !isCut, place < log.count {
-                    damaged += [log[place] ^ 0x10] + log.suffix(from: place + 1).prefix(4_096)
+            for index in (0..<25).map({ _ in Int.random(in: 0..<log.count, using: &random) }).sorted() + [log.count] {
+                let copy = folder + "/copy-\(index)"
+                var damaged = log.prefix(index)
+                if !isCut, index < log.count {
+                    damaged += [log[index] ^ 0x10] + log.suffix(from: index + 1).prefix(4_096)
                 }
                 try file.write(to: URL(filePath: copy))
                 try damaged.write(to: URL(filePath: copy + "-wal"))
@@ -137,8 +137,8 @@ import Testing
             let ids = ["first payload", "other payload"].map { store.enqueue(.make("send", $0))[0].id }
             store.close()
             var file = try Data(contentsOf: URL(filePath: path))
-            let place = try #require(file.range(of: Data("first payload".utf8)))
-            file[place.lowerBound] ^= 1
+            let index = try #require(file.range(of: Data("first payload".utf8)))
+            file[index.lowerBound] ^= 1
             try file.write(to: URL(filePath: path))
             let again = try TestJobStore(path)
             defer { again.close() }

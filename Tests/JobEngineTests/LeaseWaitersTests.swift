@@ -10,11 +10,13 @@ struct LeaseWaitersTests {
     }
 
     /// Workers 1 to `count`, which have looked for jobs in vain.
-    private func waiters(_ count: UInt64, nodes: Int = 1, place: Int = 0) -> LeaseWaiters {
+    private func waiters(_ count: UInt64, nodes: Int = 1, nodeIndex: Int = 0) -> LeaseWaiters {
         var waiters = LeaseWaiters()
         for id in 1...count {
             waiters.enter(
-                id, .init(queues: ["mail"], since: MonotonicTime(milliseconds: 100 + id), nodes: nodes, place: place))
+                id,
+                .init(
+                    queues: ["mail"], since: MonotonicTime(milliseconds: 100 + id), nodes: nodes, nodeIndex: nodeIndex))
             #expect(waiters.wait(id) == false)
         }
         return waiters
@@ -82,8 +84,8 @@ struct LeaseWaitersTests {
 
     /// Else all of them grant to the same worker, and all grants but one are given back.
     @Test func nodesThatShareWorkersBeginAtDifferentOnes() {
-        let woken = (0..<3).map { place in
-            var waiters = waiters(9, nodes: 3, place: place)
+        let woken = (0..<3).map { nodeIndex in
+            var waiters = waiters(9, nodes: 3, nodeIndex: nodeIndex)
             return waiters.wake(ready(1))
         }
         #expect(woken == [[1], [4], [7]])

@@ -6,8 +6,8 @@ import TestSupport
 // How jobs end, fail and get lost, as the rules tell it (Job rules 21 to 25).
 extension NaiveJobs {
     mutating func settle(_ settlement: Settlement) -> Settled {
-        guard let place = place(settlement.id) else { return .notFound }
-        let job = jobs[place]
+        guard let jobIndex = jobIndex(settlement.id) else { return .notFound }
+        let job = jobs[jobIndex]
         guard job.token == settlement.token, job.token.rawValue != 0 else { return .leaseLost }
         if job.state == .cancelled { return .cancelled }
         let isLate = job.ending == .lost
@@ -21,88 +21,88 @@ extension NaiveJobs {
         }
         switch settlement.outcome {
         case .complete(let result):
-            if isLate { takeBackLoss(place) }
-            jobs[place].result = result
-            releaseKey(place)
-            (jobs[place].state, jobs[place].at, jobs[place].ending) = (.completed, time, .completed)
+            if isLate { takeBackLoss(jobIndex) }
+            jobs[jobIndex].result = result
+            releaseKey(jobIndex)
+            (jobs[jobIndex].state, jobs[jobIndex].at, jobs[jobIndex].ending) = (.completed, time, .completed)
             queues[job.queue]!.completed += 1
             makeRoom(job.queue)
             return .done(.completed, expiresAt: nil)
         case .fail(let error, let retryIn, let isFinal):
             if isLate, isFinal, job.state != .dead {
-                takeBackLoss(place)
+                takeBackLoss(jobIndex)
             } else if isLate {
-                for index in jobs[place].ended.indices where jobs[place].ended[index].token == job.token {
-                    jobs[place].ended[index].attempt.error = error
+                for index in jobs[jobIndex].ended.indices where jobs[jobIndex].ended[index].token == job.token {
+                    jobs[jobIndex].ended[index].attempt.error = error
                 }
                 return .done(job.state, expiresAt: nil)
             }
-            return fail(place, error, retryIn, isFinal)
+            return fail(jobIndex, error, retryIn, isFinal)
         case .extend(let lease, let progress):
             if isLate {
                 guard job.state != .dead else { return .leaseLost }
-                takeBackLoss(place)
+                takeBackLoss(jobIndex)
             }
-            jobs[place].progress = progress ?? job.progress
-            (jobs[place].state, jobs[place].at) = (.leased, time + (lease ?? job.lease))
-            return .done(.leased, expiresAt: jobs[place].at)
+            jobs[jobIndex].progress = progress ?? job.progress
+            (jobs[jobIndex].state, jobs[jobIndex].at) = (.leased, time + (lease ?? job.lease))
+            return .done(.leased, expiresAt: jobs[jobIndex].at)
         case .release(let delay):
             if isLate { return .done(job.state, expiresAt: nil) }
-            end(place, .released, nil)
-            jobs[place].attempt -= 1
-            jobs[place].lost = 0
-            (jobs[place].state, jobs[place].at) = (delay ?? 0 > 0 ? .scheduled : .ready, time + (delay ?? 0))
-            return .done(jobs[place].state, expiresAt: nil)
+            end(jobIndex, .released, nil)
+            jobs[jobIndex].attempt -= 1
+            jobs[jobIndex].lost = 0
+            (jobs[jobIndex].state, jobs[jobIndex].at) = (delay ?? 0 > 0 ? .scheduled : .ready, time + (delay ?? 0))
+            return .done(jobs[jobIndex].state, expiresAt: nil)
         }
     }
 
-    private mutating func takeBackLoss(_ place: Int) {
-        let token = jobs[place].token
-        jobs[place].ended.removeAll { $0.token == token }
-        jobs[place].attempt += 1
-        jobs[place].lost -= 1
-        jobs[place].ending = .running
+    private mutating func takeBackLoss(_ index: Int) {
+        let token = jobs[index].token
+        jobs[index].ended.removeAll { $0.token == token }
+        jobs[index].attempt += 1
+        jobs[index].lost -= 1
+        jobs[index].ending = .running
     }
 
-    private mutating func fail(_ place: Int, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool) -> Settled {
-        end(place, .failed, error)
-        jobs[place].lost = 0
-        queues[jobs[place].queue]!.failed += 1
-        if isFinal || jobs[place].attempt >= jobs[place].new.attemptsMax {
-            bury(place)
+    private mutating func fail(_ index: Int, _ error: JobError, _ retryIn: Interval?, _ isFinal: Bool) -> Settled {
+        end(index, .failed, error)
+        jobs[index].lost = 0
+        queues[jobs[index].queue]!.failed += 1
+        if isFinal || jobs[index].attempt >= jobs[index].new.attemptsMax {
+            bury(index)
         } else {
-            let wait = retryIn ?? JobHead(jobs[place].new).wait(after: jobs[place].attempt, of: jobs[place].id)
-            (jobs[place].state, jobs[place].at) = (.retrying, time + wait)
+            let wait = retryIn ?? JobHead(jobs[index].new).wait(after: jobs[index].attempt, of: jobs[index].id)
+            (jobs[index].state, jobs[index].at) = (.retrying, time + wait)
         }
-        return .done(jobs[place].state, expiresAt: nil)
+        return .done(jobs[index].state, expiresAt: nil)
     }
 
-    private mutating func end(_ place: Int, _ ending: JobAttempt.Ending, _ error: JobError?) {
-        let job = jobs[place]
+    private mutating func end(_ index: Int, _ ending: JobAttempt.Ending, _ error: JobError?) {
+        let job = jobs[index]
         let attempt = JobAttempt(
             number: job.attempt, worker: job.worker, startedAt: job.startedAt, endedAt: time, ending: ending,
             error: error)
-        jobs[place].ended.append((job.token, attempt))
-        jobs[place].ending = ending
+        jobs[index].ended.append((job.token, attempt))
+        jobs[index].ending = ending
     }
 
-    private mutating func bury(_ place: Int) {
-        releaseKey(place)
-        (jobs[place].state, jobs[place].at) = (.dead, time)
+    private mutating func bury(_ index: Int) {
+        releaseKey(index)
+        (jobs[index].state, jobs[index].at) = (.dead, time)
     }
 
     // MARK: Time
 
     mutating func advance(to time: WallTime) {
         self.time = time
-        for place in jobs.indices where jobs[place].at <= time {
-            switch jobs[place].state {
-            case .scheduled, .retrying: jobs[place].state = .ready
+        for index in jobs.indices where jobs[index].at <= time {
+            switch jobs[index].state {
+            case .scheduled, .retrying: jobs[index].state = .ready
             case .leased:
-                end(place, .lost, nil)
-                jobs[place].attempt -= 1
-                jobs[place].lost += 1
-                if jobs[place].lost == 3 { bury(place) } else { (jobs[place].state, jobs[place].at) = (.ready, time) }
+                end(index, .lost, nil)
+                jobs[index].attempt -= 1
+                jobs[index].lost += 1
+                if jobs[index].lost == 3 { bury(index) } else { (jobs[index].state, jobs[index].at) = (.ready, time) }
             default: break
             }
         }
@@ -119,48 +119,48 @@ extension NaiveJobs {
     }
 
     mutating func remove(_ id: JobID) {
-        let place = place(id)!
-        releaseKey(place)
-        jobs.remove(at: place)
+        let index = jobIndex(id)!
+        releaseKey(index)
+        jobs.remove(at: index)
     }
 
     // MARK: Operators
 
     mutating func cancel(_ id: JobID) -> JobAnswer {
-        guard let place = place(id) else { return .refused(.notFound) }
-        let job = jobs[place]
+        guard let index = jobIndex(id) else { return .refused(.notFound) }
+        let job = jobs[index]
         if job.state == .completed || job.state == .dead { return .refused(.conflict) }
         if job.state == .cancelled { return details(id) }
-        if job.state == .leased { jobs[place].ending = .cancelled }
-        releaseKey(place)
-        (jobs[place].state, jobs[place].at) = (.cancelled, time)
+        if job.state == .leased { jobs[index].ending = .cancelled }
+        releaseKey(index)
+        (jobs[index].state, jobs[index].at) = (.cancelled, time)
         defer { makeRoom(job.queue) }
         return details(id)
     }
 
     mutating func retry(_ id: JobID) -> JobAnswer {
-        guard let place = place(id) else { return .refused(.notFound) }
-        switch jobs[place].state {
+        guard let index = jobIndex(id) else { return .refused(.notFound) }
+        switch jobs[index].state {
         case .leased: return .refused(.conflict)
         case .ready: break
-        case .scheduled, .retrying, .held: (jobs[place].state, jobs[place].at) = (.ready, time)
+        case .scheduled, .retrying, .held: (jobs[index].state, jobs[index].at) = (.ready, time)
         case .completed, .dead, .cancelled: restart(id)
         }
         return details(id)
     }
 
     mutating func restart(_ id: JobID) {
-        let place = place(id)!
-        let job = jobs[place]
-        if let latest = latest(job) { jobs[place].ended.append((job.token, latest)) }
+        let index = jobIndex(id)!
+        let job = jobs[index]
+        if let latest = latest(job) { jobs[index].ended.append((job.token, latest)) }
         if let key = job.new.unique, key.until == .started || key.until == .finished,
             holder(of: Key(queue: job.queue, key: key.key)) == nil
         {
             unique[Key(queue: job.queue, key: key.key)] = (id, nil)
         }
-        (jobs[place].state, jobs[place].at) = (.ready, time)
-        (jobs[place].progress, jobs[place].result) = (nil, nil)
-        (jobs[place].attempt, jobs[place].lost, jobs[place].token) = (0, 0, JobToken(rawValue: 0))
-        jobs[place].ending = .running
+        (jobs[index].state, jobs[index].at) = (.ready, time)
+        (jobs[index].progress, jobs[index].result) = (nil, nil)
+        (jobs[index].attempt, jobs[index].lost, jobs[index].token) = (0, 0, JobToken(rawValue: 0))
+        jobs[index].ending = .running
     }
 }

@@ -52,7 +52,7 @@ struct NaiveJobs {
 
     init(_ partition: JobPartitionID) { self.partition = partition }
 
-    func place(_ id: JobID) -> Int? { jobs.firstIndex { $0.id == id } }
+    func jobIndex(_ id: JobID) -> Int? { jobs.firstIndex { $0.id == id } }
 
     /// - Parameter token: what a lease that finds jobs gives them.
     mutating func apply(_ command: JobCommand, token: JobToken?) -> JobAnswer {
@@ -127,37 +127,37 @@ struct NaiveJobs {
         return held.job
     }
 
-    mutating func releaseKey(_ place: Int) {
-        guard let key = jobs[place].new.unique.map({ Key(queue: jobs[place].queue, key: $0.key) }) else { return }
-        if let held = unique[key], held.job == jobs[place].id, held.until == nil { unique[key] = nil }
+    mutating func releaseKey(_ index: Int) {
+        guard let key = jobs[index].new.unique.map({ Key(queue: jobs[index].queue, key: $0.key) }) else { return }
+        if let held = unique[key], held.job == jobs[index].id, held.until == nil { unique[key] = nil }
     }
 
     mutating func lease(_ request: LeaseRequest, _ token: JobToken?) -> [LeasedJob] {
         var leased: [LeasedJob] = []
         for queue in request.queues where queues[queue]?.isPaused == false {
-            let ready = jobs.indices.filter { place in
-                jobs[place].queue == queue && jobs[place].state == .ready
-                    && (request.types.isEmpty || request.types.contains(jobs[place].new.type))
+            let ready = jobs.indices.filter { index in
+                jobs[index].queue == queue && jobs[index].state == .ready
+                    && (request.types.isEmpty || request.types.contains(jobs[index].new.type))
             }.sorted { left, right in
                 let (left, right) = (jobs[left], jobs[right])
                 if left.new.priority != right.new.priority { return left.new.priority > right.new.priority }
                 return (left.at, left.id) < (right.at, right.id)
             }
-            for place in ready.prefix(request.max - leased.count) { leased.append(lease(place, request, token)) }
+            for index in ready.prefix(request.max - leased.count) { leased.append(lease(index, request, token)) }
         }
         return leased
     }
 
-    private mutating func lease(_ place: Int, _ request: LeaseRequest, _ token: JobToken?) -> LeasedJob {
-        if jobs[place].new.unique?.until == .started { releaseKey(place) }
-        jobs[place].state = .leased
-        jobs[place].lease = request.time ?? jobs[place].new.timeout
-        jobs[place].at = time + jobs[place].lease
-        jobs[place].attempt += 1
-        jobs[place].token = token ?? JobToken(rawValue: 0)
-        jobs[place].ending = .running
-        (jobs[place].startedAt, jobs[place].worker) = (time, request.worker)
-        let job = jobs[place]
+    private mutating func lease(_ index: Int, _ request: LeaseRequest, _ token: JobToken?) -> LeasedJob {
+        if jobs[index].new.unique?.until == .started { releaseKey(index) }
+        jobs[index].state = .leased
+        jobs[index].lease = request.time ?? jobs[index].new.timeout
+        jobs[index].at = time + jobs[index].lease
+        jobs[index].attempt += 1
+        jobs[index].token = token ?? JobToken(rawValue: 0)
+        jobs[index].ending = .running
+        (jobs[index].startedAt, jobs[index].worker) = (time, request.worker)
+        let job = jobs[index]
         return LeasedJob(
             id: job.id, queue: job.queue, type: job.new.type, payload: job.new.payload, attempt: job.attempt,
             attemptsMax: job.new.attemptsMax, token: job.token, expiresAt: job.at,
@@ -190,8 +190,8 @@ struct NaiveJobs {
     }
 
     func details(_ id: JobID) -> JobAnswer {
-        guard let place = place(id) else { return .refused(.notFound) }
-        let job = jobs[place]
+        guard let index = jobIndex(id) else { return .refused(.notFound) }
+        let job = jobs[index]
         return .job(
             JobDetails(
                 summary: summary(job), payload: job.new.payload, progress: job.progress, result: job.result,

@@ -18,13 +18,13 @@ final class RaisedMachine {
     init(_ path: String? = nil) throws {
         machine = try JobMachine(try Database(path), JobPartitionID(rawValue: 0))
         time = max(time, machine.time)
-        try transact { try machine.raise() }
+        try transact { try machine.migrateToVersion3() }
     }
 
     /// A machine with the tables of version 9.
     static func withFamilies(_ path: String? = nil) throws -> RaisedMachine {
         let jobs = try RaisedMachine(path)
-        try jobs.transact { try jobs.machine.raiseFamilies() }
+        try jobs.transact { try jobs.machine.migrateToVersion9() }
         return jobs
     }
 

@@ -13,7 +13,7 @@ final class RaisedStepTests {
 
     init() throws { jobs = try RaisedMachine() }
 
-    private func raise() throws { try jobs.transact { try jobs.machine.raiseSteps() } }
+    private func raise() throws { try jobs.transact { try jobs.machine.migrateToVersion6() } }
 
     private func start(_ new: NewJob = .make(), hasChecksums: Bool = true) throws {
         if hasChecksums { try raise() }

@@ -22,7 +22,7 @@ struct RedoCoreTests {
         lastWrite += 1
         var write = RaftWrite(number: lastWrite, committed: .zero)
         write.entries = [RaftEntry(index: LogIndex(rawValue: lastWrite), term: .zero, .command(bytes))]
-        core.take([.write(write)], isAwaited: false)
+        core.addTasks([.write(write)], isAwaited: false)
     }
 
     private mutating func orders() -> [String] {
@@ -46,13 +46,15 @@ struct RedoCoreTests {
 
     private mutating func arm(as generation: UInt64 = 1) {
         #expect(beBusy() == .make)
-        core.drafted(isMade: true)
+        core.handleDraftResult(isMade: true)
         #expect(orders().last == "checkpoint \(generation)")
         core.noteCommit(through: lastWrite, allowsRing: true)
-        core.checkpointed(generation, isStored: true)
+        core.handleCheckpoint(generation, isStored: true)
     }
 
-    private mutating func tick(_ count: Int) { for _ in 0..<count { core.take([.tidy(time: nil)], isAwaited: false) } }
+    private mutating func tick(_ count: Int) {
+        for _ in 0..<count { core.addTasks([.tidy(time: nil)], isAwaited: false) }
+    }
 
     @Test mutating func electionsAndIdleWorkersArmNoRing() {
         for _ in 0..<5 {
@@ -65,7 +67,7 @@ struct RedoCoreTests {
     @Test mutating func theCheckpointNamesTheLastWriteAtTheEndOfTheDraft() {
         #expect([beBusy(), beBusy()] == [.make, nil])
         #expect(Set(orders()) == ["commit"])
-        core.drafted(isMade: true)
+        core.handleDraftResult(isMade: true)
         let checkpoints = core.takeOrders().map {
             if case .checkpoint(let checkpoint) = $0 { checkpoint.write } else { 0 as UInt64 }
         }
@@ -77,7 +79,7 @@ struct RedoCoreTests {
         core.isFrozen = true
         tick(1)
         _ = beBusy()
-        core.drafted(isMade: true)
+        core.handleDraftResult(isMade: true)
         tick(5)
         #expect(Set(orders()) == ["commit"])
         #expect(draftTask() == .remove)
@@ -85,7 +87,7 @@ struct RedoCoreTests {
 
     @Test mutating func aFailedDraftBacksOff() {
         _ = beBusy()
-        core.drafted(isMade: false)
+        core.handleDraftResult(isMade: false)
         tick(59)
         #expect(beBusy() != .make)
         tick(1)
@@ -94,10 +96,10 @@ struct RedoCoreTests {
 
     @Test mutating func noDraftIsMadeWhileTheLastOneAwaitsItsRenaming() {
         _ = beBusy()
-        core.drafted(isMade: true)
+        core.handleDraftResult(isMade: true)
         core.dropRing(resting: 0)
         #expect(beBusy() == nil)
-        core.checkpointed(1, isStored: true)
+        core.handleCheckpoint(1, isStored: true)
         arm(as: 2)
     }
 
@@ -115,9 +117,9 @@ struct RedoCoreTests {
         #expect(offset() == 4_096)
         tick(3)
         #expect(orders().last == "remove checkpoint")
-        let isTold = core.takeHang()
+        let isTold = core.takeHangReport()
         tick(100)
-        let isToldAgain = core.takeHang()
+        let isToldAgain = core.takeHangReport()
         #expect(isTold && !isToldAgain)
         for _ in 0..<3 { write() }
         #expect(Set(orders()) == ["commit"])

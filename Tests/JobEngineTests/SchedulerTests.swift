@@ -68,13 +68,13 @@ struct SchedulerTests {
         var leaders = [Scheduler(), Scheduler()]
         for tick in Set(expected.joined()).sorted() {
             for _ in 0..<3 {
-                let place = Int.random(in: 0...1, using: &random)
-                if Int.random(in: 0..<5, using: &random) == 0 { leaders[place] = Scheduler() }
+                let index = Int.random(in: 0...1, using: &random)
+                if Int.random(in: 0..<5, using: &random) == 0 { leaders[index] = Scheduler() }
                 if Int.random(in: 0..<20, using: &random) == 0 { try put("UTC", all[3].0, at: tick) }
                 let clocks = [
                     tick - 1, tick - .minutes(30), tick, tick + .random(in: 0...Self.minute, using: &random),
                 ]
-                try run(&leaders[place], at: clocks.randomElement(using: &random)!)
+                try run(&leaders[index], at: clocks.randomElement(using: &random)!)
             }
             // A pause of up to 14 minutes, which is less than the time between any two ticks.
             try run(&leaders[0], at: tick + .random(in: 0 ... .minutes(14), using: &random))

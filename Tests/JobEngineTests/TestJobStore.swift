@@ -50,7 +50,7 @@ final class TestJobStore: @unchecked Sendable {
         answers { $0.submit(command, id: id, completion: $1) }
     }
 
-    func ask(_ query: JobQuery) -> JobAnswer? { answers { $0.ask(query, completion: $1) } }
+    func ask(_ query: JobQuery) -> JobAnswer? { answers { $0.submitQuery(query, completion: $1) } }
 
     /// Sends without waiting; `answers` gets what comes.
     func send(_ command: JobCommand, id: WriteID? = nil, to answers: Monitor<[JobAnswer?]>) {

@@ -34,7 +34,9 @@ final class TurnRun {
         select = try jobs.machine.database.prepare("SELECT \(JobTables.columns) FROM jobs ORDER BY id")
         random = SeededRandom(seed: seed)
         self.isChecked = isChecked
-        let raises = [6: jobs.machine.raiseSteps, 7: jobs.machine.raiseTurns, 8: jobs.machine.raiseOrder]
+        let raises = [
+            6: jobs.machine.migrateToVersion6, 7: jobs.machine.migrateToVersion7, 8: jobs.machine.migrateToVersion8,
+        ]
         try jobs.transact(raises[version]!)
         rules.isOrdered = seed % 2 == 0
         rules.limit = JobLimit(concurrency: pick([nil, 1, 2, 3]), rate: rate())
@@ -111,16 +113,16 @@ final class TurnRun {
         waiters.enter(
             latestSeat,
             .init(queues: ["q"], types: [type], max: request.max, since: MonotonicTime(milliseconds: latestSeat)))
-        try look(latestSeat)
+        try pollForJobs(latestSeat)
     }
 
     private func leave(_ seat: UInt64, with taken: [LeasedJob]) throws {
         seats[seat] = nil
-        for next in waiters.leave(seat, with: taken) { try look(next) }
+        for next in waiters.leave(seat, with: taken) { try pollForJobs(next) }
     }
 
     /// Each look of one wait has the same id.
-    private func look(_ seat: UInt64) throws {
+    private func pollForJobs(_ seat: UInt64) throws {
         repeat {
             let before = try rows()
             let answer = try jobs.apply(.lease(seats[seat]!), id: WriteID(high: 1, low: seat))
@@ -220,7 +222,7 @@ final class TurnRun {
             let wanted = seats.values.flatMap(\.types)
             let best = try rows().filter { $0.state == .ready && wanted.contains($0.type) }.min { $0.rank < $1.rank }
             let before = leases.count
-            for seat in waiters.wake(jobs.wakeUps.removeFirst()) { try look(seat) }
+            for seat in waiters.wake(jobs.wakeUps.removeFirst()) { try pollForJobs(seat) }
             guard let best, leases.count > before, rules != QueueRules() else { continue }
             // A job whose key has no room is held when its turn comes.
             let wasEligible = try jobs.machine.findJob(best.id)?.state != .held

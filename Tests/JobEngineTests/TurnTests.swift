@@ -54,7 +54,7 @@ struct TurnTests {
     @Test func anUndoneRaiseIsForgottenAndARaiseTakesNoEntryNumber() throws {
         let machine = try RaisedMachine().machine
         try machine.begin()
-        try machine.raiseOrder()
+        try machine.migrateToVersion8()
         #expect(try JobSchema.version(of: machine.database).tables == 8 && machine.last.number == 0)
         try machine.undo()
         #expect(!machine.hasStrictOrder)
@@ -63,7 +63,7 @@ struct TurnTests {
 
     @Test func aJobThatIsHeldAtTheFrontDuringTheRaiseGoesOn() throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseSteps() }
+        try jobs.transact { try jobs.machine.migrateToVersion6() }
         try jobs.setRules { $0.isOrdered = true }
         try jobs.enqueue(Array(repeating: .keyed("k", JobLimit(concurrency: 2)), count: 2))
         let first = try jobs.lease()[0]
@@ -71,14 +71,14 @@ struct TurnTests {
         try jobs.apply(.step(StepRequest(id: first.id, name: "a", .save(first.token, result: nil))))
         try jobs.settle(first, .release(after: nil))
         #expect(try jobs.machine.findJob(first.id)?.state == .held)
-        try jobs.transact { try jobs.machine.raiseTurns() }
+        try jobs.transact { try jobs.machine.migrateToVersion7() }
         try jobs.pass(1)
         #expect(try jobs.lease().map(\.id) == [first.id])
     }
 
     @Test(arguments: [false, true]) func aLateWorkerDoesNotGetBetweenTwoSteps(isKeyed: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseOrder() }
+        try jobs.transact { try jobs.machine.migrateToVersion8() }
         let one = JobLimit(concurrency: 1)
         if !isKeyed { try jobs.setRules { $0.limit = one } }
         var job: NewJob = isKeyed ? .keyed("k", one) : .make()
@@ -96,7 +96,7 @@ struct TurnTests {
 
     @Test(arguments: [false, true]) func aLateCompletionCountsUnlessTheDeathHasAFollowUp(hasFollowUp: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseTurns() }
+        try jobs.transact { try jobs.machine.migrateToVersion7() }
         var plan = JobPlan()
         plan.followUps = [FollowUp(on: hasFollowUp ? .dead : .completed, .make())]
         try jobs.enqueue([.make { ($0.timeout, $0.plan) = (100, plan) }])
@@ -112,7 +112,7 @@ struct TurnTests {
 
     @Test(arguments: 1...2) func aLateWorkerGoesOnWhileOthersOfItsKeyAreMerelyReady(count: Int) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseOrder() }
+        try jobs.transact { try jobs.machine.migrateToVersion8() }
         var job = NewJob.keyed("k", JobLimit(concurrency: 1))
         job.timeout = 100
         try jobs.enqueue(Array(repeating: job, count: count))
@@ -127,7 +127,7 @@ struct TurnTests {
 
     @Test(arguments: [false, true]) func aJobWithoutAWorkerBlocksItsOrderedQueueUntilItGoes(isPurged: Bool) throws {
         let jobs = try RaisedMachine()
-        try jobs.transact { try jobs.machine.raiseOrder() }
+        try jobs.transact { try jobs.machine.migrateToVersion8() }
         try jobs.setRules { $0.isOrdered = true }
         let ids = try jobs.enqueue([.make("charge"), .make("refund")])
         var refunds = LeaseRequest(queues: ["q"])

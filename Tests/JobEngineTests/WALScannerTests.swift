@@ -39,7 +39,7 @@ final class WALScannerTests {
     private func scan(_ log: [UInt8]) -> WALScanner {
         var scanner = WALScanner(header: log.span)
         for offset in stride(from: 32, through: log.count - Self.frameBytes, by: Self.frameBytes) {
-            scanner.take(frame: log.span.extracting(offset..<offset + Self.frameBytes))
+            scanner.scan(frame: log.span.extracting(offset..<offset + Self.frameBytes))
         }
         return scanner
     }
@@ -47,10 +47,10 @@ final class WALScannerTests {
     @Test func aBadBitInAnyFieldOfTheHeaderOrOfAnEarlyFrameIsDamage() throws {
         let log = try commitFrames(4)
         #expect(!scan(log).isDamaged && scan(log).validBytes == log.count)
-        for place in Array(0..<60) + [32 + Self.frameBytes - 1] {
+        for index in Array(0..<60) + [32 + Self.frameBytes - 1] {
             var harmed = log
-            harmed[place] ^= 1
-            #expect(scan(harmed).isDamaged, "byte \(place)")
+            harmed[index] ^= 1
+            #expect(scan(harmed).isDamaged, "byte \(index)")
         }
     }
 

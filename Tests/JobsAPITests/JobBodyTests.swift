@@ -86,7 +86,7 @@ import Testing
         let faults = JSONFaults()
         var fields = JSONFields(of: value, faults)
         let output = read(&fields)
-        fields.finish()
+        fields.reportExtraMembers()
         return (faults.isEmpty ? output : nil, faults.report(in: value).map(\.pointer))
     }
 }

@@ -28,7 +28,7 @@ struct WaitingLeasesTests {
             if case .settle(let all) = command { released += all.map(\.id) } else { looks.append(completion) }
         }
 
-        func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
+        func checkReadyJobs(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
             watches.append(completion)
             onWatch.take()?()
         }
@@ -104,7 +104,7 @@ struct WaitingLeasesTests {
 
     @Test func jobsStayLeasedIfANodeThatSeemedGoneResendsItsRequest() throws {
         let outcome = try outcome { leader in
-            leader.leases.keepWaiting { _ in false }
+            leader.leases.dropAbsentNodes { _ in false }
             leader.ask()
             leader.answerLooks(with: [Self.job])
         }
@@ -115,7 +115,7 @@ struct WaitingLeasesTests {
         let outcome = try outcome { leader in
             leader.answerLooks(with: [Self.job])
             leader.ask()
-            leader.leases.keepWaiting { _ in false }
+            leader.leases.dropAbsentNodes { _ in false }
             leader.answerLooks(with: [Self.job])
         }
         #expect(outcome == Outcome(answers: [.leased([Self.job]), .leased([Self.job])]))
@@ -123,7 +123,7 @@ struct WaitingLeasesTests {
 
     @Test(arguments: [true, false]) func jobsAreReleasedIfTheNodeWithdrawsItsRequest(isPresent: Bool) throws {
         let outcome = try outcome { leader in
-            leader.leases.keepWaiting { _ in isPresent }
+            leader.leases.dropAbsentNodes { _ in isPresent }
             leader.leases.withdraw(Self.asker)
             leader.answerLooks(with: [Self.job])
         }
@@ -132,7 +132,7 @@ struct WaitingLeasesTests {
 
     @Test func aLookThatFindsNothingEndsTheRequestOfANodeThatIsGone() throws {
         let outcome = try outcome { leader in
-            leader.leases.keepWaiting { _ in false }
+            leader.leases.dropAbsentNodes { _ in false }
             leader.answerLooks(with: [])
         }
         #expect(outcome == Outcome(answers: [nil]))
@@ -141,7 +141,7 @@ struct WaitingLeasesTests {
     @Test(arguments: [true, false]) func aRequestWaitsOnlyWhileItsNodeIsPresent(isPresent: Bool) throws {
         let outcome = try outcome { leader in
             leader.answerLooks(with: [])
-            leader.leases.keepWaiting { _ in isPresent }
+            leader.leases.dropAbsentNodes { _ in isPresent }
         }
         #expect(outcome == (isPresent ? Outcome(waiting: 1) : Outcome(answers: [nil])))
     }

@@ -60,7 +60,7 @@ struct AlertBookTests {
                 for message in AlertBook.messages(for: target, in: alerts) {
                     got.append(
                         "\(target) \(message.id) \(message.items.map(\.notice.kind.rawValue).joined(separator: "+"))")
-                    if isNoted { write(AlertBook.delivered(message, to: target, alerts)) }
+                    if isNoted { write(AlertBook.markDelivered(message, to: target, alerts)) }
                 }
             }
         }

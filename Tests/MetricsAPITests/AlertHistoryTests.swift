@@ -19,15 +19,15 @@ struct AlertHistoryTests {
             [Self.alert(since: 40)], [],
         ]
         for (index, alerts) in looks.enumerated() {
-            _ = history.see(alerts, now: WallTime(milliseconds: UInt64(index * 10)))
+            _ = history.update(alerts, now: WallTime(milliseconds: UInt64(index * 10)))
         }
         #expect(history.ended.map { [$0.since, $0.endedAt] } == [[40, 50], [30, 40], [1, 5]])
     }
 
     @Test func theLaterTwinOfASplitDoesNotEndWhileTheEarlierGoesOn() {
         var history = AlertHistory()
-        _ = history.see([Self.alert(since: 1), Self.alert(since: 2, node: "n2")], now: 3)
-        #expect(history.see([Self.alert(since: 1)], now: 4).isEmpty)
+        _ = history.update([Self.alert(since: 1), Self.alert(since: 2, node: "n2")], now: 3)
+        #expect(history.update([Self.alert(since: 1)], now: 4).isEmpty)
     }
 
     @Test func theEarliestEndCountsAndOldOrSurplusAlertsGo() {

@@ -25,7 +25,7 @@ struct AlertMessageTests {
     }
 
     @Test func namesFromUsersAreEscapedForSlack() throws {
-        let bytes = message(.firing, queue: "<!channel> & <https://x|*y*>").slack(from: sender)
+        let bytes = message(.firing, queue: "<!channel> & <https://x|*y*>").slackPayload(from: sender)
         #expect(
             try text(bytes, "text")
                 == "[shop] 🔴 Jobs are late (queue: &lt;!channel&gt; &amp; &lt;https://x|*y*&gt;), now 12.5 s\n"
@@ -35,18 +35,18 @@ struct AlertMessageTests {
 
     @Test func aLabelAddsNoLineAndRevealsNoPassword() throws {
         let alert = message(.firing, queue: "a\n✅ \u{1B}[31mdb://shop:secret@host")
-        #expect(try text(alert.slack(from: sender), "text")?.contains("(queue: a ✅ db://shop:***@host)") == true)
-        let webhook = String(decoding: alert.items[0].alertmanager(from: sender), as: UTF8.self)
+        #expect(try text(alert.slackPayload(from: sender), "text")?.contains("(queue: a ✅ db://shop:***@host)") == true)
+        let webhook = String(decoding: alert.items[0].alertmanagerPayload(from: sender), as: UTF8.self)
         #expect(webhook.contains("shop:***@host") && !webhook.contains("secret"))
     }
 
     @Test func noBuiltInRuleAboutAFlagSaysNowOne() {
-        let bare = AlertRule.defaults.filter { AlertMessage.amount(1, of: $0.series) == "1" }
+        let bare = AlertRule.defaults.filter { AlertMessage.textWithUnit(1, of: $0.series) == "1" }
         #expect(bare.map(\.id) == ["member-restarting"])
     }
 
     @Test func aLongMessageSaysHowMuchIsLeftOut() throws {
-        let bytes = message(.resolved, queue: "mail", count: 25).slack(from: sender)
+        let bytes = message(.resolved, queue: "mail", count: 25).slackPayload(from: sender)
         let lines = try text(bytes, "text")?.split(separator: "\n") ?? []
         #expect(lines.count == 22)
         #expect(lines.first == "[shop] ✅ Over, after 1h: Jobs are late (queue: mail)")
@@ -54,7 +54,7 @@ struct AlertMessageTests {
     }
 
     @Test func webhooksGetWhatAlertmanagerSends() {
-        let bytes = message(.resolved, queue: "mail").items[0].alertmanager(from: sender)
+        let bytes = message(.resolved, queue: "mail").items[0].alertmanagerPayload(from: sender)
         let text = String(decoding: bytes, as: UTF8.self)
         for part in [
             #""version":"4""#, #""status":"resolved""#, #""alertname":"late""#, #""queue":"mail""#,
@@ -66,7 +66,7 @@ struct AlertMessageTests {
 
     @Test func theStartAndTheEndOfAnAlertAreOneGroup() throws {
         let keys = try [(Alert.Notice.Kind.firing, "mail"), (.resolved, "mail"), (.firing, "other")].map {
-            try text(message($0, queue: $1).items[0].alertmanager(from: sender), "groupKey")
+            try text(message($0, queue: $1).items[0].alertmanagerPayload(from: sender), "groupKey")
         }
         #expect(keys[0] == #"{}:{alertname="late", cluster="shop", queue="mail"}"#)
         #expect(keys[0] == keys[1] && keys[0] != keys[2])
@@ -79,7 +79,7 @@ struct AlertMessageTests {
         ("own_seconds", -1e300, "-1e+300"),
     ])
     func valuesHaveTheUnitOfTheirMetric(series: String, value: Double, text: String?) {
-        #expect(AlertMessage.amount(value, of: series) == text)
+        #expect(AlertMessage.textWithUnit(value, of: series) == text)
     }
 
     @Test(arguments: [true, false]) func aRejectedMessageIsDroppedAndBlocksNothing(blamesMessage: Bool) {

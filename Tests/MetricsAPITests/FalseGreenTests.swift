@@ -70,7 +70,7 @@ struct FalseGreenTests {
         figures.missing = isNodeMissing ? [Self.other] : []
         var readings = TimelineReadings()
         #expect(figures.hasAllQueues == isKnown)
-        #expect(readings.take(figures, Health(figures), at: 0).contains { $0.line == "jobsReady" } == isKnown)
+        #expect(readings.makeReadings(figures, Health(figures), at: 0).contains { $0.line == "jobsReady" } == isKnown)
     }
 
     @Test func aPartitionThatIsReportedTwiceDoesNotStandInForAMissingOne() {

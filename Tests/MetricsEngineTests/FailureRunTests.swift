@@ -37,7 +37,7 @@ struct FailureRunTests {
             let all = SeriesFigures.merged(nodes.map(\.sharedSeries))
             let isFiring = all.contains { $0.run.isFailing(at: now.wall) }
             for index in nodes.indices where isFiring || nodes[index].dependsOnOthers(at: now) {
-                nodes[index].see(all, at: now)
+                nodes[index].adoptMerged(all, at: now)
             }
         }
         #expect(SeriesFigures.merged(nodes.map(\.sharedSeries)).map { $0.run.isFailing(at: now.wall) } == [isFailing])
@@ -55,7 +55,7 @@ struct FailureRunTests {
     @Test func aFullTableCopiesNoRun() {
         var (failing, full) = (ApplicationMetrics(seriesMax: 1), ApplicationMetrics(seriesMax: 0))
         for hour in 0..<3 as Range<UInt64> { failing.record(Self.events["5"]![0], at: Self.moment(hour: hour)) }
-        full.see(failing.sharedSeries, at: Self.moment(hour: 2))
+        full.adoptMerged(failing.sharedSeries, at: Self.moment(hour: 2))
         #expect(full.sharedSeries.isEmpty)
     }
 

@@ -46,7 +46,9 @@ struct TimelineFileTests {
         let folder = try TemporaryFolder()
         let old = try TimelineFile("\(folder.path)/timeline") { Issue.record("\($0)") }
         let last = TimelineFile.minutesMax + 1_000
-        for number in [999, 1_000, 1_001, last] { old.keep(Self.minute(number, [("requests", 1.25), ("x", 1e9)])) }
+        for number in [999, 1_000, 1_001, last] {
+            old.saveMinute(Self.minute(number, [("requests", 1.25), ("x", 1e9)]))
+        }
         await Self.close(old)
         let file = try TimelineFile("\(folder.path)/timeline") { Issue.record("\($0)") }
         let expected = [1_000, 1_001, last].map { Self.minute($0, [("requests", 1.25), ("x", 1e9)]) }
@@ -59,7 +61,7 @@ struct TimelineFileTests {
         let folder = try TemporaryFolder()
         let file = try TimelineFile("\(folder.path)/timeline") { Issue.record("\($0)") }
         for (number, value) in [(10, 0), (11, 2), (14, 1), (15, 5)] as [(UInt64, Double)] {
-            file.keep(Self.minute(number, [("breaker:stripe", value), ("requests", value)]))
+            file.saveMinute(Self.minute(number, [("breaker:stripe", value), ("requests", value)]))
         }
         #expect(
             await Self.read(file, from: 10, step: 5) == [
@@ -75,8 +77,8 @@ struct TimelineFileTests {
         try HostFile.replace(path, with: Array(repeating: 7, count: 8_192))
         let faults = Mutex(0)
         let file = try TimelineFile(path) { _ in faults.withLock { $0 += 1 } }
-        file.keep(Self.minute(1, [("requests", 1)]))
-        file.keep(Self.minute(2, [("requests", 2)]))
+        file.saveMinute(Self.minute(1, [("requests", 1)]))
+        file.saveMinute(Self.minute(2, [("requests", 2)]))
         #expect(await Self.read(file, from: 0) == [Self.minute(2, [("requests", 2)])])
         #expect(faults.withLock { $0 } == 1)
         #expect(HostFile.status(of: path + ".damaged") != nil)

@@ -40,17 +40,17 @@ struct BackupReaderTests {
     @Test func everyChangedByteAndEveryCutIsNoticed() {
         let whole = Array(Self.frames(Self.blocks).joined())
         #expect(Self.isSound(whole))
-        for place in whole.indices {
+        for index in whole.indices {
             var changed = whole
-            changed[place] ^= 0x10
-            #expect(!Self.isSound(changed) && !Self.isSound(Array(whole[..<place])))
+            changed[index] ^= 0x10
+            #expect(!Self.isSound(changed) && !Self.isSound(Array(whole[..<index])))
         }
     }
 
     @Test func aBlockThatIsMissingIsNoticed() {
-        for place in Self.blocks.indices {
+        for index in Self.blocks.indices {
             var frames = Self.frames(Self.blocks)
-            frames.remove(at: place)
+            frames.remove(at: index)
             #expect(!Self.isSound(Array(frames.joined())))
         }
     }

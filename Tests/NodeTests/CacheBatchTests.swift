@@ -42,8 +42,8 @@ import Testing
         let account = MemoryAccount(budget: 64 << 20, shards: 1)
         var allowance = BatchAllowance(results: 100, account: account)
         #expect(account.used == 100 * BatchAllowance.resultMax)
-        #expect(try #require(allowance).take(1 << 20) == nil)
-        #expect(try #require(allowance).take(16 << 20) == .answerTooLarge)
+        #expect(try #require(allowance).reserveBytes(1 << 20) == nil)
+        #expect(try #require(allowance).reserveBytes(16 << 20) == .answerTooLarge)
         #expect(account.used == 100 * BatchAllowance.resultMax + 1 << 20)
         allowance = nil
         #expect(account.used == 0)
@@ -53,7 +53,7 @@ import Testing
         let account = MemoryAccount(budget: 1 << 20, shards: 1)
         do {
             let allowance = try #require(BatchAllowance(results: 1, account: account))
-            #expect(allowance.take(8 << 20) == .noMemory)
+            #expect(allowance.reserveBytes(8 << 20) == .noMemory)
             #expect(account.used == BatchAllowance.resultMax)
             #expect(BatchAllowance(results: 1 << 20, account: account) == nil)
         }

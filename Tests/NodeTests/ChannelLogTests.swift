@@ -29,12 +29,12 @@ struct ChannelLogTests {
         let page = ChannelPage(
             oldest: stored.first?.position ?? "", newest: stored.last?.position ?? "",
             rows: rows.map { ($0.position, $0.entry) })
-        let change = follower.take(page)
+        let change = follower.applyPage(page)
         log.apply(change)
         return change.reachesEnd
     }
 
-    private func heard(after position: String) -> [String]? {
+    private func positions(after position: String) -> [String]? {
         log.number(of: position).map { start in
             sequence(first: start) { log.next(of: names, after: $0) }.dropFirst().map { log[$0].position }
         }
@@ -63,7 +63,7 @@ struct ChannelLogTests {
     private func check(_ position: String) {
         let isKnown = stored.contains { $0.position == position || $0.previous == position }
         let later = stored.drop { $0.previous != position }.filter { $0.channel != "c" }
-        #expect(heard(after: position) == (isKnown ? later.map(\.position) : nil))
+        #expect(positions(after: position) == (isKnown ? later.map(\.position) : nil))
         guard let number = log.number(of: position) else { return }
         #expect(log.isRevoked(names, after: number) == later.contains { $0.kind == "revoke" })
     }
@@ -86,7 +86,7 @@ struct ChannelLogTests {
         while !read() {}
         stored = [Row(position: "2", previous: ""), Row(position: "3", previous: "2")]
         while !read() {}
-        #expect(["9", "2", ""].map(heard) == [nil, ["3"], nil])
+        #expect(["9", "2", ""].map(positions) == [nil, ["3"], nil])
     }
 
     @Test func anEventIsOneLineOfData() throws {

@@ -33,9 +33,10 @@ import Testing
     @Test func keysStandWhereTheTableSaysTheyDo() {
         for command in CommandTable.shared.commands where command.isKeyed && !command.keys.isMovable {
             let least = abs(command.arity)
-            let places = Array(command.keys.places(in: least))
+            let indexes = Array(command.keys.indexes(in: least))
             #expect(
-                !places.isEmpty && places.allSatisfy { (1..<max(least, 2)).contains($0) }, "\(command.name): \(places)")
+                !indexes.isEmpty && indexes.allSatisfy { (1..<max(least, 2)).contains($0) },
+                "\(command.name): \(indexes)")
         }
     }
 }

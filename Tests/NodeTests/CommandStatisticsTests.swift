@@ -45,7 +45,7 @@ struct CommandStatisticsTests {
         let log = SlowLog()
         for id in 0..<5 as Range<UInt64> {
             let entry = SlowLogEntry(
-                id: id, time: 0, microseconds: 1, words: [], keyPlace: nil, address: "", clientName: [])
+                id: id, time: 0, microseconds: 1, words: [], keyIndex: nil, address: "", clientName: [])
             log.append(entry, max: 3)
         }
         #expect(log.entries.map(\.id) == [2, 3, 4])

@@ -10,7 +10,7 @@ import Testing
         let lines = Mutex<[String]>([])
 
         /// As a write to a terminal that was stopped: it waits until somebody reads.
-        func take(_ line: String) {
+        func writeLine(_ line: String) {
             #expect(Deadline.waitUntil { isThere.load(ordering: .acquiring) })
             lines.withLock { $0.append(line) }
         }
@@ -18,7 +18,7 @@ import Testing
 
     @Test func nobodyWaitsForAReaderAndWhatIsDroppedIsCounted() throws {
         let reader = Reader()
-        let writer = try LogWriter(output: reader.take) { "\($0) lines are missing\n" }
+        let writer = try LogWriter(output: reader.writeLine) { "\($0) lines are missing\n" }
         let line = String(repeating: "x", count: 1_023) + "\n"
         let room = LogWriter.bytesMax / 1_024
         for _ in 0..<room + 10 { writer.write(line) }

@@ -7,7 +7,7 @@ struct MasterAnnouncerTests {
     private func announcements(after rounds: [[Int]]) -> [[String]] {
         var announcer = MasterAnnouncer()
         return rounds.map { ports in
-            for port in ports { _ = announcer.see(port == 0 ? nil : SentinelMaster(host: "h", port: port)) }
+            for port in ports { _ = announcer.updateMaster(port == 0 ? nil : SentinelMaster(host: "h", port: port)) }
             return announcer.announce(name: "shop").map { "\($0.channel) \($0.text)" }
         }
     }
@@ -24,6 +24,6 @@ struct MasterAnnouncerTests {
     @Test func onlyAChangeStartsTheDelayAgain() {
         var announcer = MasterAnnouncer()
         let master = SentinelMaster(host: "h", port: 1)
-        #expect([master, master, nil, master].map { announcer.see($0) } == [true, false, true, true])
+        #expect([master, master, nil, master].map { announcer.updateMaster($0) } == [true, false, true, true])
     }
 }

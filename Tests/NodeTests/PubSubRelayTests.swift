@@ -51,7 +51,7 @@ import Testing
             loop.wait {
                 var frame = PublishedFrame(number: number)
                 frame.append(message(text))
-                LoopParts.of(loop).nodeCluster.received(.publish, frame.bytes, from: sender)
+                LoopParts.of(loop).nodeCluster.handlePeerMessage(.publish, frame.bytes, from: sender)
             }
         }
         for expected in ["a", "c", "new start"] { #expect(try subscriber.lines(7).last == expected) }
@@ -66,7 +66,7 @@ import Testing
             var frame = PublishedFrame(number: 1)
             frame.append(message("forged", to: "+switch-master"))
             frame.append(message("ordinary", to: "after"))
-            LoopParts.of(loop).nodeCluster.received(.publish, frame.bytes, from: sender)
+            LoopParts.of(loop).nodeCluster.handlePeerMessage(.publish, frame.bytes, from: sender)
         }
         #expect(try subscriber.lines(7).last == "ordinary")
     }

@@ -19,18 +19,18 @@ import Testing
             self.loop = loop
             loop.execute { [self] in
                 state.withLock { $0.seen = LoopRedis.of(loop).resp.callCount }
-                look()
+                sampleTurn()
             }
         }
 
-        private func look() {
+        private func sampleTurn() {
             let count = LoopRedis.of(loop).resp.callCount
             let isOver = state.withLock { state in
                 state.most = max(state.most, count - state.seen)
                 state.seen = count
                 return state.isOver
             }
-            if !isOver { loop.execute { [self] in look() } }
+            if !isOver { loop.execute { [self] in sampleTurn() } }
         }
 
         func end() -> UInt64 {

@@ -22,8 +22,8 @@ import Testing
 
     private func script(_ commands: some Collection<[String]>) -> [String] {
         let words = commands.flatMap { $0 }
-        var places = (1...words.count).makeIterator()
-        let calls = commands.map { "redis.call(\($0.map { _ in "ARGV[\(places.next()!)]" }.joined(separator: ",")))" }
+        var indexes = (1...words.count).makeIterator()
+        let calls = commands.map { "redis.call(\($0.map { _ in "ARGV[\(indexes.next()!)]" }.joined(separator: ",")))" }
         return ["EVAL", calls.joined(separator: " ") + " return 1", "0"] + words
     }
 

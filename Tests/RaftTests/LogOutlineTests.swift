@@ -8,8 +8,8 @@ struct LogOutlineTests {
         var base = LogPosition.zero
         var terms: [Term] = []
 
-        func position(_ place: Int) -> LogPosition {
-            LogPosition(index: LogIndex(rawValue: base.index.rawValue + UInt64(place + 1)), term: terms[place])
+        func position(_ offset: Int) -> LogPosition {
+            LogPosition(index: LogIndex(rawValue: base.index.rawValue + UInt64(offset + 1)), term: terms[offset])
         }
 
         var all: [LogPosition] { [base] + terms.indices.map(position) }

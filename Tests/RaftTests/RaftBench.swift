@@ -61,11 +61,11 @@ struct RaftBench {
     }
 
     subscript(name: String) -> Member {
-        get { members[place(name)] }
-        _modify { yield &members[place(name)] }
+        get { members[memberIndex(name)] }
+        _modify { yield &members[memberIndex(name)] }
     }
 
-    private func place(_ name: String) -> Int { members.lastIndex { $0.identity.id.text == name }! }
+    private func memberIndex(_ name: String) -> Int { members.lastIndex { $0.identity.id.text == name }! }
 
     var leaders: [String] { members.filter { $0.core?.role == .leader }.map(\.identity.id.text) }
 
@@ -80,13 +80,13 @@ struct RaftBench {
     // MARK: Events
 
     mutating func start(_ name: String) {
-        let place = place(name)
-        members[place].core = RaftCore(
-            own: members[place].identity, logID: 1, stored: members[place].store.stored, settings: settings,
-            seed: members[place].seed, at: now)
-        work(place)
-        let identity = members[place].identity
-        for other in members.indices where members[other].core != nil && other != place {
+        let index = memberIndex(name)
+        members[index].core = RaftCore(
+            own: members[index].identity, logID: 1, stored: members[index].store.stored, settings: settings,
+            seed: members[index].seed, at: now)
+        work(index)
+        let identity = members[index].identity
+        for other in members.indices where members[other].core != nil && other != index {
             // It has other links now.
             members[other].core!.linkLost(to: identity, isReset: false, at: now)
             work(other)
@@ -101,9 +101,9 @@ struct RaftBench {
 
     /// Something happens to a member, and its shell does what follows.
     mutating func with<Result>(_ name: String, _ body: (inout RaftCore, MonotonicTime) -> Result) -> Result {
-        let place = place(name)
-        let result = body(&members[place].core!, now)
-        work(place)
+        let index = memberIndex(name)
+        let result = body(&members[index].core!, now)
+        work(index)
         return result
     }
 
@@ -140,58 +140,60 @@ struct RaftBench {
 
     mutating func deliver(at index: Int) {
         let letter = wire.remove(at: index)
-        guard let place = members.firstIndex(where: { $0.identity == letter.to }), members[place].core != nil else {
+        guard let memberIndex = members.firstIndex(where: { $0.identity == letter.to }),
+            members[memberIndex].core != nil
+        else {
             return
         }
-        members[place].core!.receive(letter.message, from: letter.from, at: now)
-        work(place)
+        members[memberIndex].core!.receive(letter.message, from: letter.from, at: now)
+        work(memberIndex)
     }
 
     /// Completes a member's pending disk writes.
     mutating func sync(_ name: String) {
-        let place = place(name)
-        while !members[place].writes.isEmpty { finishWrite(place) }
-        work(place)
+        let index = memberIndex(name)
+        while !members[index].writes.isEmpty { finishWrite(index) }
+        work(index)
     }
 
     // MARK: The shell
 
-    private mutating func work(_ place: Int) {
+    private mutating func work(_ index: Int) {
         while true {
-            let work = members[place].core!.takeWork()
-            let identity = members[place].identity
+            let work = members[index].core!.takeWork()
+            let identity = members[index].identity
             wire += work.messages.map { Letter(from: identity, to: $0.to, message: $0.message) }
-            if let write = work.write { members[place].writes.append(write) }
-            if let committed = work.committed, members[place].writes.isEmpty {
-                _ = members[place].store.apply(through: committed)
+            if let write = work.write { members[index].writes.append(write) }
+            if let committed = work.committed, members[index].writes.isEmpty {
+                _ = members[index].store.apply(through: committed)
             }
-            if let reads = work.reads { members[place].reads.append(reads) }
-            members[place].faults += work.faults
+            if let reads = work.reads { members[index].reads.append(reads) }
+            members[index].faults += work.faults
             for fetch in work.fetches {
                 // The storage thread does things in order.
-                var store = members[place].store
-                for write in members[place].writes { _ = store.perform(write) }
-                members[place].core!.fetched(store.read(fetch), for: fetch.member, at: now)
+                var store = members[index].store
+                for write in members[index].writes { _ = store.perform(write) }
+                members[index].core!.fetched(store.read(fetch), for: fetch.member, at: now)
             }
-            for member in work.snapshots { sendSnapshot(from: place, to: member) }
-            if !members[place].isSlow, !members[place].writes.isEmpty {
-                finishWrite(place)
+            for member in work.snapshots { sendSnapshot(from: index, to: member) }
+            if !members[index].isSlow, !members[index].writes.isEmpty {
+                finishWrite(index)
             } else if work.fetches.isEmpty, work.snapshots.isEmpty {
                 return
             }
         }
     }
 
-    private mutating func finishWrite(_ place: Int) {
-        let write = members[place].writes.removeFirst()
-        _ = members[place].store.perform(write)
-        members[place].core!.written(write.number, at: now)
-        if members[place].writes.isEmpty { _ = members[place].store.apply(through: members[place].core!.committed) }
+    private mutating func finishWrite(_ index: Int) {
+        let write = members[index].writes.removeFirst()
+        _ = members[index].store.perform(write)
+        members[index].core!.handleWriteSynced(write.number, at: now)
+        if members[index].writes.isEmpty { _ = members[index].store.apply(through: members[index].core!.committed) }
     }
 
     /// All at once: the file travels, and the receiver starts anew from it.
-    private mutating func sendSnapshot(from place: Int, to member: RaftMember) {
-        let snapshot = members[place].store.machine
+    private mutating func sendSnapshot(from index: Int, to member: RaftMember) {
+        let snapshot = members[index].store.machine
         let receiver = members.firstIndex { $0.identity == member && $0.core != nil }
         if let receiver {
             if members[receiver].core!.needs(snapshotAt: snapshot.last) {
@@ -202,6 +204,6 @@ struct RaftBench {
                     seed: members[receiver].seed, at: now)
             }
         }
-        members[place].core!.snapshotEnded(for: member, at: receiver.map { _ in snapshot.last.index }, at: now)
+        members[index].core!.snapshotEnded(for: member, at: receiver.map { _ in snapshot.last.index }, at: now)
     }
 }

@@ -47,8 +47,8 @@ struct RaftMessageTests {
     /// A group relies on it: terms in a log never fall, and no leader has entries of a later term than its own.
     @Test func entriesWithImpossibleTermsAreRefused() {
         for terms in [[2], [4, 3], [6]] as [[UInt64]] {
-            let entries = terms.enumerated().map { place, term in
-                RaftEntry(index: LogIndex(rawValue: 8 + UInt64(place)), term: Term(rawValue: term), .none)
+            let entries = terms.enumerated().map { offset, term in
+                RaftEntry(index: LogIndex(rawValue: 8 + UInt64(offset)), term: Term(rawValue: term), .none)
             }
             let append = AppendEntries(
                 number: 1, previous: Self.position, entries: entries, committed: .zero, released: .zero)

@@ -39,8 +39,8 @@ struct RaftPlayer {
             let terms = words.dropFirst().map { Term(rawValue: UInt64($0)!) }
             disks.append((words[0], terms, terms.last ?? .zero))
         case "term":
-            for place in disks.indices where disks[place].name == words[0] {
-                disks[place].term = Term(rawValue: UInt64(words[1])!)
+            for index in disks.indices where disks[index].name == words[0] {
+                disks[index].term = Term(rawValue: UInt64(words[1])!)
             }
         case "begin": begin()
         case "elect": return elect(words[0], by: Array(words.dropFirst(2)))
@@ -61,8 +61,8 @@ struct RaftPlayer {
             var store = RaftStore(RaftMachine(members: group))
             var write = RaftWrite(number: 1, committed: .zero)
             write.hardState = RaftHardState(term: disk.term)
-            write.entries = disk.terms.enumerated().map { place, term in
-                RaftEntry(index: LogIndex(rawValue: UInt64(place + 1)), term: term, .command([]))
+            write.entries = disk.terms.enumerated().map { offset, term in
+                RaftEntry(index: LogIndex(rawValue: UInt64(offset + 1)), term: term, .command([]))
             }
             _ = store.perform(write)
             bench.add(RaftBench.member(disk.name), store)

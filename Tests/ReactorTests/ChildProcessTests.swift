@@ -64,7 +64,7 @@ import Testing
         var lines: [String] = []
         for start in stride(from: 0, to: text.count, by: size) {
             let piece = Array(text[start..<min(start + size, text.count)])
-            lines += splitter.take(piece.span)
+            lines += splitter.splitLines(piece.span)
         }
         #expect(lines == ["one", "two", ""])
         #expect(splitter.end() == "four")
@@ -74,7 +74,7 @@ import Testing
     @Test func aLineWithoutAnEndIsCut() {
         var splitter = LineSplitter()
         let bytes = [UInt8](repeating: 0x61, count: LineSplitter.lineMax + 1)
-        #expect(splitter.take(bytes.span).map(\.utf8.count) == [LineSplitter.lineMax])
+        #expect(splitter.splitLines(bytes.span).map(\.utf8.count) == [LineSplitter.lineMax])
         #expect(splitter.end() == "a")
     }
 }

@@ -185,7 +185,7 @@ import Testing
         let client = try server.client()
         try client.send("POST /stream HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n[]" + get("/ignored"))
         #expect(streams.opened.wait { $0.count == 1 })
-        streams.on(0) { $0.pass("event".utf8.span) }
+        streams.on(0) { $0.sendUnlimited("event".utf8.span) }
         #expect(left.now == 0)
         if isReset { client.socket.reset() } else { client.socket.shutDownSending() }
         #expect(left.wait { $0 == 1 })
@@ -220,13 +220,13 @@ import Testing
         let client = try server.client()
         try client.send(get("/stream"))
         #expect(streams.opened.wait { $0.count == 1 })
-        streams.on(0) { $0.pass(piece.span) }
+        streams.on(0) { $0.sendUnlimited(piece.span) }
         streams.on(0) { $0.finish() }
         #expect(try client.answer().body.count == piece.count)
         let other = try server.client()
         try other.send(get("/unanswered") + get("/stream"))
         #expect(streams.opened.wait { $0.count == 2 })
-        streams.on(1) { $0.pass(piece.span) }
+        streams.on(1) { $0.sendUnlimited(piece.span) }
         #expect(server.hasConnections(1))
     }
 

@@ -19,7 +19,7 @@ import Testing
                 return parked.withLock { $0.append((exchange, exchange.loop)) }
             }
             let other = others.now[(exchange.loop.index + 1) % others.now.count]
-            exchange.lend(to: other, body: body) { exchange in
+            exchange.lendToLoop(to: other, body: body) { exchange in
                 parked.withLock { $0.append((exchange, other)) }
             }
         }

@@ -13,7 +13,7 @@ import Testing
             switch exchange.pathText {
             case "/kept": exchange.loop.execute { exchange.answer("text") }
             case "/lent":
-                exchange.lend(to: others.now[1 - exchange.loop.index], body: body) { $0.answer("text") }
+                exchange.lendToLoop(to: others.now[1 - exchange.loop.index], body: body) { $0.answer("text") }
             case "/blob": exchange.respond(.ok).finish(body: Blob(copying: "text".utf8.span))
             case "/empty": exchange.respond(.ok).finish()
             case "/204": exchange.respond(.noContent).finish()

@@ -226,7 +226,7 @@ import Testing
         let parked = Monitor<[HTTPExchange]>([])
         let others = Monitor<[EventLoop]>([])
         let server = try HTTPTestServer(loops: 2) { exchange, body in
-            exchange.lend(to: others.now[1 - exchange.loop.index], body: body) { exchange in
+            exchange.lendToLoop(to: others.now[1 - exchange.loop.index], body: body) { exchange in
                 parked.withLock { $0.append(exchange) }
             }
         }
@@ -244,7 +244,9 @@ import Testing
     @Test func aBodyThatCannotBeLentForWantOfMemoryIsRefused() throws {
         let others = Monitor<[EventLoop]>([])
         let script = ServiceScript { exchange, body in
-            exchange.lend(to: others.now[1 - exchange.loop.index], body: body) { $0.answer("\($0.body?.count ?? 0)") }
+            exchange.lendToLoop(to: others.now[1 - exchange.loop.index], body: body) {
+                $0.answer("\($0.body?.count ?? 0)")
+            }
         }
         let server = try HTTPTestServer(loops: 2, memory: 1_000, script: script)
         others.withLock { $0 = server.group.loops }

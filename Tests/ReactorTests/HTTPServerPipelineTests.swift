@@ -42,9 +42,9 @@ private struct Parked: Sendable {
             switch ways[number] {
             case 0: exchange.answer(path)
             case 1: parked.withLock { $0.exchanges.append((path, exchange, exchange.loop)) }
-            case 2: exchange.lend(to: other, body: body) { $0.answer(path) }
+            case 2: exchange.lendToLoop(to: other, body: body) { $0.answer(path) }
             default:
-                exchange.lend(to: other, body: body) { exchange in
+                exchange.lendToLoop(to: other, body: body) { exchange in
                     parked.withLock { $0.exchanges.append((path, exchange, other)) }
                 }
             }
@@ -95,7 +95,7 @@ private struct Parked: Sendable {
         let server = try HTTPTestServer(loops: 2) { exchange, body in
             let path = exchange.pathText
             let other = loops.now[1 - exchange.loop.index]
-            exchange.lend(to: other, body: body) { exchange in
+            exchange.lendToLoop(to: other, body: body) { exchange in
                 parked.withLock { $0.exchanges.append((path, exchange, other)) }
             }
         }

@@ -46,7 +46,7 @@ private final class ScriptedService: HTTPService {
         exchange.respond(HTTPStatus(status)).finish(body: name)
     }
 
-    func answered(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64) {
+    func recordAnswer(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64) {
         log.withLock { $0.answered.append(status.code) }
     }
 

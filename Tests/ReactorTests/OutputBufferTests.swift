@@ -6,7 +6,7 @@ import Testing
 
 @Suite struct OutputBufferTests {
     /// Takes what `gather` offers, `count` bytes of it, as a kernel would.
-    private func take(_ count: Int, from buffer: OutputBuffer) -> [UInt8] {
+    private func drainBytes(_ count: Int, from buffer: OutputBuffer) -> [UInt8] {
         var taken: [UInt8] = []
         unsafe withUnsafeTemporaryAllocation(of: uv_buf_t.self, capacity: 4) { vectors in
             let used = unsafe buffer.gather(into: vectors).vectors
@@ -42,11 +42,11 @@ import Testing
                 expected += piece[range]
             }
             if random.next().isMultiple(of: 4) {
-                received += take(Int.random(in: 1...5_000, using: &random), from: buffer)
+                received += drainBytes(Int.random(in: 1...5_000, using: &random), from: buffer)
             }
         }
         #expect(buffer.remaining == expected.count - received.count)
-        while !buffer.isEmpty { received += take(Int.random(in: 1...5_000, using: &random), from: buffer) }
+        while !buffer.isEmpty { received += drainBytes(Int.random(in: 1...5_000, using: &random), from: buffer) }
         #expect(received == expected, "seed \(seed)")
     }
 
@@ -59,7 +59,7 @@ import Testing
         second.append(Blob(copying: [1, 100, 101, 1].span), 1..<3)
         second.append("f")
         first.append(contentsOf: second)
-        #expect(take(100, from: first) == Array("abccdef".utf8))
+        #expect(drainBytes(100, from: first) == Array("abccdef".utf8))
     }
 
     @Test(arguments: [0, 7, 10, 99, 100, 65_535, UInt64.max]) func numbersAreWrittenAsTheyRead(number: UInt64) {
@@ -69,6 +69,6 @@ import Testing
         buffer.append(hex: number, digits: 16)
         let hex = String(number, radix: 16)
         let padded = String(repeating: "0", count: 16 - hex.count) + hex
-        #expect(String(decoding: take(100, from: buffer), as: UTF8.self) == "\(number) \(padded)")
+        #expect(String(decoding: drainBytes(100, from: buffer), as: UTF8.self) == "\(number) \(padded)")
     }
 }

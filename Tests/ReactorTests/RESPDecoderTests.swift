@@ -87,7 +87,7 @@ import Testing
         let rest = Array("*1".utf8)
         let isComplete = try decoder.next(rest.span, budget: account)
         #expect(!isComplete)
-        #expect(decoder.kept(of: rest.span) == 2)
+        #expect(decoder.bytesToKeep(of: rest.span) == 2)
     }
 
     @Test func anArgumentWithoutMemoryIsPassedOver() {
@@ -107,13 +107,13 @@ import Testing
         var kept = Array("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$\(length)\r\n".utf8)
         #expect(try Self.next(&decoder, kept, budget) == false)
         #expect(budget.used == 0)
-        kept.removeLast(kept.count - decoder.kept(of: kept.span))
+        kept.removeLast(kept.count - decoder.bytesToKeep(of: kept.span))
         var sent = 0
         while sent < length {
             let count = min(piece, length - sent)
             let shown = kept + [UInt8](repeating: 7, count: count)
             #expect(try Self.next(&decoder, shown, budget) == false)
-            kept = Array(shown.prefix(decoder.kept(of: shown.span)))
+            kept = Array(shown.prefix(decoder.bytesToKeep(of: shown.span)))
             sent += count
             let most = min(length, max(2 * sent, Blob.arrivingStepFirst)) + Blob.overhead
             #expect(budget.used >= sent + Blob.overhead && budget.used <= most)
@@ -134,7 +134,7 @@ import Testing
         let word = Array("$100000\r\n".utf8) + [UInt8](repeating: 7, count: 100_000)
         #expect(try Self.next(&decoder, start + word, budget) == false)
         #expect(budget.used == 100_000 + Blob.overhead)
-        let kept = Array((start + word).prefix(decoder.kept(of: (start + word).span))) + Array("\r\n".utf8)
+        let kept = Array((start + word).prefix(decoder.bytesToKeep(of: (start + word).span))) + Array("\r\n".utf8)
         #expect(try Self.next(&decoder, kept + word, budget) == false)
         #expect(budget.used == 0)
         #expect(decoder.isShortOfMemory)
@@ -190,7 +190,7 @@ import Testing
                     let count = decoder.advance()
                     kept.removeFirst(count)
                 }
-                let keptCount = decoder.kept(of: kept.span)
+                let keptCount = decoder.bytesToKeep(of: kept.span)
                 kept.removeLast(kept.count - keptCount)
             } catch {
                 result.fault = error

@@ -11,11 +11,11 @@ final class ScriptedHandler: ConnectionHandler {
 
     init(_ connection: TCPConnection) { self.connection = connection }
 
-    func received(_ bytes: Span<UInt8>) { onBytes(self, bytes) }
-    func receivedEnd() { onEnd(self) }
-    func drained() { onDrained(self) }
+    func handleInput(_ bytes: Span<UInt8>) { onBytes(self, bytes) }
+    func handleInputEnd() { onEnd(self) }
+    func handleWritable() { onDrained(self) }
     func checkDeadlines(now: MonotonicTime) {}
-    func closed() { onClosed(self) }
+    func handleClosed() { onClosed(self) }
 }
 
 /// One loop that listens.

@@ -262,7 +262,7 @@ import Testing
             switch exchange.pathText {
             case "/lent":
                 let other = others.now[(exchange.loop.index + 1) % 4]
-                exchange.lend(to: other, body: body) { exchange in parked.withLock { $0.append(exchange) } }
+                exchange.lendToLoop(to: other, body: body) { exchange in parked.withLock { $0.append(exchange) } }
             case "/stream":
                 exchange.respond(.ok).stream().send("begun".utf8.span)
                 parked.withLock { $0.append(exchange) }

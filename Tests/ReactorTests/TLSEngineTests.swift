@@ -48,9 +48,9 @@ import Testing
         for cut in 1..<count {
             let pair = makePair()
             let hello = pair.client.takeOutput()
-            pair.server.take(Array(hello.prefix(cut)))
+            pair.server.receiveBytes(Array(hello.prefix(cut)))
             #expect(pair.server.engine.state == .handshaking)
-            pair.server.take(Array(hello.dropFirst(cut)))
+            pair.server.receiveBytes(Array(hello.dropFirst(cut)))
             pair.exchange()
             #expect(pair.states == [.established, .established], "cut at \(cut)")
         }
@@ -60,11 +60,11 @@ import Testing
         var cut = 1
         while true {
             let pair = makePair()
-            pair.server.take(pair.client.takeOutput())
+            pair.server.receiveBytes(pair.client.takeOutput())
             let answer = pair.server.takeOutput()
             guard cut < answer.count else { return }
-            pair.client.take(Array(answer.prefix(cut)))
-            pair.client.take(Array(answer.dropFirst(cut)))
+            pair.client.receiveBytes(Array(answer.prefix(cut)))
+            pair.client.receiveBytes(Array(answer.dropFirst(cut)))
             pair.exchange()
             #expect(pair.states == [.established, .established], "cut at \(cut)")
             // The length of a signature differs from one time to the next.
@@ -158,11 +158,11 @@ import Testing
     /// The lengths of the records in `bytes`, including their headers.
     private static func recordLengths(_ bytes: [UInt8]) -> [Int] {
         var lengths: [Int] = []
-        var place = 0
-        while place < bytes.count {
-            let length = 5 + Int(bytes[place + 3]) << 8 + Int(bytes[place + 4])
+        var index = 0
+        while index < bytes.count {
+            let length = 5 + Int(bytes[index + 3]) << 8 + Int(bytes[index + 4])
             lengths.append(length)
-            place += length
+            index += length
         }
         return lengths
     }
@@ -188,9 +188,9 @@ extension TLSEngineTests {
         let pair = makePair()
         pair.exchange()
         pair.client.engine.close(into: pair.client.output)
-        pair.server.take(pair.client.takeOutput() + [1, 2, 3])
+        pair.server.receiveBytes(pair.client.takeOutput() + [1, 2, 3])
         #expect(pair.server.engine.state == .ended)
-        pair.server.take([4])
+        pair.server.receiveBytes([4])
         #expect(pair.server.received.isEmpty)
     }
 
@@ -200,7 +200,7 @@ extension TLSEngineTests {
         pair.client.send("DEL a")
         var bytes = pair.client.takeOutput()
         bytes[bytes.count - 3] ^= 1
-        pair.server.take(bytes)
+        pair.server.receiveBytes(bytes)
         #expect(pair.server.received.isEmpty)
         #expect(pair.server.engine.state == .failed(.connection(reason: "decryption failed or bad record mac")))
         // The alert tells the client.
@@ -212,7 +212,7 @@ extension TLSEngineTests {
 
     @Test func aMalformedHandshakeIsRejected() {
         let pair = makePair()
-        pair.server.take([0x16, 0x03, 0x01, 0x00, 0x05, 1, 2, 3, 4, 5])
+        pair.server.receiveBytes([0x16, 0x03, 0x01, 0x00, 0x05, 1, 2, 3, 4, 5])
         guard case .failed(.connection) = pair.server.engine.state else {
             Issue.record("\(pair.server.engine.state)")
             return
@@ -233,7 +233,7 @@ extension TLSEngineTests {
         let context = try TLSContext.load(
             TLSCertificateFiles(certificate: files.certificate, key: files.key), minVersion: minVersion)
         let end = TLSPair.End(TLSEngine(context))
-        end.take(Self.hello(minorVersion: minorVersion))
+        end.receiveBytes(Self.hello(minorVersion: minorVersion))
         #expect(end.engine.state == .failed(.connection(reason: "unsupported protocol")))
         // A fatal alert (2), protocol_version (70).
         #expect(end.takeOutput().suffix(2) == [2, 70])

@@ -23,14 +23,14 @@ import Testing
     /// The server's output after the handshake: a session ticket that fills more than one record.
     private func makeLongTicket() -> [UInt8] {
         let server = pair.server.engine
-        pair.server.take(pair.client.takeOutput())
+        pair.server.receiveBytes(pair.client.takeOutput())
         let padding = [UInt8](repeating: 1, count: 600)
         OpenSSLErrors.must(
             unsafe SSL_SESSION_set1_ticket_appdata(SSL_get_session(server.ssl), padding, padding.count), "app data")
         OpenSSLErrors.must(
             Int32(unsafe SSL_ctrl(server.ssl, SSL_CTRL_SET_MAX_SEND_FRAGMENT, 512, nil)), "SSL_set_max_send_fragment")
-        pair.client.take(pair.server.takeOutput())
-        pair.server.take(pair.client.takeOutput())
+        pair.client.receiveBytes(pair.server.takeOutput())
+        pair.server.receiveBytes(pair.client.takeOutput())
         return pair.server.takeOutput()
     }
 
@@ -42,14 +42,14 @@ import Testing
         let layer = TLSLayer(engine: pair.client.engine, loop: loop, deadline: .never)
         layer.receive(half.span) { _ in }
 
-        var gathered: OutputBuffer? = loop.outputPool.take()
+        var gathered: OutputBuffer? = loop.outputPool.acquireBuffer()
         gathered?.append("GET")
         #expect(layer.takeOutput(from: &gathered) == nil)
         #expect(layer.backlog == 3)
 
         layer.receive(other.span) { _ in }
         let wire = try #require(layer.takeOutput(from: &gathered))
-        pair.server.take(wire.contents)
+        pair.server.receiveBytes(wire.contents)
         #expect(pair.server.text == "GET")
     }
 }

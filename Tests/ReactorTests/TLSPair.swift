@@ -15,7 +15,7 @@ final class TLSPair {
             self.engine = engine
         }
 
-        func take(_ bytes: [UInt8]) {
+        func receiveBytes(_ bytes: [UInt8]) {
             engine.receive(bytes.span, into: output, scratch: scratch) { received += Array(span: $0) }
         }
 
@@ -67,7 +67,7 @@ final class TLSPair {
     private func hand(_ bytes: [UInt8], to end: End, piece: Int) {
         var rest = bytes[...]
         while !rest.isEmpty {
-            end.take(Array(rest.prefix(piece)))
+            end.receiveBytes(Array(rest.prefix(piece)))
             rest = rest.dropFirst(piece)
         }
     }

@@ -16,7 +16,7 @@ import Testing
 
     /// Older peers derive the same.
     @Test func theIdentityAndTheKeyOfASecretNeverChange() throws {
-        let offer = try TLSSecrets(name: "n1", secrets: [Self.old]).offer(place: 0)
+        let offer = try TLSSecrets(name: "n1", secrets: [Self.old]).offer(index: 0)
         let key = offer.key
         let digits = String(decoding: Hex.encode(key.span), as: UTF8.self)
         #expect(offer.identity == Array("n1/e861ca5fdd82ebf5".utf8))
@@ -60,11 +60,11 @@ import Testing
         ([new], [new, old], [true, true]),
     ])
     func whileSecretsAreReplacedBothAreGood(client: [String], server: [String], accepted: [Bool]) throws {
-        for (place, isAccepted) in accepted.enumerated() {
-            let pair = try makePair(client: client, server: server, secret: place)
+        for (index, isAccepted) in accepted.enumerated() {
+            let pair = try makePair(client: client, server: server, secret: index)
             pair.exchange()
-            #expect((pair.server.engine.state == .established) == isAccepted, "secret \(place)")
-            #expect((pair.client.engine.state == .established) == isAccepted, "secret \(place)")
+            #expect((pair.server.engine.state == .established) == isAccepted, "secret \(index)")
+            #expect((pair.client.engine.state == .established) == isAccepted, "secret \(index)")
         }
     }
 
@@ -72,15 +72,15 @@ import Testing
         let secrets = try TLSSecrets(name: "n2", secrets: [Self.old])
         let pair = try makePair(client: [Self.old], server: [Self.old])
         let hello = pair.client.takeOutput()
-        pair.server.take(hello)
-        pair.client.take(pair.server.takeOutput())
+        pair.server.receiveBytes(hello)
+        pair.client.receiveBytes(pair.server.takeOutput())
         pair.client.send("DEL a")
         let rest = pair.client.takeOutput()
-        pair.server.take(rest)
+        pair.server.receiveBytes(rest)
         #expect(pair.server.text == "DEL a")
 
         let another = TLSPair.End(TLSEngine(.peer(.server, secrets)))
-        another.take(hello + rest)
+        another.receiveBytes(hello + rest)
         #expect(another.received.isEmpty)
         guard case .failed(.connection) = another.engine.state else {
             Issue.record("\(another.engine.state)")
@@ -91,14 +91,14 @@ import Testing
     @Test func anAlteredHelloIsRefusedWhereverItIsAltered() throws {
         let count = try makePair(client: [Self.old], server: [Self.old]).client.output.remaining
         // The version in a record's header says nothing (RFC 8446 §5.1).
-        for place in 0..<count where place != 1 && place != 2 {
+        for index in 0..<count where index != 1 && index != 2 {
             let pair = try makePair(client: [Self.old], server: [Self.old])
             var hello = pair.client.takeOutput()
-            hello[place] ^= 0x01
-            pair.server.take(hello)
+            hello[index] ^= 0x01
+            pair.server.receiveBytes(hello)
             pair.exchange()
-            #expect(pair.server.engine.state != .established, "byte \(place)")
-            #expect(pair.client.engine.state != .established, "byte \(place)")
+            #expect(pair.server.engine.state != .established, "byte \(index)")
+            #expect(pair.client.engine.state != .established, "byte \(index)")
         }
     }
 
@@ -125,7 +125,8 @@ import Testing
     @Test(arguments: 0..<100) func randomBytesGetNoAnswerButAnAlert(seed: UInt64) throws {
         var random = SeededRandom(seed: seed)
         let end = TLSPair.End(TLSEngine(.peer(.server, try TLSSecrets(name: "n1", secrets: [Self.old]))))
-        end.take((0..<Int.random(in: 1...2_000, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random) })
+        end.receiveBytes(
+            (0..<Int.random(in: 1...2_000, using: &random)).map { _ in UInt8.random(in: 0...255, using: &random) })
         #expect(end.engine.state != .established)
         // An alert is a record of type 21 with two bytes in it.
         let answer = end.takeOutput()

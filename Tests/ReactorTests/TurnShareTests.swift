@@ -72,12 +72,12 @@ import Testing
         // Sample the backlog once per turn.
         let most = Monitor(0)
         let loop = server.loop
-        @Sendable func look(_ before: Int) {
+        @Sendable func sampleBacklog(_ before: Int) {
             let backlog = connections.now.first?.backlog ?? before
             most.withLock { $0 = max($0, before - backlog) }
-            if backlog > 0 { loop.execute { look(backlog) } }
+            if backlog > 0 { loop.execute { sampleBacklog(backlog) } }
         }
-        loop.execute { look(size) }
+        loop.execute { sampleBacklog(size) }
         try client.send("x")
         var received = 0
         while received < size { received += try client.receive().count }

@@ -41,15 +41,15 @@ struct UnitsBase64Tests {
 
     @Test func everyByteInEveryPlaceIsReadOrRefused() throws {
         let alphabet = Set("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-        for place in 0..<8 {
-            for byte in UInt8.min ... .max where !(place == 7 && byte == UInt8(ascii: "=")) {
+        for index in 0..<8 {
+            for byte in UInt8.min ... .max where !(index == 7 && byte == UInt8(ascii: "=")) {
                 var text = Array("Zm9vYmFy".utf8)
-                text[place] = byte
+                text[index] = byte
                 if alphabet.contains(byte) {
                     let bytes = try Base64.decode(text.span)
                     #expect(Base64.encode(bytes.span) == text)
                 } else {
-                    #expect(throws: Base64.Fault.badCharacter(at: place)) { try Base64.decode(text.span) }
+                    #expect(throws: Base64.Fault.badCharacter(at: index)) { try Base64.decode(text.span) }
                 }
             }
         }

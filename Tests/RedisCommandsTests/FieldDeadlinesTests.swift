@@ -35,7 +35,7 @@ struct FieldDeadlinesTests {
                 #expect(isRemoved == (model.removeValue(forKey: name) != nil))
             default: hash.table.removeExpired(at: now, countMax: 5)
             }
-            hash.settle()
+            hash.finishChange()
             elements = hash.elements
             expect(elements, at: now, toHold: model, asking: name)
         }
@@ -58,7 +58,7 @@ struct FieldDeadlinesTests {
         let name = Self.names[0]
         for (deadline, expected) in [(UInt64(500), [26, 6]), (0, [10, 4])] {
             hash.table.setDeadline(deadline, of: name.span)
-            hash.settle()
+            hash.finishChange()
             #expect([hash.elements[0].count, hash.elements.count] == expected)
         }
     }
@@ -71,7 +71,7 @@ struct FieldDeadlinesTests {
             hash.set(name.span, name.span)
             hash.table.setDeadline(.random(in: 1...100, using: &random), of: name.span)
         }
-        hash.settle()
+        hash.finishChange()
         var elements = hash.elements
         for _ in 0..<12 {
             let junk = (0..<Int.random(in: 0..<14, using: &random)).map { _ in
@@ -91,7 +91,7 @@ struct FieldDeadlinesTests {
             case 2: if hash.slot(of: name.span).isFound { hash.table.setDeadline(70, of: name.span) }
             default: hash.table.removeExpired(at: hash.now, countMax: 3)
             }
-            hash.settle()
+            hash.finishChange()
             elements = hash.elements
         }
     }

@@ -14,9 +14,9 @@ struct KeyPositionsTests {
         (.geoStore(optionsFrom: 5), "GEORADIUSBYMEMBER a store 1 km", [1]),
         (.geoStore(optionsFrom: 5), "GEORADIUSBYMEMBER a m 1 km STORE store STOREDIST c", [1, 8]),
     ])
-    func theWordsOfACallSayWhereItsKeysAre(positions: KeyPositions, call: String, places: [Int]) {
+    func theWordsOfACallSayWhereItsKeysAre(positions: KeyPositions, call: String, indexes: [Int]) {
         let words = ArgumentList(call.split(separator: " ").map { Array($0.utf8) })
-        let found = Array(positions.places(in: words.arguments))
-        #expect(found == places)
+        let found = Array(positions.indexes(in: words.arguments))
+        #expect(found == indexes)
     }
 }

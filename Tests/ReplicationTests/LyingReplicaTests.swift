@@ -18,9 +18,9 @@ struct LyingReplicaTests {
             return damage.message(bytes, from: 3) { try ReplicationCodec.decode($0.span) } ?? message
         }
         for key in 0..<200 as Range<UInt64> {
-            let place = Int(key % 3)
-            if network.isAwake(network[place]) {
-                network.clients.issue(.put(key), key: key % 8 << 60 | key, at: place, network)
+            let index = Int(key % 3)
+            if network.isAwake(network[index]) {
+                network.clients.issue(.put(key), key: key % 8 << 60 | key, at: index, network)
             }
             network.run(for: 20)
         }

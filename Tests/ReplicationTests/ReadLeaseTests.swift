@@ -28,16 +28,16 @@ struct ReadLeaseTests {
 
     private mutating func grant(askedAt time: MonotonicTime) throws -> ReadLeaseMessage {
         let (ask, now) = (reader.ask(0, at: moment(time)), time + 7_000)
-        let grant = giver.received(try #require(ask).message, from: Self.a, mayGrant: true, now: now)
+        let grant = giver.handleMessage(try #require(ask).message, from: Self.a, mayGrant: true, now: now)
         return try #require(grant)
     }
 
-    private mutating func take(_ grant: ReadLeaseMessage, at now: MonotonicTime) {
-        _ = reader.received(grant, from: Self.b, mayGrant: true, now: now)
+    private mutating func receiveGrant(_ grant: ReadLeaseMessage, at now: MonotonicTime) {
+        _ = reader.handleMessage(grant, from: Self.b, mayGrant: true, now: now)
     }
 
     @Test mutating func aLeaseCoversThePartitionsOfOneLoopAndEndsAfterItsAsk() throws {
-        take(try grant(askedAt: 100), at: 250)
+        receiveGrant(try grant(askedAt: 100), at: 250)
         #expect(giver.granted == [Self.a: 7_305])
         #expect(reader.holds(Self.odd, from: 0, at: moment(299)))
         #expect(!reader.holds(Self.odd, from: 0, at: moment(300)))
@@ -45,28 +45,28 @@ struct ReadLeaseTests {
     }
 
     @Test mutating func aWallClockThatStepsBackEndsTheLease() throws {
-        take(try grant(askedAt: 100), at: 101)
+        receiveGrant(try grant(askedAt: 100), at: 101)
         #expect(reader.holds(Self.odd, from: 0, at: moment(102)))
         #expect(!reader.holds(Self.odd, from: 0, at: Moment(monotonic: 102, wall: moment(99).wall)))
     }
 
     @Test mutating func aSuspendedMachineLosesItsLease() throws {
-        take(try grant(askedAt: 100), at: 101)
+        receiveGrant(try grant(askedAt: 100), at: 101)
         #expect(!reader.holds(Self.odd, from: 0, at: Moment(monotonic: 102, wall: moment(400).wall)))
     }
 
     @Test mutating func aNewViewVoidsLeasesAndAsksUnderWay() throws {
-        take(try grant(askedAt: 100), at: 101)
+        receiveGrant(try grant(askedAt: 100), at: 101)
         let late = try grant(askedAt: 150)
         changeView(at: 150)
-        take(late, at: 151)
+        receiveGrant(late, at: 151)
         #expect(!reader.holds(Self.odd, from: 0, at: moment(152)))
     }
 
     @Test mutating func asksAreSpacedAndAnUntrustedLoopGrantsNothing() throws {
         let asks = [100, 149, 150].map { reader.ask(0, at: moment($0))?.message }
         #expect(asks.map { $0 != nil } == [true, false, true])
-        let reply = giver.received(try #require(asks[0]), from: Self.a, mayGrant: false, now: 1)
+        let reply = giver.handleMessage(try #require(asks[0]), from: Self.a, mayGrant: false, now: 1)
         #expect(reply == nil && giver.granted.isEmpty)
     }
 
@@ -75,7 +75,7 @@ struct ReadLeaseTests {
         for message in [grant, .ask(ask), .grant(ask, loop: 2, loopCount: 2)] {
             var outbox = PeerOutbox(.replication, linkForLong: .control)
             ReplicationCodec.append(message, to: Self.b, in: &outbox)
-            let bytes = Array(outbox.take()[0].payload.dropFirst(4))
+            let bytes = Array(outbox.drainMessages()[0].payload.dropFirst(4))
             let isValid = message != .grant(ask, loop: 2, loopCount: 2)
             #expect(ReplicationCodec.readLease(in: bytes.span) == (isValid ? message : nil))
             for damaged in [bytes.dropLast(), bytes + [0]] as [[UInt8]] {

@@ -10,7 +10,7 @@ struct RecordTableTests {
     }
 
     private func learn(_ told: [RecordMessage.Told], _ table: inout RecordTable) -> [PartitionID] {
-        table.learn(told, order: { _ in order }, isAlive: { _ in true })
+        table.mergeRecords(told, order: { _ in order }, isAlive: { _ in true })
     }
 
     @Test func aNewRecordIsAdoptedAndAnnouncedOnce() throws {
@@ -18,8 +18,8 @@ struct RecordTableTests {
         let record = PartitionRecordTests.record(2, by: 0)
         #expect(learn([told(5, record)], &table) == [PartitionID(rawValue: 5)])
         #expect(learn([told(5, record)], &table) == [])
-        #expect(table.news() == .told([told(5, record)]))
-        #expect(table.news() == nil)
+        #expect(table.takeChangedRecords() == .told([told(5, record)]))
+        #expect(table.takeChangedRecords() == nil)
     }
 
     /// Cache rule 2.

@@ -6,11 +6,11 @@ import Testing
 /// Primaries that may lack contents. n0 and n1 are the home owners, n0 the first.
 struct ReplicaCertaintyTests {
     /// Cache rule 37.
-    @Test(arguments: [1, 2]) func aNodeThatIsCutOffIsUnsureUnlessItHasACopy(place: Int) throws {
+    @Test(arguments: [1, 2]) func aNodeThatIsCutOffIsUnsureUnlessItHasACopy(index: Int) throws {
         let network = try ReplicaNetwork.settled()
-        for other in 0..<3 where other != place { network.cut(place, other) }
-        try #require(network.run(atMost: 10_000) { network[place].replica.isServing })
-        #expect(network[place].replica.structureGrant.certainty == (place == 1 ? .sure : .unsure(hasBase: true)))
+        for other in 0..<3 where other != index { network.cut(index, other) }
+        try #require(network.run(atMost: 10_000) { network[index].replica.isServing })
+        #expect(network[index].replica.structureGrant.certainty == (index == 1 ? .sure : .unsure(hasBase: true)))
         network.heal()
         #expect(network.run(atMost: 15_000) { network.isSettled })
         #expect(network.nodes.allSatisfy { $0.replica.structureGrant.certainty == .sure })
@@ -21,9 +21,9 @@ struct ReplicaCertaintyTests {
     {
         let network = try ReplicaNetwork.settled()
         let kept = (0..<3).map { network.kept($0) }
-        for place in 0..<3 { network.kill(place) }
+        for index in 0..<3 { network.kill(index) }
         (network.settings.isAfterCleanStop, network.settings.reunionTime) = (true, 10_000)
-        for place in [0, 1] { network.start(place, from: kept[place]) }
+        for index in [0, 1] { network.start(index, from: kept[index]) }
         func access() -> StructureAccess {
             network[0].replica.wantStructures(at: network.moment)
             return network[0].replica.structureGrant.access(at: network.moment.wall)
@@ -36,7 +36,7 @@ struct ReplicaCertaintyTests {
 
     @Test func aMajorityThatHasLostBothCopiesGoesOn() throws {
         let network = try ReplicaNetwork.settled(nodes: 5)
-        for place in [0, 1] { network.kill(place) }
+        for index in [0, 1] { network.kill(index) }
         try #require(network.run(atMost: 10_000) { network[2].replica.isServing })
         #expect(network[2].replica.record?.isPartial == true && network[2].replica.structureGrant.certainty == .sure)
     }

@@ -71,15 +71,15 @@ final class ReplicaClients {
 
     @discardableResult
     func issue(
-        _ operation: Request.Operation, key: UInt64, at place: Int, _ network: ReplicaNetwork,
+        _ operation: Request.Operation, key: UInt64, at index: Int, _ network: ReplicaNetwork,
         copies demand: Int? = nil, within time: Interval = 5_000
     ) -> UInt64 {
         lastID += 1
-        let wall = network.moment(at: network[place]).wall
+        let wall = network.moment(at: network[index]).wall
         let request = Request(
             id: lastID, key: key, operation: operation, startedAt: network.now, issuedAt: wall, deadline: wall + time,
             demand: demand)
-        open[lastID] = Open(request: request, coordinator: network[place].id, nextAt: network.now)
+        open[lastID] = Open(request: request, coordinator: network[index].id, nextAt: network.now)
         return lastID
     }
 
@@ -123,7 +123,7 @@ final class ReplicaClients {
         }
     }
 
-    func take(_ answer: Answer) {
+    func handleAnswer(_ answer: Answer) {
         guard let request = open[answer.id] else { return }
         switch answer.result {
         case .retry:
@@ -174,7 +174,7 @@ final class ReplicaClients {
     ) {
         lastNow = network.now
         let answer = Answer(id: request.id, attempt: 0, result: result)
-        if asker == node.id { return take(answer) }
+        if asker == node.id { return handleAnswer(answer) }
         if node.links[asker] != nil {
             network.send(.answer(answer), ReplicaNetwork.Way(from: node.id, to: asker, lane: .control))
         } else if let relay = network.relay(between: node, and: asker) {
@@ -213,7 +213,7 @@ final class ReplicaClients {
         node.waiting[token.rawValue] = (request, asker, NaiveReplicaStore.number(outcome.prefix(8)))
         node.outcomes[token.rawValue] = outcome
         let demand = request.demand.map { AckDemand.copies($0, deadline: network.now + 1_000) } ?? .usual
-        node.replica.wrote(record, token: token, demand: demand, at: network.moment(at: node))
+        node.replica.replicateWrite(record, token: token, demand: demand, at: network.moment(at: node))
         network.perform(node.replica.flush(&node.store, at: network.moment(at: node)), node)
     }
 

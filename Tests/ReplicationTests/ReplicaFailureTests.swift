@@ -24,12 +24,12 @@ struct ReplicaFailureTests {
     @Test func aRollingRestartThatWaitsForEachNodeLosesNothing() throws {
         let network = try ReplicaNetwork.settled()
         for key in 1...20 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key << 56) }
-        for place in 0..<3 {
-            network.kill(place)
+        for index in 0..<3 {
+            network.kill(index)
             network.run(for: 50)
-            network.start(place)
+            network.start(index)
             network.run(for: 100) {
-                if network[place].replica.isWhole { #expect(network[place].store.entryCount == 20) }
+                if network[index].replica.isWhole { #expect(network[index].store.entryCount == 20) }
             }
             #expect(network.run(atMost: 5_000) { network.isSettled })
         }

@@ -42,7 +42,7 @@ struct ReplicaHealingTests {
         network.heal()
         network.run(for: 3_000) { #expect(network[0].replica.isServing) }
         #expect(network.isSettled)
-        for place in 0..<3 { #expect([1, 2].map { network[place].store.value($0) } == [100, 200]) }
+        for index in 0..<3 { #expect([1, 2].map { network[index].store.value($0) } == [100, 200]) }
     }
 
     /// Cache rule 41: the majority has newer writes, which the old primary would not show.
@@ -225,7 +225,7 @@ struct ReplicaHealingTests {
     @Test func whereAllLeaveNobodyIsNeeded() throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
-        for place in 0...2 { network[place].isLeaving = true }
+        for index in 0...2 { network[index].isLeaving = true }
         network.run(for: 5_000)
         #expect((0...2).allSatisfy { !network[$0].replica.isNeeded(network[$0].store) })
         #expect(network[0].store.value(1) == 1 && network[1].store.value(1) == 1)

@@ -46,7 +46,7 @@ struct ReplicaMemoryTests {
         }
         for entry in entries { _ = network[0].store.apply(entry) }
         network.lastToken += 1
-        network[0].replica.wrote(
+        network[0].replica.replicateWrite(
             ReplicaRecord(entries: entries.suffix(10)), behind: entries.dropLast(10),
             token: WriteToken(rawValue: network.lastToken), demand: .copies(1, deadline: network.now + 2_000),
             at: network.moment)
@@ -89,7 +89,7 @@ struct ReplicaMemoryTests {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1))
         let moment = network.moment
-        network.perform(network[1].replica.surrender(&network[1].store, at: moment), network[1])
+        network.perform(network[1].replica.requestDismissal(&network[1].store, at: moment), network[1])
         network.run(for: 200) {
             if network[1].store.value(1) == nil {
                 #expect(network[0].replica.record?.complete.contains(network[1].copy) == false)
@@ -105,7 +105,7 @@ struct ReplicaMemoryTests {
         let network = try ReplicaNetwork.settled()
         for key in 1...5 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
         network.transferTime = 300
-        network.perform(network[1].replica.surrender(&network[1].store, at: network.moment), network[1])
+        network.perform(network[1].replica.requestDismissal(&network[1].store, at: network.moment), network[1])
         network.run(for: 5_000) {
             let holders = network.nodes.count { $0.store.held.count == 5 }
             #expect(holders >= 2)
@@ -120,7 +120,7 @@ struct ReplicaMemoryTests {
         network.run(for: 50)
         _ = try network.write(.put(1))
         #expect(network[2].store.value(1) == 1)
-        network.perform(network[2].replica.surrender(&network[2].store, at: network.moment), network[2])
+        network.perform(network[2].replica.requestDismissal(&network[2].store, at: network.moment), network[2])
         network.run(for: 50)
         #expect(try network.write(.put(2), key: 2).copies == 2)
         #expect(network[2].store.value(2) == nil && network[3].store.value(2) == 2)
@@ -141,7 +141,7 @@ struct ReplicaMemoryTests {
         #expect(network.run(atMost: 5_000) { network[1].replica.record?.primary == network[0].copy })
         // A node that is over its budget asks every second.
         for _ in 0..<2 {
-            network.perform(network[1].replica.surrender(&network[1].store, at: network.moment), network[1])
+            network.perform(network[1].replica.requestDismissal(&network[1].store, at: network.moment), network[1])
             network.run(for: 1_000) {
                 #expect(network[0].store.value(7) == 7 || network[1].store.value(7) == 7)
             }
@@ -163,7 +163,7 @@ struct ReplicaMemoryTests {
             return false
         }
         #expect(network.run(atMost: 5_000) { isOffered })
-        network.perform(network[0].replica.surrender(&network[0].store, at: network.moment), network[0])
+        network.perform(network[0].replica.requestDismissal(&network[0].store, at: network.moment), network[0])
         network.run(for: 1_000)
         #expect(network[1].replica.route(isRead: false) == .execute)
         #expect(try network.write(.put(2), at: 1).copies == 2)

@@ -17,9 +17,9 @@ extension ReplicaNetwork {
 
     /// Waits for the answer.
     func write(
-        _ operation: Request.Operation, key: UInt64 = 1, at place: Int = 0, copies: Int? = nil
+        _ operation: Request.Operation, key: UInt64 = 1, at index: Int = 0, copies: Int? = nil
     ) throws -> ReplicaClients.Acknowledged {
-        let id = clients.issue(operation, key: key, at: place, self, copies: copies)
+        let id = clients.issue(operation, key: key, at: index, self, copies: copies)
         _ = run(atMost: 6_000) { self.clients.result(of: id) != nil }
         return try #require(clients.result(of: id))
     }
@@ -30,7 +30,8 @@ extension ReplicaNetwork {
         let entry = NaiveReplicaStore.put(key, value, version, expires: moment.wall + time)
         _ = nodes[0].store.apply(entry)
         lastToken += 1
-        nodes[0].replica.wrote(ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), at: moment)
+        nodes[0].replica.replicateWrite(
+            ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), at: moment)
         perform(nodes[0].replica.flush(&nodes[0].store, at: moment), nodes[0])
     }
 
@@ -39,7 +40,8 @@ extension ReplicaNetwork {
         let entry = ReplicaEntry.clear(through: nodes[0].clock.stamp(now: moment.wall))
         _ = nodes[0].store.apply(entry)
         lastToken += 1
-        nodes[0].replica.wrote(ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), at: moment)
+        nodes[0].replica.replicateWrite(
+            ReplicaRecord(entries: [entry]), token: WriteToken(rawValue: lastToken), at: moment)
         perform(nodes[0].replica.flush(&nodes[0].store, at: moment), nodes[0])
     }
 
@@ -55,11 +57,11 @@ extension ReplicaNetwork {
     }
 
     /// The roster has it no longer; it stays linked.
-    func remove(_ place: Int) { (nodes[place].isLeaving, nodes[place].isRemoved) = (true, true) }
+    func remove(_ index: Int) { (nodes[index].isLeaving, nodes[index].isRemoved) = (true, true) }
 
-    func learn(_ record: PartitionRecord, at place: Int) {
-        perform(nodes[place].replica.learnt(record, &nodes[place].store, at: moment), nodes[place])
+    func learn(_ record: PartitionRecord, at index: Int) {
+        perform(nodes[index].replica.handleGossip(record, &nodes[index].store, at: moment), nodes[index])
     }
 
-    func reign(_ place: Int) -> UInt64 { nodes[place].replica.record?.reign.rawValue ?? 0 }
+    func reign(_ index: Int) -> UInt64 { nodes[index].replica.record?.reign.rawValue ?? 0 }
 }

@@ -57,11 +57,11 @@ final class ReplicaNetwork {
         var waiting: [UInt64: (request: Request, from: NodeID, outcome: UInt64)] = [:]
         var outcomes: [UInt64: [UInt8]] = [:]
 
-        init(id: NodeID, boot: BootID, place: Int, replica: PartitionReplica, settings: ReplicationSettings) {
+        init(id: NodeID, boot: BootID, index: Int, replica: PartitionReplica, settings: ReplicationSettings) {
             self.id = id
             self.boot = boot
             self.replica = replica
-            clock = HybridClock(node: UInt16(place + 1))
+            clock = HybridClock(node: UInt16(index + 1))
             gate = StallGate(now: 0, settings: settings)
         }
 
@@ -130,18 +130,18 @@ final class ReplicaNetwork {
         random = SeededRandom(seed: seed)
         order = (0..<count).map { NodeID("n\($0)")! }
         change(&settings)
-        for place in 0..<count { nodes.append(makeNode(order[place], place)) }
+        for index in 0..<count { nodes.append(makeNode(order[index], index)) }
     }
 
-    private func makeNode(_ id: NodeID, _ place: Int, _ kept: Kept? = nil) -> Node {
-        let boot = BootID(rawValue: now.milliseconds << 16 | UInt64(place))
+    private func makeNode(_ id: NodeID, _ index: Int, _ kept: Kept? = nil) -> Node {
+        let boot = BootID(rawValue: now.milliseconds << 16 | UInt64(index))
         let replica = PartitionReplica(
             partition: PartitionID(rawValue: 0), own: CopyID(node: id, boot: boot),
             view: ReplicaView(order: order, copies: copies, peers: []), settings: settings,
             savedState: kept?.savedState,
             at: moment)
-        let node = Node(id: id, boot: boot, place: place, replica: replica, settings: settings)
-        if let kept { node.take(kept, now: moment.wall) }
+        let node = Node(id: id, boot: boot, index: index, replica: replica, settings: settings)
+        if let kept { node.restoreKept(kept, now: moment.wall) }
         node.gate = StallGate(now: now, settings: settings)
         node.ranAt = now
         return node
@@ -153,7 +153,7 @@ final class ReplicaNetwork {
         Moment(monotonic: now, wall: WallTime(milliseconds: UInt64(Int(moment.wall.milliseconds) + node.clockAhead)))
     }
 
-    subscript(place: Int) -> Node { nodes[place] }
+    subscript(index: Int) -> Node { nodes[index] }
 
     func node(_ id: NodeID) -> Node { nodes.first { $0.id == id }! }
 
@@ -161,8 +161,8 @@ final class ReplicaNetwork {
 
     // MARK: Faults
 
-    func kill(_ place: Int) {
-        let node = nodes[place]
+    func kill(_ index: Int) {
+        let node = nodes[index]
         guard node.isRunning else { return }
         node.isRunning = false
         kills.append((now, node.id))
@@ -172,16 +172,16 @@ final class ReplicaNetwork {
     }
 
     /// - Parameter kept: what it begins with; nil: nothing.
-    func start(_ place: Int, from kept: Kept? = nil) {
-        guard !nodes[place].isRunning else { return }
-        let clockAhead = nodes[place].clockAhead
-        nodes[place] = makeNode(order[place], place, kept)
-        nodes[place].clockAhead = clockAhead
+    func start(_ index: Int, from kept: Kept? = nil) {
+        guard !nodes[index].isRunning else { return }
+        let clockAhead = nodes[index].clockAhead
+        nodes[index] = makeNode(order[index], index, kept)
+        nodes[index].clockAhead = clockAhead
     }
 
-    func pause(_ place: Int, for time: Interval) {
-        nodes[place].pausedUntil = max(nodes[place].pausedUntil, now + time)
-        if nodes[place].pausedUntil > now + 2_000 { sleeps.append((now, order[place])) }
+    func pause(_ index: Int, for time: Interval) {
+        nodes[index].pausedUntil = max(nodes[index].pausedUntil, now + time)
+        if nodes[index].pausedUntil > now + 2_000 { sleeps.append((now, order[index])) }
     }
 
     func cut(_ one: Int, _ other: Int) {
@@ -245,12 +245,12 @@ final class ReplicaNetwork {
             if now.since(node.ranAt) > StallGate.stallMax { wake(node) }
             node.ranAt = now
             drain(node)
-            if now.milliseconds % 10 == 0 { look(node) }
+            if now.milliseconds % 10 == 0 { updatePeerView(node) }
             if now >= node.replica.nextDeadline {
                 perform(node.replica.tick(&node.store, at: moment(at: node)), node)
             }
             if node.gate.opens(linked: node.links.keys.sorted(), isAlone: nodes.count == 1, now: now) {
-                perform(node.replica.trusted(&node.store, at: moment(at: node)), node)
+                perform(node.replica.restoreTrust(&node.store, at: moment(at: node)), node)
             }
         }
         clients.step(self)
@@ -260,7 +260,7 @@ final class ReplicaNetwork {
         node.gate.stalled(now: now)
         node.askedRound = [:]
         for id in node.heardAt.keys { node.heardAt[id] = now }
-        perform(node.replica.stalled(at: moment(at: node)), node)
+        perform(node.replica.handleStall(at: moment(at: node)), node)
         clients.woke(node.id)
     }
 
@@ -275,7 +275,7 @@ final class ReplicaNetwork {
         switch event {
         case .message(let message, let sender):
             guard node.links[sender.node] != nil else { return }
-            perform(node.replica.received(message, from: sender, &node.store, at: moment(at: node)), node)
+            perform(node.replica.handleMessage(message, from: sender, &node.store, at: moment(at: node)), node)
         case .gossip(let record, let sender, let asks):
             if let record { learn(record, node) }
             if let asks {
@@ -298,13 +298,13 @@ final class ReplicaNetwork {
             clients.linkBroke(node.id, peer)
             changeView(node)
         case .request(let request, let sender, let hops): clients.serve(request, from: sender, hops: hops, node, self)
-        case .answer(let answer): clients.take(answer)
+        case .answer(let answer): clients.handleAnswer(answer)
         }
     }
 
     private func learn(_ record: PartitionRecord, _ node: Node) {
         let old = node.replica.record
-        perform(node.replica.learnt(record, &node.store, at: moment(at: node)), node)
+        perform(node.replica.handleGossip(record, &node.store, at: moment(at: node)), node)
         if node.replica.record != old { tell(node) }
     }
 
@@ -336,7 +336,7 @@ final class ReplicaNetwork {
     }
 
     /// Updates a node's view of its peers from the ones that it can hear.
-    private func look(_ node: Node) {
+    private func updatePeerView(_ node: Node) {
         for peer in nodes where peer !== node && isAwake(peer) {
             let isDirect = node.links[peer.id] != nil && !isCut(node.id, peer.id)
             let isRelayed = relay(between: node, and: peer.id) != nil
@@ -452,7 +452,7 @@ final class ReplicaNetwork {
     private func arrive(_ event: Event, at time: MonotonicTime, _ node: Node) {
         sequence += 1
         let arrival = Arrival(at: time, number: sequence, event: event)
-        let place = node.inbox.lastIndex { $0.at <= time }.map { $0 + 1 } ?? 0
-        node.inbox.insert(arrival, at: place)
+        let index = node.inbox.lastIndex { $0.at <= time }.map { $0 + 1 } ?? 0
+        node.inbox.insert(arrival, at: index)
     }
 }

@@ -241,7 +241,7 @@ struct ReplicaReignTests {
         network.heal()
         network.start(0)
         #expect(network.run(atMost: 10_000) { network.isSettled })
-        for place in 0..<3 { #expect([1, 2].map { network[place].store.value($0) } == [1, 2]) }
+        for index in 0..<3 { #expect([1, 2].map { network[index].store.value($0) } == [1, 2]) }
     }
 
     /// Cache rule 6: until it has published, a primary may change its mind.
@@ -328,7 +328,7 @@ struct ReplicaReignTests {
             let stale = ReplicationMessage(
                 partition: PartitionID(rawValue: 0), reign: Reign(rawValue: former),
                 body: .acknowledge(stream: UInt64(stream), sequence: 1, pressure: 0))
-            let directives = network[0].replica.received(
+            let directives = network[0].replica.handleMessage(
                 stale, from: network[1].copy, &network[0].store, at: network.moment)
             #expect(!directives.contains { if case .release = $0 { true } else { false } })
         }
@@ -345,9 +345,9 @@ struct ReplicaReignTests {
         #expect(network[1].replica.record?.primary == network[1].copy && !network[1].replica.isServing)
         let view = try #require(network[1].view)
         var links = [view, view]
-        let place = try #require(view.peers.firstIndex { $0.id == network[2].id })
-        links[0].peers[place].link = nil
-        links[1].peers[place].link = 1_000
+        let index = try #require(view.peers.firstIndex { $0.id == network[2].id })
+        links[0].peers[index].link = nil
+        links[1].peers[index].link = 1_000
         for view in links {
             network.perform(
                 network[1].replica.viewChanged(view, &network[1].store, at: network.moment), network[1])

@@ -13,33 +13,33 @@ struct Kept {
 
 extension ReplicaNetwork {
     /// - Parameter isOvertaken: the process goes on after this, and will end without notice.
-    func kept(_ place: Int, isOvertaken: Bool = false) -> Kept {
-        let savedState = nodes[place].replica.savedState
+    func kept(_ index: Int, isOvertaken: Bool = false) -> Kept {
+        let savedState = nodes[index].replica.savedState
         return Kept(
-            store: nodes[place].store,
+            store: nodes[index].store,
             savedState: SavedReplicaState(
                 confirmedAt: savedState.confirmedAt, floor: savedState.floor, isOvertaken: isOvertaken))
     }
 
-    func isNeeded(_ place: Int) -> Bool { nodes[place].replica.isNeeded(nodes[place].store) }
+    func isNeeded(_ index: Int) -> Bool { nodes[index].replica.isNeeded(nodes[index].store) }
 
     /// Begins to stop a node, and runs until its copy has been dismissed.
-    func release(_ place: Int) throws {
-        (nodes[place].isLeaving, nodes[place].isStopping) = (true, true)
+    func release(_ index: Int) throws {
+        (nodes[index].isLeaving, nodes[index].isStopping) = (true, true)
         run(for: 3_000)
-        try #require(!isNeeded(place) && nodes[place].replica.record?.complete.contains(nodes[place].copy) == false)
+        try #require(!isNeeded(index) && nodes[index].replica.record?.complete.contains(nodes[index].copy) == false)
     }
 
     /// All end, and begin with what they had then, or had written down before.
     func restartAll(from kept: [Kept]) {
-        for place in nodes.indices { kill(place) }
+        for index in nodes.indices { kill(index) }
         run(for: 3_000)
-        for place in nodes.indices { start(place, from: kept[place]) }
+        for index in nodes.indices { start(index, from: kept[index]) }
     }
 }
 
 extension ReplicaNetwork.Node {
-    func take(_ kept: Kept, now: WallTime) {
+    func restoreKept(_ kept: Kept, now: WallTime) {
         store = kept.store
         let latest = store.held.values.map(\.version.time).max() ?? 0
         _ = clock.merge(Version(time: latest, node: 0), now: now)
@@ -60,10 +60,10 @@ struct ReplicaRestartTests {
     }
 
     /// Cache rule 34.
-    @Test(arguments: [0, 1]) func aStoppingNodeHandsOverAndKeepsItsCopy(place: Int) throws {
+    @Test(arguments: [0, 1]) func aStoppingNodeHandsOverAndKeepsItsCopy(index: Int) throws {
         let network = try ReplicaNetwork.settled { $0.compareInterval = 1_000 }
         _ = try network.write(.put(1))
-        try network.release(place)
+        try network.release(index)
         network.loses = { message, _ in
             if case .holding = message.body { Issue.record("a released copy asks to be dismissed") }
             return false
@@ -94,26 +94,26 @@ struct ReplicaRestartTests {
         network.kill(away)
         _ = try network.write(.delete, key: 1, at: 1 - away)
         _ = try network.write(.put(20), key: 2, at: 1 - away)
-        for place in 0..<3 where place != away { kept[place] = network.kept(place) }
+        for index in 0..<3 where index != away { kept[index] = network.kept(index) }
         network.restartAll(from: kept)
         #expect(network.run(atMost: 6_000) { network.isSettled })
         #expect((1...3).map { network[0].store.value($0) } == [nil, 20, 3])
     }
 
     /// Cache rule 19: nobody remembers an eviction that all copies took part in.
-    @Test(arguments: [0, 1]) func aNodeThatCrashedBringsBackNothingThatOthersHaveForgotten(place: Int) throws {
+    @Test(arguments: [0, 1]) func aNodeThatCrashedBringsBackNothingThatOthersHaveForgotten(index: Int) throws {
         let network = try ReplicaNetwork.settled()
         _ = try network.write(.put(1), key: 1)
         _ = try network.write(.put(2), key: 2)
-        let kept = network.kept(place, isOvertaken: true)
+        let kept = network.kept(index, isOvertaken: true)
         _ = try network.write(.put(10), key: 1)
         network.run(for: 100)
         network.end(1, .evicted)
         network.run(for: 100)
         #expect(network[1].store.held[1] == nil)
-        network.kill(place)
+        network.kill(index)
         network.run(for: 1_000)
-        network.start(place, from: kept)
+        network.start(index, from: kept)
         #expect(network.run(atMost: 6_000) { network.isSettled })
         #expect([1, 2].map { network[0].store.value($0) } == [nil, 2])
     }

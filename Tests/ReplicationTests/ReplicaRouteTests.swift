@@ -45,8 +45,8 @@ struct ReplicaRouteTests {
         for key in 1...20 as ClosedRange<UInt64> { _ = try network.write(.put(key), key: key) }
         let reign = network.reign(2)
         let moved = network.entriesMoved
-        for place in [0, 1, 2, 0, 1] {
-            network.pause(place, for: 1_500)
+        for index in [0, 1, 2, 0, 1] {
+            network.pause(index, for: 1_500)
             network.run(for: 4_000)
         }
         #expect(network.reign(2) == reign)
@@ -82,7 +82,7 @@ struct ReplicaRouteTests {
         let stale = ReplicationMessage(
             partition: PartitionID(rawValue: 0), reign: record.reign,
             body: .replicate(.init(stream: 1, first: 1, isStart: true, records: [])))
-        let directives = network[1].replica.received(
+        let directives = network[1].replica.handleMessage(
             stale, from: network[2].copy, &network[1].store, at: network.moment)
         let answer = ReplicationMessage(
             partition: PartitionID(rawValue: 0), reign: record.reign, body: .record(record))
@@ -105,14 +105,14 @@ struct ReplicaRouteTests {
     /// Cache rule 11.
     @Test func afterAStallNothingIsServedUntilPeersHaveAnswered() throws {
         let network = try ReplicaNetwork.settled()
-        for place in 0..<3 {
-            network.pause(place, for: 700)
+        for index in 0..<3 {
+            network.pause(index, for: 700)
             network.run(for: 699)
-            let route = network[place].replica.route(isRead: true)
+            let route = network[index].replica.route(isRead: true)
             network.run(for: 1)
-            #expect(network[place].replica.route(isRead: true) == .wait)
+            #expect(network[index].replica.route(isRead: true) == .wait)
             network.run(for: 20)
-            #expect(network[place].replica.route(isRead: true) == route)
+            #expect(network[index].replica.route(isRead: true) == route)
             network.run(for: 500)
         }
     }

@@ -30,13 +30,13 @@ struct ReplicaSchedule {
         let name = "seed \(seed), \(count) nodes, \(network.copies) copies"
         #expect(network.run(atMost: 3_000) { network.isSettled }, "\(name): not settled at the start")
         let start = network.published.count
-        for place in 0..<count { network[place].clockAhead = Int.random(in: -200...200, using: &random) }
+        for index in 0..<count { network[index].clockAhead = Int.random(in: -200...200, using: &random) }
         var nextFault = network.now + 500
         for _ in 0..<120 {
-            let place = Int.random(in: 0..<count, using: &random)
+            let index = Int.random(in: 0..<count, using: &random)
             let key = UInt64.random(in: 0..<8, using: &random)
-            if network.isAwake(network[place]) {
-                network.clients.issue(operation(key, &random), key: key << 60 | key, at: place, network)
+            if network.isAwake(network[index]) {
+                network.clients.issue(operation(key, &random), key: key << 60 | key, at: index, network)
             }
             if network.now >= nextFault {
                 fault(network, &random)
@@ -46,7 +46,7 @@ struct ReplicaSchedule {
             network.noteIfSettled()
         }
         network.heal()
-        for place in 0..<count { network.start(place) }
+        for index in 0..<count { network.start(index) }
         let isHealed = network.run(atMost: 40_000) { network.isSettled && network.clients.openCount == 0 }
         #expect(isHealed, "\(name): not settled after healing: \(network.state)")
         network.checkAcknowledged(name)
@@ -67,16 +67,16 @@ struct ReplicaSchedule {
 
     private func fault(_ network: ReplicaNetwork, _ random: inout SeededRandom) {
         let count = network.nodes.count
-        let place = Int.random(in: 0..<count, using: &random)
+        let index = Int.random(in: 0..<count, using: &random)
         switch Int.random(in: 0..<7, using: &random) {
-        case 0: network.kill(place)
-        case 1, 2: for place in 0..<count { network.start(place) }
-        case 3: network.pause(place, for: .random(in: 200...5_000, using: &random))
-        case 4: network.cut(place, (place + 1 + Int.random(in: 0..<count - 1, using: &random)) % count)
+        case 0: network.kill(index)
+        case 1, 2: for index in 0..<count { network.start(index) }
+        case 3: network.pause(index, for: .random(in: 200...5_000, using: &random))
+        case 4: network.cut(index, (index + 1 + Int.random(in: 0..<count - 1, using: &random)) % count)
         case 5: network.heal()
         default:
             guard withSplits else { return }
-            for other in 0..<count where other != place { network.cut(place, other) }
+            for other in 0..<count where other != index { network.cut(index, other) }
         }
     }
 }

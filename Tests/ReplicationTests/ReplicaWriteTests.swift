@@ -162,7 +162,7 @@ struct ReplicaWriteTests {
             let message = ReplicationMessage(
                 partition: PartitionID(rawValue: 0), reign: Reign(rawValue: network.reign(0)),
                 body: .acknowledge(stream: stream, sequence: batch.last, pressure: 0))
-            let directives = network[0].replica.received(
+            let directives = network[0].replica.handleMessage(
                 message, from: network[1].copy, &network[0].store, at: network.moment)
             return directives.contains { if case .release = $0 { true } else { false } }
         }

@@ -48,9 +48,9 @@ struct ReplicationCodecTests {
         .exchange(.init(session: 6, entries: [put], wanted: [1, 2])), .exchanged(session: 7, [drop, put]),
         .receipts([receipt, receipt]), .holding, .dismiss(root: 8),
         .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)),
-        .ready(session: 9), .surrender, .pull(number: 1, keyHash: 2, start: 3), .poll(number: 4, until: 5),
+        .ready(session: 9), .outOfMemory, .pull(number: 1, keyHash: 2, start: 3), .leaseRequest(number: 4, until: 5),
         .part(.init(number: 1, version: put.version, bytes: [1, 2], next: 7)),
-        .polled(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
+        .leaseGrant(.init(number: 4, until: 5, tenure: 6, othersUntil: 7)), .exchanged(session: 7, [edit, stub]),
         .receipts([WriteReceipt(id: receipt.id, executedAt: 1, outcome: Array(repeating: 2, count: 1_025))]),
     ]
 
@@ -59,7 +59,7 @@ struct ReplicationCodecTests {
     }
 
     /// All of them, of the buckets of a comparison some.
-    private func places(in bytes: [UInt8]) -> [Int] { bytes.indices.filter { $0 < 256 || $0 % 8 == 0 } }
+    private func offsets(in bytes: [UInt8]) -> [Int] { bytes.indices.filter { $0 < 256 || $0 % 8 == 0 } }
 
     @Test(arguments: messages) func messageIsReadAsItWasWritten(_ message: ReplicationMessage) throws {
         #expect(try ReplicationCodec.decode(ReplicationCodec.encode(message).span) == message)
@@ -76,7 +76,7 @@ struct ReplicationCodecTests {
 
     @Test(arguments: messages) func everyPrefixOfAMessageIsRefused(_ message: ReplicationMessage) {
         let bytes = ReplicationCodec.encode(message)
-        for length in places(in: bytes) {
+        for length in offsets(in: bytes) {
             #expect(throws: WireFault.self) { try ReplicationCodec.decode(Array(bytes.prefix(length)).span) }
         }
     }
@@ -84,9 +84,9 @@ struct ReplicationCodecTests {
     @Test(arguments: messages) func alteredBytesThatDecodeAreEncodedIdentically(_ message: ReplicationMessage) {
         let bytes = ReplicationCodec.encode(message)
         var random = SeededRandom(seed: UInt64(bytes.count))
-        for place in places(in: bytes) {
+        for index in offsets(in: bytes) {
             var altered = bytes
-            altered[place] = UInt8.random(in: 0...255, using: &random)
+            altered[index] = UInt8.random(in: 0...255, using: &random)
             guard let read = try? ReplicationCodec.decode(altered.span) else { continue }
             #expect(ReplicationCodec.encode(read) == altered)
         }
@@ -101,9 +101,9 @@ struct ReplicationCodecTests {
 
     @Test func partitionsAndReignsOutOfRangeAreRefused() {
         let message = ReplicationMessage(partition: PartitionID(rawValue: 0), reign: .none, body: .gap)
-        for (place, value) in [(2, UInt8(4)), (10, 0xff)] {
+        for (index, value) in [(2, UInt8(4)), (10, 0xff)] {
             var bytes = ReplicationCodec.encode(message)
-            bytes[place] = value
+            bytes[index] = value
             #expect(throws: WireFault.invalid) { try ReplicationCodec.decode(bytes.span) }
         }
     }

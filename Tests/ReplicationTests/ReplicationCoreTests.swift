@@ -23,10 +23,10 @@ struct ReplicationCoreTests {
     private static func snapshot(
         linked: [Int], _ conditions: ClusterCondition..., astray: [NodeID] = []
     ) -> ClusterSnapshot {
-        let members = identities.indices.map { place in
+        let members = identities.indices.map { index in
             Member(
-                id: identities[place].id, identity: identities[place], incarnation: .none,
-                state: place == 0 || linked.contains(place) ? .alive : .unreachable, lag: 0, heardAgo: nil)
+                id: identities[index].id, identity: identities[index], incarnation: .none,
+                state: index == 0 || linked.contains(index) ? .alive : .unreachable, lag: 0, heardAgo: nil)
         }
         return ClusterSnapshot(
             own: identities[0], roster: roster, members: members,
@@ -52,7 +52,7 @@ struct ReplicationCoreTests {
 
     /// Every pulse from one time to another.
     private func run(_ core: inout ReplicationCore, _ times: StrideTo<MonotonicTime>) -> [String] {
-        times.flatMap { time in words(core.look(at: Self.moment(time)) + core.tick()) }
+        times.flatMap { time in words(core.checkForStall(at: Self.moment(time)) + core.tick()) }
     }
 
     @Test func aNodeThatHearsNoPeersEventuallyTrustsItself() {
@@ -91,7 +91,7 @@ struct ReplicationCoreTests {
 
         #expect(toldToLeave(core.setLeaving(true)) == true)
         let later = stride(from: MonotonicTime(milliseconds: 100), to: 21_000, by: 100).map { time in
-            toldToLeave(core.look(at: Self.moment(time)) + core.tick())
+            toldToLeave(core.checkForStall(at: Self.moment(time)) + core.tick())
         }
         #expect(later.contains(true) && !later.contains(false))
     }
@@ -118,12 +118,14 @@ struct ReplicationCoreTests {
         var core = makeCore()
         _ = core.adopt(Self.snapshot(linked: [1]))
         #expect(run(&core, stride(from: 100, to: 5_000, by: 100)) == ["trust"])
-        let asked = core.look(at: Self.moment(9_000)).contains { directive in
+        let asked = core.checkForStall(at: Self.moment(9_000)).contains { directive in
             if case .send(let message) = directive { message.type == .state } else { false }
         }
         #expect(asked && !core.isTrusted)
         let peer = CopyID(node: Self.identities[1].id, boot: Self.identities[1].boot)
-        #expect(words(core.received(.answer(round: 2, isSound: true, time: Self.moment(9_000).wall), from: peer)) == [])
+        #expect(
+            words(core.handleStateMessage(.answer(round: 2, isSound: true, time: Self.moment(9_000).wall), from: peer))
+                == [])
         #expect(words(core.readTags(of: peer.node)) == ["trust"])
     }
 
@@ -137,13 +139,13 @@ struct ReplicationCoreTests {
             let moment = Moment(
                 monotonic: MonotonicTime(milliseconds: UInt64(time)),
                 wall: Self.moment(MonotonicTime(milliseconds: UInt64(time))).wall + hour)
-            let directives = core.look(at: moment) + core.tick()
+            let directives = core.checkForStall(at: moment) + core.tick()
             #expect(words(directives) == (round == 0 ? ["mistrust"] : []))
             answer(&core, directives, time: Self.moment(MonotonicTime(milliseconds: UInt64(time))).wall)
             #expect(!core.isTrusted)
         }
         // Set right again, it asks anew.
-        answer(&core, core.look(at: Self.moment(15_000)), time: Self.moment(15_000).wall)
+        answer(&core, core.checkForStall(at: Self.moment(15_000)), time: Self.moment(15_000).wall)
         #expect(core.isTrusted)
     }
 
@@ -155,7 +157,7 @@ struct ReplicationCoreTests {
                 let peer = Self.identities.first(where: { $0.id == message.to })
             else { continue }
             let copy = CopyID(node: peer.id, boot: peer.boot)
-            _ = core.received(.answer(round: round, isSound: true, time: time), from: copy)
+            _ = core.handleStateMessage(.answer(round: round, isSound: true, time: time), from: copy)
             _ = core.readTags(of: peer.id)
         }
     }

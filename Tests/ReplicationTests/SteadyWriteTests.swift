@@ -19,7 +19,7 @@ struct SteadyWriteTests {
         for case .send(let message, let peer, let kind) in directives {
             ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
         }
-        return outbox.take()
+        return outbox.drainMessages()
     }
 
     private func message(in frame: PeerMessage) throws -> SteadyMessage {
@@ -34,10 +34,10 @@ struct SteadyWriteTests {
         let network = try ReplicaNetwork.settled(copies: 3)
         let (primary, moment) = (network[0], network.moment(at: network[0]))
         var (usual, outbox) = (primary.replica, PeerOutbox(.replication, linkForLong: .control))
-        usual.wrote(put(1, at: moment), token: token, at: moment)
+        usual.replicateWrite(put(1, at: moment), token: token, at: moment)
         let expected = frames(usual.flush(&primary.store, at: moment))
         let due = primary.replica.wroteSteadily(put(1, at: moment), token: token, into: &outbox, at: moment)
-        let batches = outbox.take()
+        let batches = outbox.drainMessages()
         #expect(batches.map(\.payload) == expected.map(\.payload) && batches.count == 2 && due == usual.nextDeadline)
 
         var ended: [(token: WriteToken, end: WriteEnd)] = []
@@ -45,19 +45,19 @@ struct SteadyWriteTests {
             #expect(ended.isEmpty)
             let (copy, received) = (network.node(batch.to), try message(in: batch))
             var (twin, store) = (copy.replica, copy.store)
-            let expected = frames(twin.received(received.general, from: primary.copy, &store, at: moment))
+            let expected = frames(twin.handleMessage(received.general, from: primary.copy, &store, at: moment))
             guard case .record(let record, let position) = received else { throw WireFault.invalid }
             let times = (0..<2).map { _ in
                 copy.replica.followSteadily(
                     record, at: position, from: primary.copy, &copy.store, into: &outbox, at: moment)
             }
-            let replies = outbox.take()
+            let replies = outbox.drainMessages()
             #expect(times == [record.entries[0].version.time, nil])
             #expect(replies.map(\.payload) == expected.map(\.payload) && copy.store.digestRoot == store.digestRoot)
-            guard case .acknowledge(let place, _) = try message(in: replies[0]) else {
+            guard case .acknowledge(let acknowledged, _) = try message(in: replies[0]) else {
                 throw WireFault.invalid
             }
-            _ = primary.replica.acknowledgedSteadily(place, by: copy.copy, into: &ended, at: moment)
+            _ = primary.replica.acknowledgedSteadily(acknowledged, by: copy.copy, into: &ended, at: moment)
         }
         #expect(ended.map(\.token) == [token] && ended.map(\.end) == [.held(copies: 3)])
     }
@@ -67,7 +67,7 @@ struct SteadyWriteTests {
         let moment = network.moment(at: network[0])
         var (busy, stalled) = (network[0].replica, network[0].replica)
         var outbox = PeerOutbox(.replication, linkForLong: .control)
-        _ = stalled.stalled(at: moment)
+        _ = stalled.handleStall(at: moment)
         let deadlines = [
             busy.wroteSteadily(put(1, at: moment), token: token, into: &outbox, at: moment),
             busy.wroteSteadily(put(2, at: moment), token: token, into: &outbox, at: moment),

@@ -25,11 +25,11 @@ package struct Damage {
 
     private mutating func alter(_ bytes: inout [UInt8], from start: Int) {
         guard bytes.count > start else { return }
-        let place = Int.random(in: start..<bytes.count, using: &random)
+        let index = Int.random(in: start..<bytes.count, using: &random)
         let size = [1, 2, 4, 8].randomElement(using: &random)!
         let number = Bool.random(using: &random) ? random.next() : Self.numbers.randomElement(using: &random)!
-        for offset in 0..<size where place + offset < bytes.count {
-            bytes[place + offset] = UInt8(truncatingIfNeeded: number >> UInt64(8 * offset))
+        for offset in 0..<size where index + offset < bytes.count {
+            bytes[index + offset] = UInt8(truncatingIfNeeded: number >> UInt64(8 * offset))
         }
     }
 }

@@ -30,7 +30,7 @@ struct Leadership: Hashable, Sendable {
         var isTold = false
     }
 
-    func place(of member: RaftMember) -> Int? { followers.firstIndex { $0.member == member } }
+    func followerIndex(of member: RaftMember) -> Int? { followers.firstIndex { $0.member == member } }
 }
 
 /// Entries that a leader has appended and that its followers are about to receive. Without them it would have to read

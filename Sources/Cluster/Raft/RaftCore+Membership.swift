@@ -9,7 +9,7 @@ extension RaftCore {
     package mutating func adopt(_ target: RaftTarget?, at now: MonotonicTime) {
         self.now = now
         if target?.leader != self.target?.leader { leadership.transferAgainAt = .zero }
-        if target != self.target { stir() }
+        if target != self.target { resumeHeartbeats() }
         self.target = target
     }
 
@@ -36,7 +36,7 @@ extension RaftCore {
     }
 
     /// Whether this follower has answered lately.
-    package func hears(_ member: RaftMember) -> Bool {
+    package func isRecentlyActive(_ member: RaftMember) -> Bool {
         leadership.followers.contains { $0.member == member && $0.isActive(at: now, settings) }
     }
 
@@ -44,13 +44,13 @@ extension RaftCore {
     /// counts for nothing until it is a learner; only then does it get a snapshot (Job rule 39).
     package mutating func lacksCopy(_ member: RaftMember, at now: MonotonicTime) {
         self.now = now
-        guard let place = leadership.place(of: member) else { return }
-        leadership.followers[place].loseAll()
+        guard let followerIndex = leadership.followerIndex(of: member) else { return }
+        leadership.followers[followerIndex].loseAll()
         guard isSettled, members.learners.contains(member) else { return }
-        leadership.followers[place].forgiveLoss()
-        leadership.followers[place].heard(0, at: now)
-        guard leadership.followers[place].phase != .snapshot else { return }
-        leadership.followers[place].beginSnapshot()
+        leadership.followers[followerIndex].forgiveLoss()
+        leadership.followers[followerIndex].recordAnswer(0, at: now)
+        guard leadership.followers[followerIndex].phase != .snapshot else { return }
+        leadership.followers[followerIndex].beginSnapshot()
         work.snapshots.append(member)
     }
 
@@ -58,7 +58,7 @@ extension RaftCore {
     mutating func noteMembers() {
         let others = members.all.filter { $0 != own }.sorted()
         leadership.followers = others.map { member in
-            leadership.place(of: member).map { leadership.followers[$0] }
+            leadership.followerIndex(of: member).map { leadership.followers[$0] }
                 ?? RaftProgress(member, next: log.lastIndex.next, at: now)
         }
     }
@@ -78,8 +78,9 @@ extension RaftCore {
     mutating func pursueTarget() {
         guard leadership.transfer == nil, isSettled else { return }
         let caughtUp = Set(leadership.followers.filter(isCaughtUp).map(\.member))
-        for place in leadership.followers.indices where !members.voters.contains(leadership.followers[place].member) {
-            leadership.followers[place].forgiveLoss()
+        for followerIndex in leadership.followers.indices
+        where !members.voters.contains(leadership.followers[followerIndex].member) {
+            leadership.followers[followerIndex].forgiveLoss()
         }
         let forgetful = leadership.followers.first { $0.hasLostEntries && members.voters.contains($0.member) }
         let changes =
@@ -91,7 +92,7 @@ extension RaftCore {
             noteMembers()
             // A round may be waiting for a voter that has just gone, and no other may be left to answer.
             confirmReads()
-        } else if changes.isEmpty, let heir = target?.heir(of: own, in: members), caughtUp.contains(heir),
+        } else if changes.isEmpty, let heir = target?.successor(of: own, in: members), caughtUp.contains(heir),
             leadership.transferAgainAt <= now
         {
             leadership.transferAgainAt = now + settings.transferInterval

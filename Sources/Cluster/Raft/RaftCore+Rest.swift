@@ -43,17 +43,19 @@ extension RaftCore {
         self.now = now
         let pulse = RaftPulse(logID: logID, term: hardState.term)
         guard role == .leader else { return (pulse, standing.leader.map { [$0] } ?? []) }
-        reviewCalm()
+        endCalmIfBusy()
         if leadership.calm == nil, isCalm { leadership.calm = RaftCalm(index: committed, number: leadership.number) }
         leadership.calm?.pulses += 1
         guard mayRest else {
-            stir()
+            resumeHeartbeats()
             return (pulse, [])
         }
 
         leadership.calm?.isResting = true
         leadership.beatAt = now + Self.pulseTime
-        for place in leadership.followers.indices { leadership.followers[place].beat(at: now, settings) }
+        for followerIndex in leadership.followers.indices {
+            leadership.followers[followerIndex].beat(at: now, settings)
+        }
         return (pulse, leadership.followers.map(\.member))
     }
 
@@ -61,26 +63,27 @@ extension RaftCore {
     package mutating func receive(_ pulse: RaftPulse, from member: RaftMember, at now: MonotonicTime) {
         self.now = now
         guard pulse == RaftPulse(logID: logID, term: hardState.term) else { return }
-        if let place = leadership.place(of: member) {
-            leadership.followers[place].pulsedAt = now
+        if let followerIndex = leadership.followerIndex(of: member) {
+            leadership.followers[followerIndex].pulsedAt = now
             // While heartbeats go out, only their answers show that the follower hears this leader.
-            if isResting { leadership.followers[place].heard(0, at: now) }
+            if isResting { leadership.followers[followerIndex].recordAnswer(0, at: now) }
         } else if role == .follower, following.leader == member {
             following.heardAt = now
             electionAt =
-                now + draw(min(settings.silenceMin + Self.pulseSlack, settings.silenceMax)...settings.silenceMax)
+                now
+                + randomInterval(min(settings.silenceMin + Self.pulseSlack, settings.silenceMax)...settings.silenceMax)
         }
     }
 
     /// Ends the calm, and with it the rest, if there is something to replicate.
-    mutating func reviewCalm() {
+    mutating func endCalmIfBusy() {
         guard let index = leadership.calm?.index, index != log.lastIndex || !isCalm else { return }
-        stir()
+        resumeHeartbeats()
         leadership.calm = nil
     }
 
     /// Resumes the heartbeats.
-    mutating func stir() {
+    mutating func resumeHeartbeats() {
         guard isResting else { return }
         leadership.calm?.isResting = false
         leadership.beatAt = now
@@ -105,7 +108,7 @@ extension RaftCore {
             else { return false }
         }
         guard let target else { return true }
-        return target.heir(of: own, in: members) == nil
+        return target.successor(of: own, in: members) == nil
             && target.changes(of: members, leader: own, caughtUp: Set(members.all)).isEmpty
     }
 }

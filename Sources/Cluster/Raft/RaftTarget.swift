@@ -46,7 +46,7 @@ package struct RaftTarget: Hashable, Sendable {
     }
 
     /// The member that should lead in place of `own`. Nil: none.
-    func heir(of own: RaftMember, in group: RaftMembers) -> RaftMember? {
+    func successor(of own: RaftMember, in group: RaftMembers) -> RaftMember? {
         let node = leader ?? (nodes.contains(own.id) ? own.id : nil)
         guard node != own.id else { return nil }
         return group.voters.first { $0 != own && (node == nil ? nodes.contains($0.id) : node == $0.id) }

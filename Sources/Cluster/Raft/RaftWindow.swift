@@ -14,7 +14,7 @@ struct RaftWindow: Hashable, Sendable {
     /// How often entries were sent again for silence since the follower last caught up.
     private var resends = 0
 
-    func bytes(_ settings: RaftSettings) -> Int {
+    func bytesMax(_ settings: RaftSettings) -> Int {
         growth.map { min(settings.underWayMin + $0, settings.underWayMax) } ?? settings.underWayMax
     }
 
@@ -37,7 +37,7 @@ struct RaftWindow: Hashable, Sendable {
         guard roundTrip <= max(settings.resendAfter / 4, fastest + fastest / 2) else { return }
         self.growth = growth + bytes / 2
         // Under steady writes a follower may never have the very last entry.
-        if self.bytes(settings) == settings.underWayMax { noteCaughtUp() }
+        if self.bytesMax(settings) == settings.underWayMax { noteCaughtUp() }
     }
 
     mutating func noteCaughtUp() {

@@ -68,7 +68,7 @@ package struct RaftWork: Hashable, Sendable {
     package init() {}
 }
 
-/// To be done in one transaction, or in one with writes that follow; then call `written`.
+/// To be done in one transaction, or in one with writes that follow; then call `handleWriteSynced`.
 package struct RaftWrite: Hashable, Sendable {
     /// Rises with each write.
     package let number: UInt64

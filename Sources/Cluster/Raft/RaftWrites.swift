@@ -43,14 +43,14 @@ struct RaftWrites: Hashable, Sendable {
 
     var isIdle: Bool { hardState == nil && entries.isEmpty && underWay.isEmpty }
 
-    mutating func keep(_ hardState: RaftHardState) { self.hardState = hardState }
+    mutating func stage(_ hardState: RaftHardState) { self.hardState = hardState }
 
     /// They replace all that is in the log from the first one's index on.
-    mutating func keep(_ entries: [RaftEntry]) {
+    mutating func stage(_ entries: [RaftEntry]) {
         guard let first = entries.first else { return }
         // Writes that are under way still happen, and then this one undoes the end of what they wrote.
         synced = min(synced, first.index.previous)
-        for place in underWay.indices { underWay[place].last = min(underWay[place].last, first.index.previous) }
+        for index in underWay.indices { underWay[index].last = min(underWay[index].last, first.index.previous) }
         if let start = self.entries.first, start.index < first.index {
             self.entries.removeLast(self.entries.count - Int(first.index.rawValue - start.index.rawValue))
         } else {
@@ -60,7 +60,7 @@ struct RaftWrites: Hashable, Sendable {
     }
 
     /// Keeps a message back until all is on the disk that was to be kept so far. False: it is already.
-    mutating func hold(_ message: RaftEnvelope) -> Bool {
+    mutating func holdUntilSynced(_ message: RaftEnvelope) -> Bool {
         guard !isIdle else { return false }
         if hardState == nil, entries.isEmpty {
             underWay[underWay.count - 1].messages.append(message)
@@ -71,7 +71,7 @@ struct RaftWrites: Hashable, Sendable {
     }
 
     /// Returns the pending changes as one write, or nil if there are none.
-    mutating func take(committed: LogIndex, isForMachineAlone: Bool) -> RaftWrite? {
+    mutating func takeWrite(committed: LogIndex, isForMachineAlone: Bool) -> RaftWrite? {
         guard hardState != nil || !entries.isEmpty else { return nil }
         lastNumber += 1
         var write = RaftWrite(number: lastNumber, committed: committed)

@@ -52,9 +52,9 @@ package struct Edition: Hashable, Sendable {
     func beats(_ other: Edition, order: [NodeID]) -> Bool {
         if reign != other.reign { return reign > other.reign }
         if primary.node != other.primary.node {
-            let place = order.firstIndex(of: primary.node) ?? order.count
+            let index = order.firstIndex(of: primary.node) ?? order.count
             let otherPlace = order.firstIndex(of: other.primary.node) ?? order.count
-            return place == otherPlace ? primary.node < other.primary.node : place < otherPlace
+            return index == otherPlace ? primary.node < other.primary.node : index < otherPlace
         }
         if primary.boot != other.primary.boot { return primary.boot > other.primary.boot }
         return edit > other.edit

@@ -6,58 +6,62 @@ extension PartitionReplica {
     mutating func handle(_ message: ReplicationMessage, from copy: CopyID, _ store: inout some ReplicaStore & ~Copyable)
     {
         switch message.body {
-        case .acknowledge, .receipts, .pull, .part, .poll: break
+        case .acknowledge, .receipts, .pull, .part, .leaseRequest: break
         case .replicate(let batch): isReviewDue = isReviewDue || batch.isStart || source == nil
         case .record, .gap, .compare, .equal, .differs, .versions, .exchange, .exchanged, .holding, .dismiss, .offer,
-            .ready, .surrender, .polled:
+            .ready, .outOfMemory, .leaseGrant:
             isReviewDue = true
         }
         switch message.body {
-        case .record(let record): learn(record, from: copy.node)
-        case .replicate, .compare, .exchange, .offer, .dismiss, .poll:
+        case .record(let record): mergeRecord(record, from: copy.node)
+        case .replicate, .compare, .exchange, .offer, .dismiss, .leaseRequest:
+            // A replaced primary must not overwrite this copy, nor one whose record has not arrived yet. The answer
+            // lets whichever side is behind catch up.
             guard record?.primary == copy, message.reign <= (record?.reign ?? .none) else {
                 return answerRecord(to: copy.node)
             }
-            if case .poll(let number, let until) = message.body {
+            if case .leaseRequest(let number, let until) = message.body {
                 return grant(number, until: until, to: copy.node, in: message.reign)
             }
-            if !holdBack(message, from: copy, &store) { obey(message, copy, &store) }
-        case .receipts(let receipts): if !holdBack(message, from: copy, &store) { heard(receipts, of: copy) }
+            if !holdBack(message, from: copy, &store) { handleFromPrimary(message, copy, &store) }
+        case .receipts(let receipts): if !holdBack(message, from: copy, &store) { handleReceipts(receipts, of: copy) }
         case .pull(let number, let keyHash, let start):
-            lend(keyHash, from: start, pullNumber: number, to: copy.node, &store)
-        case .part(let part): received(part, from: copy, &store)
-        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .surrender, .polled:
+            sendTreePart(keyHash, from: start, pullNumber: number, to: copy.node, &store)
+        case .part(let part): handleTreePart(part, from: copy, &store)
+        case .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding, .outOfMemory, .leaseGrant:
+            // An answer from before this node became primary would count a copy as complete for writes that it lacks.
             guard let since = reigning?.since, message.reign >= since, message.reign <= (record?.reign ?? .none) else {
                 return answerRecord(to: copy.node)
             }
+            // The session's entries have to wait, in order, while a tree is being fetched from this copy.
             if case .exchanged(let session, _) = message.body, isCurrent(session, with: copy.node),
                 holdBack(message, from: copy, &store)
             {
                 return
             }
-            hear(message.body, copy, &store)
+            handleFromCopy(message.body, copy, &store)
         }
     }
 
     /// Handles a message from the primary.
-    private mutating func obey(
+    private mutating func handleFromPrimary(
         _ message: ReplicationMessage, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         switch message.body {
         case .replicate(let batch): follow(batch, from: copy, in: message.reign, &store)
         case .compare(let comparison): compare(comparison, from: copy, in: message.reign, &store)
-        case .exchange(let exchange): take(exchange, from: copy, in: message.reign, &store)
+        case .exchange(let exchange): handleExchange(exchange, from: copy, in: message.reign, &store)
         case .offer(let offer): offered(offer, from: copy, in: message.reign, &store)
         case .dismiss(let root): dismissed(root, &store)
         case .record, .receipts, .acknowledge, .gap, .equal, .differs, .versions, .exchanged, .ready, .holding,
-            .surrender,
-            .pull, .part, .poll, .polled:
+            .outOfMemory,
+            .pull, .part, .leaseRequest, .leaseGrant:
             preconditionFailure("not the primary's")
         }
     }
 
     /// Handles a copy's message on the primary.
-    private mutating func hear(
+    private mutating func handleFromCopy(
         _ body: ReplicationMessage.Body, _ copy: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         switch body {
@@ -67,16 +71,16 @@ extension PartitionReplica {
         case .equal(let session): answeredEqual(session, copy)
         case .differs(let session):
             if !refusedOffer(session, by: copy) { answeredDifferent(session, copy, &store) }
-        case .versions(let versions): answered(versions, copy, &store)
+        case .versions(let versions): handleVersions(versions, copy, &store)
         case .exchanged(let session, let entries): exchanged(session, entries, copy, &store)
         case .ready(let session): ready(session, copy)
         case .holding:
             guard view.peer(copy.node)?.copy == copy else { return }
             reigning?.volunteers.insert(copy.node)
             reigning?.vacant[copy.node] = nil
-        case .surrender: surrendered(copy)
-        case .polled(let vote): polled(vote, by: copy)
-        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .poll:
+        case .outOfMemory: surrendered(copy)
+        case .leaseGrant(let vote): polled(vote, by: copy)
+        case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest:
             preconditionFailure("not a copy's")
         }
     }
@@ -148,7 +152,7 @@ extension PartitionReplica {
 
     /// Applies the primary's entries and replies with those that it wants. Only the latest session counts: an entry
     /// from an earlier one may have been removed since, without a tombstone.
-    private mutating func take(
+    private mutating func handleExchange(
         _ exchange: ReplicationMessage.Exchange, from copy: CopyID, in reign: Reign,
         _ store: inout some ReplicaStore & ~Copyable
     ) {

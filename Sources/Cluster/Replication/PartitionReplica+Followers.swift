@@ -11,7 +11,7 @@ extension PartitionReplica {
         var lost: Set<CopyID> = []
         for follower in writes.followers where !isLinked(follower.copy, follower.link) { lost.insert(follower.copy) }
         if !lost.isEmpty {
-            noteUnheard(by: lost)
+            noteMissedWrites(by: lost)
             writes.followers.removeAll { lost.contains($0.copy) }
         }
         for copy in record?.complete ?? [] where copy != own {
@@ -26,9 +26,9 @@ extension PartitionReplica {
         switch reigning.phase {
         case .fetching: for copy in lost { self.reigning?.equal.remove(copy.node) }
         case .yielding(let heir, _, _):
-            if lost.contains(heir) || view.peer(heir.node)?.suspectSince != nil { keep() }
-            strike(lost)
-        case .serving: strike(lost)
+            if lost.contains(heir) || view.peer(heir.node)?.suspectSince != nil { cancelHandover() }
+            markIncomplete(lost)
+        case .serving: markIncomplete(lost)
         }
         edit { record in record.missed.removeAll { !view.isKnown($0) } }
     }
@@ -72,7 +72,7 @@ extension PartitionReplica {
             flush()
             stream([], first: writes.sequence + 1, expiry, to: index)
         }
-        if holdsAll { tellReceipts(to: copy.node) }
+        if holdsAll { sendReceiptsOnce(to: copy.node) }
     }
 
     /// The nodes that should follow. Takes nodes in placement order until `view.copies` healthy ones are found,
@@ -107,12 +107,12 @@ extension PartitionReplica {
         guard case .serving = reigning?.phase, let record, owners.contains(own.node),
             owners.allSatisfy({ id in record.complete.contains { $0.node == id } })
         else { return }
-        strike(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? .zero <= now }))
+        markIncomplete(Set(record.complete.filter { !owners.contains($0.node) && sparedUntil($0) ?? .zero <= now }))
     }
 
     /// Strikes the copy and stops its stream until it is admitted again.
     mutating func dismissFollower(_ copy: CopyID) {
-        strike([copy])
+        markIncomplete([copy])
         writes.followers.removeAll { $0.copy == copy }
         if let session = reigning?.sessions.first(where: { $0.peer == copy.node }) { end(session) }
     }
@@ -123,7 +123,7 @@ extension PartitionReplica {
         guard view.peer(copy.node)?.copy == copy else { return }
         // The copy repeats its request until it is dismissed. A repeat must not restart a pull that is still running.
         if hasDeclined(copy.node), reigning?.session(with: copy.node) != nil { return }
-        if case .yielding(copy, _, _) = reigning?.phase { keep() }
+        if case .yielding(copy, _, _) = reigning?.phase { cancelHandover() }
         dismissFollower(copy)
         reigning?.declined[copy.node] = now + settings.settlingTime
         reigning?.volunteers.insert(copy.node)

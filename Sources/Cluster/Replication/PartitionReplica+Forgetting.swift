@@ -7,7 +7,7 @@ extension PartitionReplica {
     // MARK: Holders
 
     /// A node with entries that it should not keep reminds the primary periodically, until it is dismissed.
-    mutating func tellHolding(_ store: inout some ReplicaStore & ~Copyable) {
+    mutating func reportHolding(_ store: inout some ReplicaStore & ~Copyable) {
         guard reigning == nil, now >= nextHoldingAt, let record, !store.isVacant, !isReleased, !record.isComplete(own),
             isSurrendering || !owners.contains(own.node), view.isAlive(record.primary),
             view.peer(record.primary.node)?.isLinked ?? false
@@ -65,7 +65,7 @@ extension PartitionReplica {
 
     /// Notes the recent writes that these complete copies may have missed, as they are struck or lost. Call this while
     /// they are still followers.
-    mutating func noteUnheard(by copies: Set<CopyID>) {
+    mutating func noteMissedWrites(by copies: Set<CopyID>) {
         guard let record else { return }
         let followers = writes.followers.filter { copies.contains($0.copy) && record.isComplete($0.copy) }
         let heard = followers.map(\.acknowledged).min() ?? .max

@@ -42,7 +42,7 @@ extension PartitionReplica {
             reigning?.phase = .yielding(heir: heir, offer: nil, until: now + settings.offerTime)
             offerIfSettled(heir, &store)
         case .yielding(let heir, let offer, let until):
-            if now >= until { return offer == nil ? keep() : passOver(heir) }
+            if now >= until { return offer == nil ? cancelHandover() : skipSuccessor(heir) }
             if offer == nil { offerIfSettled(heir, &store) }
         case .fetching, nil: break
         }
@@ -92,15 +92,15 @@ extension PartitionReplica {
     }
 
     /// Cancels a handover, and backs off before the next attempt.
-    mutating func keep() {
+    mutating func cancelHandover() {
         guard case .yielding = reigning?.phase else { return }
         reigning?.phase = .serving
         reigning?.nextYieldAt = now + settings.mistrustTime
     }
 
     /// Cancels a handover whose heir has refused it or has not answered.
-    private mutating func passOver(_ heir: CopyID) {
-        keep()
+    private mutating func skipSuccessor(_ heir: CopyID) {
+        cancelHandover()
         guard !seeksHeir else {
             if !isHurried, reigning?.refusal == nil { reigning?.refusal = (heir, since: now) }
             reigning?.passedOver.insert(heir.node)
@@ -126,7 +126,7 @@ extension PartitionReplica {
         reigning?.nextYieldAt = now + (isLasting ? settings.refusedOfferInterval : pause)
     }
 
-    /// Ends the long backoff of `passOver` once this node has to give up the role, or the heir has restarted.
+    /// Ends the long backoff of `skipSuccessor` once this node has to give up the role, or the heir has restarted.
     private mutating func reviewRefusal() {
         guard let heir = reigning?.refusal?.heir, let due = reigning?.nextYieldAt, isHurried || !view.isAlive(heir)
         else { return }
@@ -170,7 +170,7 @@ extension PartitionReplica {
         guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session,
             let record, !isMistrusted
         else { return }
-        guard record.isComplete(copy), !hasUnawareCopies else { return keep() }
+        guard record.isComplete(copy), !hasUnawareCopies else { return cancelHandover() }
         let followers = writes.followers
         reigning = nil
         writes = WriteStream()
@@ -189,7 +189,7 @@ extension PartitionReplica {
         guard case .yielding(let heir, let offer, _) = reigning?.phase, heir == copy, offer == session else {
             return false
         }
-        passOver(heir)
+        skipSuccessor(heir)
         reigning?.comparedAt[copy.node] = nil
         return true
     }

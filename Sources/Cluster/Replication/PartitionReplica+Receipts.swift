@@ -8,7 +8,7 @@ import Reactor
 /// copies that do not hold the write. A write has arrived once this node has all of the sender's contents, or the one
 /// key that the receipt names.
 extension PartitionReplica {
-    mutating func heard(_ receipts: [WriteReceipt], of copy: CopyID) {
+    mutating func handleReceipts(_ receipts: [WriteReceipt], of copy: CopyID) {
         receiptsAhead[copy.node, default: []].append(contentsOf: receipts)
         let excess = receiptsAhead[copy.node, default: []].count - ReplicationLimits.receiptsMax
         if excess > 0 { receiptsAhead[copy.node]?.removeFirst(excess) }
@@ -42,7 +42,7 @@ extension PartitionReplica {
 
     /// Sends a follower the recent receipts, once per stream; it needs them before it becomes complete. They do not go
     /// with the first record, because a returning node would then get the receipts of all partitions at once.
-    mutating func tellReceipts(to id: NodeID) {
+    mutating func sendReceiptsOnce(to id: NodeID) {
         guard let index = writes.follower(id), !writes.followers[index].knowsReceipts else { return }
         writes.followers[index].knowsReceipts = true
         sendReceipts(to: id, over: .control)

@@ -3,9 +3,9 @@ import DequeModule
 package import Reactor
 
 /// Shortcuts for one put while nothing else goes on in the partition. They leave the same state and send the same bytes
-/// as `wrote` with `flush`, `follow` and `acknowledged`, but skip the directives and the end of a step.
+/// as `replicateWrite` with `flush`, `follow` and `acknowledged`, but skip the directives and the end of a step.
 ///
-/// Only `review` decides that a partition is steady. Each method checks everything first. If it returns nil, it has
+/// Only `runDueWork` decides that a partition is steady. Each method checks everything first. If it returns nil, it has
 /// changed nothing but the time, and the shell takes the usual way.
 extension PartitionReplica {
     /// Whether a put and its acknowledgements can change nothing that a review looks at.

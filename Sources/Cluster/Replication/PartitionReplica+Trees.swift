@@ -141,7 +141,7 @@ extension PartitionReplica {
         send(.pull(number: lastNumber, keyHash: keyHash, start: 0), to: id)
     }
 
-    mutating func received(
+    mutating func handleTreePart(
         _ part: ReplicationMessage.Part, from sender: CopyID, _ store: inout some ReplicaStore & ~Copyable
     ) {
         let id = sender.node
@@ -215,7 +215,7 @@ extension PartitionReplica {
 
     /// Sends one part of a tree. It goes over the control link, behind the stream, so the receiver already has every
     /// record up to the tree's version.
-    mutating func lend(
+    mutating func sendTreePart(
         _ keyHash: UInt64, from start: Int, pullNumber: UInt64, to id: NodeID,
         _ store: inout some ReplicaStore & ~Copyable
     ) {

@@ -11,7 +11,7 @@ extension PartitionReplica {
     ///   - record: the write's changes, or their `repetition` for a retry. Nil if the changes are unknown; then only
     ///     copies that hold everything count.
     ///   - entries: further changes that do not fit in `record`. They are streamed before it.
-    package mutating func wrote(
+    package mutating func replicateWrite(
         _ record: ReplicaRecord?, behind entries: [ReplicaEntry] = [], token: WriteToken, demand: AckDemand = .usual,
         at moment: Moment
     ) {
@@ -30,7 +30,7 @@ extension PartitionReplica {
                 isRepeated: record == nil, demand: demand, patientUntil: now + settings.acknowledgeTime))
     }
 
-    /// Like `wrote`, but no answer waits, and the node may have stopped serving.
+    /// Like `replicateWrite`, but no answer waits, and the node may have stopped serving.
     package mutating func executed(_ record: ReplicaRecord?, behind entries: [ReplicaEntry]) {
         dropped(entries)
         if let record { append(record) }
@@ -79,7 +79,7 @@ extension PartitionReplica {
     /// Sends each follower the records that it lacks.
     mutating func flush() {
         for index in writes.followers.indices {
-            while let (records, first) = writes.unsent(to: index) { stream(records, first: first, to: index) }
+            while let (records, first) = writes.unsentRecords(to: index) { stream(records, first: first, to: index) }
         }
     }
 
@@ -157,7 +157,7 @@ extension PartitionReplica {
         if first.patientUntil <= now { strikeLate() }
         guard !hasUnawareCopies else { return }
         let others = copiesMax
-        writes.settle(
+        writes.resolvePending(
             now: now, others: others, wantsCopy: others > 0 && view.copies > 1, hasLease: wall < structureGrant.until,
             patience: settings.acknowledgeTime, into: &outbox)
     }
@@ -174,12 +174,12 @@ extension PartitionReplica {
             writes.followers[index].catchesUpAt = writes.sequence
             struck.insert(follower.copy)
         }
-        strike(struck)
+        markIncomplete(struck)
     }
 
-    mutating func strike(_ copies: Set<CopyID>) {
+    mutating func markIncomplete(_ copies: Set<CopyID>) {
         guard !copies.isEmpty else { return }
-        noteUnheard(by: copies)
+        noteMissedWrites(by: copies)
         for copy in copies { reigning?.equal.remove(copy.node) }
         if record?.complete.contains(where: copies.contains) == true { endStructureLease() }
         edit { record in record.complete.removeAll { copies.contains($0) } }

@@ -58,18 +58,18 @@ package struct PartitionStates: Sendable {
     }
 
     package subscript(partition: PartitionID) -> PartitionState {
-        let order = view.order.places(of: partition)
+        let order = view.order.nodeIndexes(of: partition)
         var owners: [NodeID] = []
-        for place in order where owners.count < view.copies {
-            if standings[Int(place)].stays { owners.append(view.order.nodes[Int(place)].id) }
+        for nodeIndex in order where owners.count < view.copies {
+            if standings[Int(nodeIndex)].stays { owners.append(view.order.nodes[Int(nodeIndex)].id) }
         }
         guard let record = records[partition] else {
             return PartitionState(primary: nil, reign: .none, complete: [], owners: owners)
         }
         var living = record.complete.filter(view.isAlive)
         var complete: [NodeID] = []
-        for place in order where !living.isEmpty {
-            guard let copy = standings[Int(place)].copy, let index = living.firstIndex(of: copy) else { continue }
+        for nodeIndex in order where !living.isEmpty {
+            guard let copy = standings[Int(nodeIndex)].copy, let index = living.firstIndex(of: copy) else { continue }
             complete.append(living.remove(at: index).node)
         }
         return PartitionState(

@@ -70,7 +70,7 @@ package struct ReadLeases: Sendable {
     /// Returns the reply, if there is one.
     ///
     /// - Parameter mayGrant: this loop trusts its state, and the sender is alive in its view.
-    package mutating func received(
+    package mutating func handleMessage(
         _ message: ReadLeaseMessage, from peer: NodeID, mayGrant: Bool, now: MonotonicTime
     ) -> ReadLeaseMessage? {
         switch message {

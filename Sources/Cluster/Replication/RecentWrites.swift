@@ -68,7 +68,7 @@ package struct RecentWrites: Sendable {
     /// - Parameter issuedAt: when a node first took the request from its client. That node's clock is at most
     ///   `HybridClock.aheadMax` ahead of the clock of any node that ran the request.
     package func answer(to id: WriteID, issuedAt: WallTime) -> Answer {
-        if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: place(slots[slot]))) }
+        if let slot = slot(of: id), slots[slot] != 0 { return .done(outcome: outcome(at: offset(slots[slot]))) }
         return mayHaveForgotten(issuedAt) ? .forgotten : .unknown
     }
 
@@ -84,7 +84,7 @@ package struct RecentWrites: Sendable {
     /// The key that a write changed. Nil if the write is not remembered.
     func touched(by id: WriteID) -> TouchedKey? {
         guard let slot = slot(of: id), slots[slot] != 0 else { return nil }
-        return heads[place(slots[slot])].touched
+        return heads[offset(slots[slot])].touched
     }
 
     /// Remembers a receipt, unless its id is already known.
@@ -130,19 +130,19 @@ package struct RecentWrites: Sendable {
 
     /// All receipts, oldest first.
     var all: [WriteReceipt] {
-        heads.indices.map { place in
+        heads.indices.map { index in
             WriteReceipt(
-                id: heads[place].id, executedAt: heads[place].executedAt, outcome: outcome(at: place),
-                touched: heads[place].touched)
+                id: heads[index].id, executedAt: heads[index].executedAt, outcome: outcome(at: index),
+                touched: heads[index].touched)
         }
     }
 
     // MARK: Heads
 
-    private func outcome(at place: Int) -> [UInt8] {
-        let start = place == 0 ? goneBytes : heads[place - 1].end
-        if start == heads[place].end { return longOutcomes[heads[place].id] ?? [] }
-        return Array(outcomes[Int(start - goneBytes)..<Int(heads[place].end - goneBytes)])
+    private func outcome(at index: Int) -> [UInt8] {
+        let start = index == 0 ? goneBytes : heads[index - 1].end
+        if start == heads[index].end { return longOutcomes[heads[index].id] ?? [] }
+        return Array(outcomes[Int(start - goneBytes)..<Int(heads[index].end - goneBytes)])
     }
 
     private mutating func removeFirst() {
@@ -162,9 +162,9 @@ package struct RecentWrites: Sendable {
 
     private static let numberMask: UInt32 = 1 << 31 - 1
 
-    private func number(_ place: Int) -> UInt32 { (goneCount + UInt32(place)) & Self.numberMask + 1 }
+    private func number(_ index: Int) -> UInt32 { (goneCount + UInt32(index)) & Self.numberMask + 1 }
 
-    private func place(_ number: UInt32) -> Int { Int((number - 1 &- goneCount) & Self.numberMask) }
+    private func offset(_ number: UInt32) -> Int { Int((number - 1 &- goneCount) & Self.numberMask) }
 
     private func home(_ id: WriteID) -> Int {
         Int(truncatingIfNeeded: ((id.low ^ id.high) &* 0x9E37_79B9_7F4A_7C15) >> 32) & (slots.count - 1)
@@ -174,7 +174,7 @@ package struct RecentWrites: Sendable {
     private func slot(of id: WriteID) -> Int? {
         guard !slots.isEmpty else { return nil }
         var slot = home(id)
-        while slots[slot] != 0, heads[place(slots[slot])].id != id { slot = (slot + 1) & (slots.count - 1) }
+        while slots[slot] != 0, heads[offset(slots[slot])].id != id { slot = (slot + 1) & (slots.count - 1) }
         return slot
     }
 
@@ -184,7 +184,7 @@ package struct RecentWrites: Sendable {
         var free = slot
         var next = (slot + 1) & mask
         while slots[next] != 0 {
-            let home = home(heads[place(slots[next])].id)
+            let home = home(heads[offset(slots[next])].id)
             if (next - home) & mask >= (next - free) & mask {
                 slots[free] = slots[next]
                 free = next
@@ -208,10 +208,10 @@ package struct RecentWrites: Sendable {
         var size = 8
         while heads.count * 2 > size { size *= 2 }
         slots = Array(repeating: 0, count: size)
-        for place in 0..<heads.count {
-            var slot = home(heads[place].id)
+        for index in 0..<heads.count {
+            var slot = home(heads[index].id)
             while slots[slot] != 0 { slot = (slot + 1) & (size - 1) }
-            slots[slot] = number(place)
+            slots[slot] = number(index)
         }
     }
 }

@@ -102,12 +102,12 @@ package enum ReplicationCodec {
         case .replicate(let batch): write(batch, to: &writer)
         case .acknowledge(let stream, let sequence, let pressure):
             writer.appendNumbers { writeAcknowledgement(stream, sequence, pressure: pressure, to: &$0) }
-        case .gap, .holding, .surrender: break
+        case .gap, .holding, .outOfMemory: break
         case .compare(let comparison): write(comparison, to: &writer)
         case .equal(let number), .differs(let number), .dismiss(let number), .ready(let number):
             writer.append(number)
-        case .poll(let number, let until): for word in [number, until.milliseconds] { writer.append(word) }
-        case .polled(let vote):
+        case .leaseRequest(let number, let until): for word in [number, until.milliseconds] { writer.append(word) }
+        case .leaseGrant(let vote):
             for word in [vote.number, vote.until.milliseconds, vote.tenure, vote.othersUntil.milliseconds] {
                 writer.append(word)
             }
@@ -175,11 +175,11 @@ package enum ReplicationCodec {
         case .dismiss: .dismiss
         case .offer: .offer
         case .ready: .ready
-        case .surrender: .surrender
+        case .outOfMemory: .surrender
         case .pull: .pull
         case .part: .part
-        case .poll: .poll
-        case .polled: .polled
+        case .leaseRequest: .poll
+        case .leaseGrant: .polled
         }
     }
 

@@ -22,7 +22,7 @@ package struct ReplicationMessage: Hashable, Sendable {
         case .exchange, .exchanged: true
         case .record, .replicate, .acknowledge, .gap, .compare, .equal, .differs, .versions, .receipts, .holding,
             .dismiss,
-            .offer, .ready, .surrender, .pull, .part, .poll, .polled:
+            .offer, .ready, .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant:
             false
         }
     }
@@ -53,13 +53,13 @@ package struct ReplicationMessage: Hashable, Sendable {
         case offer(Offer)
         case ready(session: UInt64)
         /// The sender has no memory left for its copy of this partition (Cache rule 22).
-        case surrender
+        case outOfMemory
         /// Asks for a tree's elements from `start` on (Cache rule 28).
         case pull(number: UInt64, keyHash: UInt64, start: Int)
         case part(Part)
         /// Asks for a lease on the partition's structures (Cache rule 30).
-        case poll(number: UInt64, until: WallTime)
-        case polled(Vote)
+        case leaseRequest(number: UInt64, until: WallTime)
+        case leaseGrant(Vote)
     }
 
     /// Grants a lease: see `StructureLease`.

@@ -55,13 +55,13 @@ struct WriteStream: Sendable {
     }
 
     /// The next records to send to a follower, as many as fit in one message. Nil if it has been sent everything.
-    func unsent(to index: Int) -> (records: [ReplicaRecord], first: UInt64)? {
+    func unsentRecords(to index: Int) -> (records: [ReplicaRecord], first: UInt64)? {
         let sent = max(followers[index].sent, logStart)
         guard sent < sequence else { return nil }
         var records: [ReplicaRecord] = []
         var bytes = 0
-        for place in Int(sent - logStart)..<log.count {
-            let record = log[place]
+        for position in Int(sent - logStart)..<log.count {
+            let record = log[position]
             bytes += record.byteCount
             guard records.isEmpty || bytes <= ReplicationLimits.controlBytes else { break }
             records.append(record)
@@ -77,7 +77,7 @@ struct WriteStream: Sendable {
     ///   - wantsCopy: whether a write with the `usual` demand waits for one follower.
     ///   - hasLease: whether changes of structures may be answered (Cache rule 30).
     ///   - patience: the time from a write to its `patientUntil`.
-    mutating func settle(
+    mutating func resolvePending(
         now: MonotonicTime, others: Int, wantsCopy: Bool, hasLease: Bool, patience: Interval,
         into outbox: inout [ReplicaDirective]
     ) {
@@ -114,7 +114,7 @@ struct WriteStream: Sendable {
         if !waiting.isEmpty { pending.prepend(contentsOf: waiting) }
     }
 
-    /// `settle` and `trimLog` for usual demands and complete followers.
+    /// `resolvePending` and `trimLog` for usual demands and complete followers.
     mutating func releaseHeld(into ended: inout [(token: WriteToken, end: WriteEnd)]) {
         var held = sequence
         for index in followers.indices { held = min(held, followers[index].acknowledged) }
@@ -140,7 +140,7 @@ struct WriteStream: Sendable {
     }
 
     /// When to check the pending writes again if no acknowledgement arrives first.
-    func answerAt(_ now: MonotonicTime) -> MonotonicTime {
+    func nextCheckTime(_ now: MonotonicTime) -> MonotonicTime {
         guard !pending.isEmpty else { return .never }
         var patience = pending.first { $0.patientUntil > now }?.patientUntil ?? .never
         if hasSecond, pending[0].patientUntil <= now { patience = min(patience, now + Self.overdueInterval) }

@@ -17,7 +17,7 @@ struct BreakerChange: ParsableArguments {
             if let reason { json.member("reason", reason) }
             if let time { json.member("for", time) }
         }
-        try BreakersCommand.change(name, action, json.bytes, options)
+        try BreakersCommand.postAction(name, action, json.bytes, options)
     }
 }
 

@@ -24,13 +24,13 @@ package struct BreakersCommand: ParsableCommand {
     static func path(_ name: String) -> String { "/v1/breakers/" + NodeClient.percentEncoded(name) }
 
     /// Asks a node, and prints the breaker that it answers with.
-    static func change(_ name: String, _ action: String, _ body: [UInt8], _ options: ClientOptions) throws {
+    static func postAction(_ name: String, _ action: String, _ body: [UInt8], _ options: ClientOptions) throws {
         let answer = try options.client().send("POST", path(name) + "/" + action, body)
         answer.warnIfNew("breaker", name)
-        try show(answer.body, options)
+        try printBreaker(answer.body, options)
     }
 
-    static func show(_ answer: [UInt8], _ options: ClientOptions) throws {
+    static func printBreaker(_ answer: [UInt8], _ options: ClientOptions) throws {
         guard !options.json else { return Terminal.print(json: answer) }
         guard let document = try? JSONDocument(answer) else {
             throw CommandFailure(kind: .negative, message: "the node's answer cannot be read")
@@ -96,7 +96,8 @@ extension BreakersCommand {
 
         func run() throws {
             try reportingFailures {
-                try BreakersCommand.show(options.client().request("GET", BreakersCommand.path(name)).body, options)
+                try BreakersCommand.printBreaker(
+                    options.client().request("GET", BreakersCommand.path(name)).body, options)
             }
         }
     }
@@ -143,7 +144,7 @@ extension BreakersCommand {
                 let answer = try options.client().send("PUT", BreakersCommand.path(name), json.bytes)
                 answer.warnIfNew("breaker", name)
                 reportResets(in: answer.body)
-                try BreakersCommand.show(answer.body, options)
+                try BreakersCommand.printBreaker(answer.body, options)
             }
         }
 

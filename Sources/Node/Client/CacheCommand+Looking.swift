@@ -41,14 +41,14 @@ extension CacheCommand {
                     if let cursor { query.append("cursor=\(NodeClient.percentEncoded(cursor))") }
                     let response = try client.request("GET", "/v1/cache?" + query.joined(separator: "&"))
                     let page = try JSONDocument(response.body, limits: JSONLimits(nodesMax: 1 << 20))
-                    left -= show(page.root)
+                    left -= printPage(page.root)
                     cursor = page.root.member("next")?.string
                 } while cursor != nil && left > 0
             }
         }
 
         /// Prints the entries of a page; returns how many there were.
-        private func show(_ page: JSONValue) -> Int {
+        private func printPage(_ page: JSONValue) -> Int {
             guard let elements = page.member("items")?.elements else { return 0 }
             var iterator = elements
             var count = 0

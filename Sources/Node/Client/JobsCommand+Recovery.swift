@@ -22,7 +22,8 @@ extension JobsCommand {
 
         func run() throws {
             try reportingFailures {
-                try JobsCommand.change("begin", options, "jobs have begun without \(nodes.joined(separator: ", "))") {
+                try JobsCommand.postAction("begin", options, "jobs have begun without \(nodes.joined(separator: ", "))")
+                {
                     $0.array("without") { json in for node in nodes { json.string(node) } }
                 }
             }
@@ -60,7 +61,7 @@ extension JobsCommand {
         func run() throws {
             try reportingFailures {
                 let words = "the queues of \(nodes.joined(separator: ", ")) take jobs again"
-                try JobsCommand.change("recover", options, words) { json in
+                try JobsCommand.postAction("recover", options, words) { json in
                     json.array("nodes") { json in for node in nodes { json.string(node) } }
                     json.member("acceptLoss", acceptLoss)
                 }
@@ -103,7 +104,7 @@ extension JobsCommand {
         }
     }
 
-    private static func change(
+    private static func postAction(
         _ word: String, _ options: ClientOptions, _ done: String, _ members: (inout JSONWriter) -> Void
     ) throws {
         var json = JSONWriter()

@@ -21,21 +21,23 @@ final class NodeAddresses: Sendable {
     func choose(isReady: (String) throws(CommandFailure) -> Bool) throws(CommandFailure) -> String {
         let known = all.count == 1 ? 0 : chosen.load(ordering: .relaxed)
         guard known < 0 else { return all[known] }
-        var place: Int?
+        var chosenIndex: Int?
         var failures: [String] = []
         for (index, url) in all.enumerated() {
             do {
                 let isReady = try isReady(url)
-                if isReady || place == nil { place = index }
+                if isReady || chosenIndex == nil { chosenIndex = index }
                 if isReady { break }
             } catch {
                 guard error.kind == .unreachable else { throw error }
                 failures.append(error.message)
             }
         }
-        guard let place else { throw CommandFailure(kind: .unreachable, message: failures.joined(separator: "; ")) }
-        chosen.store(place, ordering: .relaxed)
-        return all[place]
+        guard let chosenIndex else {
+            throw CommandFailure(kind: .unreachable, message: failures.joined(separator: "; "))
+        }
+        chosen.store(chosenIndex, ordering: .relaxed)
+        return all[chosenIndex]
     }
 
     /// The next request chooses again.

@@ -1,11 +1,11 @@
 import Glibc
 import Reactor
 
-/// Looks again and again: for what nobody can tell this program of, such as a node that does not run yet.
+/// Polls until a condition holds or the timeout expires.
 package struct Polling {
     /// Monotonic milliseconds.
     private let end: Int
-    /// Milliseconds between two looks.
+    /// Milliseconds between two polls.
     private let pause: Int
 
     package init(for milliseconds: Int, every pause: Int = 10) {

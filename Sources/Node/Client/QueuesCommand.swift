@@ -128,7 +128,7 @@ extension QueuesCommand {
 
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try QueuesCommand.change(name, "pause", options) } }
+        func run() throws { try reportingFailures { try QueuesCommand.postAction(name, "pause", options) } }
     }
 
     struct Resume: ParsableCommand {
@@ -144,10 +144,10 @@ extension QueuesCommand {
 
         @OptionGroup var options: ClientOptions
 
-        func run() throws { try reportingFailures { try QueuesCommand.change(name, "resume", options) } }
+        func run() throws { try reportingFailures { try QueuesCommand.postAction(name, "resume", options) } }
     }
 
-    private static func change(_ name: String, _ word: String, _ options: ClientOptions) throws {
+    private static func postAction(_ name: String, _ word: String, _ options: ClientOptions) throws {
         let answer = try options.client().request("POST", path(name, word))
         answer.warnIfNew("queue", name)
         if options.json { Terminal.print(json: answer.body) }

@@ -33,7 +33,7 @@ final class NodeRuntime: Sendable {
         HostProcess.returnLargeBlocks()
         let descriptors = DescriptorShares(limit: HostProcess.raiseDescriptorLimit(), loops: settings.loops)
         var settings = settings
-        settings.limits = Self.fit(settings.limits, descriptors, logger: logger)
+        settings.limits = Self.fitConnections(settings.limits, descriptors, logger: logger)
         let addresses = try ListeningAddresses(of: settings)
         Self.warn(of: addresses, logger)
         dataDirectory = try settings.dataDir.map { path in
@@ -137,7 +137,9 @@ final class NodeRuntime: Sendable {
     }
 
     /// `limits` with so many connections as there are descriptors for, and a warning if a tenth is missing.
-    static func fit(_ limits: HTTPServerLimits, _ descriptors: DescriptorShares, logger: Logger?) -> HTTPServerLimits {
+    static func fitConnections(_ limits: HTTPServerLimits, _ descriptors: DescriptorShares, logger: Logger?)
+        -> HTTPServerLimits
+    {
         var limits = limits
         let asked = limits.connections
         let room = descriptors.connections
@@ -174,7 +176,7 @@ final class NodeRuntime: Sendable {
     }
 
     /// From now on the settings can be read anew: by the route, by SIGHUP, and when a file of theirs changes.
-    func keepSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
+    func watchSettings(_ reading: SettingsReading, _ reader: SettingsReader) {
         let loop = context.group.loops[0]
         loop.wait { [self] in
             let keeper = SettingsKeeper(

@@ -67,7 +67,7 @@ final class NodeTLS: @unchecked Sendable {
     private func publish(_ next: TLSContext?) {
         loop.assertInLoop()
         context = next
-        server.use(next)
+        server.setTLSContext(next)
         for loop in group.loops {
             loop.execute { LoopParts.of(loop).adopt(next) }
         }

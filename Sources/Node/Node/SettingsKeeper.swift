@@ -127,7 +127,7 @@ extension SettingsKeeper {
         let roster = Roster(of: change.settings, own: node.identity.peer.id)
         let hasFile = reader.sources.file != nil
         if hasFile, !change.isRejected {
-            change.judge(cluster.read(roster), fresh.reading, reader.sources)
+            change.applyRuling(cluster.read(roster), fresh.reading, reader.sources)
         } else if hasFile, fresh.reading.faults.isEmpty, fresh.reading.settings.generation <= clusterGeneration {
             // Refused already, and the cluster cannot take it over. It holds a condition until the file is mended.
             _ = cluster.read(Roster(of: fresh.reading.settings, own: node.identity.peer.id))
@@ -167,7 +167,7 @@ extension SettingsKeeper {
         guard !changed.isEmpty else { return }
         let keys = Set(changed.map(\.key))
         let isNew = keys.contains("limits.connections")
-        let limits = NodeRuntime.fit(settings.limits, node.descriptors, logger: isNew ? logger : nil)
+        let limits = NodeRuntime.fitConnections(settings.limits, node.descriptors, logger: isNew ? logger : nil)
         if isNew { node.live.clientsMax = limits.connections }
         if keys.contains(where: { $0.hasPrefix("membership") }) { cluster.adopt(settings.membership) }
         node.live.adopt(settings)

@@ -36,7 +36,7 @@ package final class HTTPClient {
         unsafe self.multi = multi
         unsafe tribe_curl_keep_connections(multi, requestsMax)
         unsafe tribe_curl_exit_quickly(multi)
-        timer = LoopTimer(loop: loop) { [unowned self] in act(on: CURL_SOCKET_BAD, events: 0) }
+        timer = LoopTimer(loop: loop) { [unowned self] in handleSocketEvents(on: CURL_SOCKET_BAD, events: 0) }
         unsafe tribe_curl_multi_watch(
             multi,
             { _, socket, interest, context, _ in
@@ -113,7 +113,7 @@ package final class HTTPClient {
                 if readiness.contains(.writable) { events |= CURL_CSELECT_OUT }
                 // With ERR alone, libcurl gives up without the read that makes it retry on a fresh connection.
                 if readiness.contains(.failed) { events |= CURL_CSELECT_ERR | CURL_CSELECT_IN | CURL_CSELECT_OUT }
-                act(on: socket, events: events)
+                handleSocketEvents(on: socket, events: events)
             }
         polls[socket] = poll
         var wanted: LoopPoll.Readiness = []
@@ -129,7 +129,7 @@ package final class HTTPClient {
 
     // MARK: Calls into libcurl
 
-    private func act(on socket: Int32, events: Int32) {
+    private func handleSocketEvents(on socket: Int32, events: Int32) {
         var underWay: Int32 = 0
         unsafe curl_multi_socket_action(multi, socket, events, &underWay)
         var finished: [(item: Item, code: CURLcode)] = []

@@ -107,7 +107,7 @@ package final class RedisClient: @unchecked Sendable {
 }
 
 extension RedisClient: ConnectionHandler {
-    package func received(_ bytes: Span<UInt8>) {
+    package func handleInput(_ bytes: Span<UInt8>) {
         receivedBytes += bytes.count
         guard receivedBytes <= Self.receivedBytesMax else { return fail("a reply is too large") }
         guard decoder.read(bytes, into: &replies) else { return fail("the answer is not in the Redis protocol") }
@@ -115,16 +115,16 @@ extension RedisClient: ConnectionHandler {
         if replies.count == expectedCount { wake() } else { timer?.start(after: silenceMax) }
     }
 
-    package func receivedEnd() { closed() }
+    package func handleInputEnd() { handleClosed() }
 
-    package func closed() {
+    package func handleClosed() {
         if case .failed(let fault)? = connection?.layer?.engine.state { return fail("TLS failed: \(fault)") }
         // A server that hangs up on a command says why first.
         if case .error(let text)? = replies.last { return fail("the connection was closed after '\(text)'") }
         fail("the connection was closed")
     }
 
-    package func drained() {}
+    package func handleWritable() {}
 
     package func checkDeadlines(now: MonotonicTime) {}
 }

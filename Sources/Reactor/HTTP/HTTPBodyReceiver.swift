@@ -59,7 +59,7 @@ final class HTTPBodyReceiver {
             return nil
         case .blob(let blob, let max):
             guard bytes.count <= max - blob.count else { return .bodyTooLarge(max: max) }
-            return blob.arrive(bytes, expected: length ?? max) ? nil : .overloaded
+            return blob.appendArriving(bytes, expected: length ?? max) ? nil : .overloaded
         }
     }
 

@@ -53,17 +53,17 @@ final class HTTPConnection: ConnectionHandler {
 // MARK: - Input
 
 extension HTTPConnection {
-    func received(_ bytes: Span<UInt8>) {
+    func handleInput(_ bytes: Span<UInt8>) {
         if input.isEmpty {
             let consumed = decode(bytes)
-            if consumed < bytes.count { keep(bytes.extracting(consumed...)) }
+            if consumed < bytes.count { bufferInput(bytes.extracting(consumed...)) }
         } else {
-            keep(bytes)
+            bufferInput(bytes)
             decodeKeptInput()
         }
     }
 
-    private func keep(_ bytes: Span<UInt8>) {
+    private func bufferInput(_ bytes: Span<UInt8>) {
         if case .ended = phase { return }
         input.append(span: bytes)
     }
@@ -101,7 +101,7 @@ extension HTTPConnection {
                 case .incomplete:
                     if receiver == nil { waitForHead(insteadOf: exchange) }
                     return consumed
-                case .head: begin(exchange)
+                case .head: openExchange(exchange)
                 case .body(let range):
                     if isWholeBody(range.count) {
                         whole = consumed - count + range.lowerBound..<consumed - count + range.upperBound
@@ -113,7 +113,7 @@ extension HTTPConnection {
                     whole = nil
                 }
             } catch {
-                if receiver == nil { server.giveBack(exchange) }
+                if receiver == nil { server.recycle(exchange) }
                 refuse(.fault(error))
                 return bytes.count
             }
@@ -154,11 +154,11 @@ extension HTTPConnection {
     }
 
     private func waitForHead(insteadOf exchange: HTTPExchange) {
-        server.giveBack(exchange)
+        server.recycle(exchange)
         if case .idle = phase { phase = .head(since: connection.loop.monotonicNow) }
     }
 
-    func receivedEnd() {
+    func handleInputEnd() {
         // Over TLS, the input can end while requests are still buffered. Handle those first.
         let isHeldUp = !input.isEmpty && !mayDecode
         switch phase {
@@ -177,14 +177,14 @@ extension HTTPConnection {
     }
 
     /// Resumes decoding after an answer, or after the client has read its output.
-    private func resume() {
+    private func resumeDecoding() {
         guard !isDecoding else { return }
         if case .held(let exchange) = phase, !hasKept {
-            start(exchange)
+            dispatchExchange(exchange)
         }
         decodeKeptInput()
         if connection.isInputEnded {
-            receivedEnd()
+            handleInputEnd()
         } else if mayDecode || awaitsEnd || (watchesClient && input.count <= Self.unreadMax) {
             connection.startReading()
         } else if connection.isOpen {
@@ -193,26 +193,26 @@ extension HTTPConnection {
         }
     }
 
-    func drained() { resume() }
+    func handleWritable() { resumeDecoding() }
 }
 
 // MARK: - Requests
 
 extension HTTPConnection {
-    private func begin(_ exchange: HTTPExchange) {
+    private func openExchange(_ exchange: HTTPExchange) {
         exchange.state = .open
         exchange.connection = self
         exchange.startedAt = connection.loop.arrivalNanoseconds
         let head = exchange.head
         exchange.id = connection.loop.makeRequestID(given: head[.xRequestID])
         if !hasKept || (exchange.head.method.isSafe && exchange.head.body == .none) {
-            start(exchange)
+            dispatchExchange(exchange)
         } else {
             phase = .held(exchange)
         }
     }
 
-    private func start(_ exchange: HTTPExchange) {
+    private func dispatchExchange(_ exchange: HTTPExchange) {
         switch exchange.head.body {
         case .none:
             phase = .idle(since: connection.loop.monotonicNow, isFirst: false)
@@ -230,17 +230,17 @@ extension HTTPConnection {
         if !exchange.isLent, exchange.state == .answered, !hasKept {
             retire(exchange)
         } else {
-            keep(exchange)
+            keepExchange(exchange)
             // A stream may have dropped its client within this call.
             if connection.isClosing { abandonKept() }
         }
     }
 
-    private func keep(_ exchange: HTTPExchange) {
+    private func keepExchange(_ exchange: HTTPExchange) {
         exchange.isKept = true
         kept.append(exchange)
         hasKept = true
-        noteHeld(exchange)
+        countHeldBytes(exchange)
     }
 
     private func admitBody(of exchange: HTTPExchange) {
@@ -295,7 +295,7 @@ extension HTTPConnection {
     private func abandonBody() {
         guard case .body(let receiver) = phase else { return }
         receiver.exchange.abandon()
-        server.giveBack(receiver.exchange)
+        server.recycle(receiver.exchange)
     }
 }
 
@@ -305,26 +305,26 @@ extension HTTPConnection {
     /// The buffer for an answer: the connection's output if `exchange` is next in order, otherwise a separate one.
     func output(for exchange: HTTPExchange) -> OutputBuffer {
         guard hasKept, kept.first !== exchange else { return connection.output }
-        let buffer = connection.loop.outputPool.take()
+        let buffer = connection.loop.outputPool.acquireBuffer()
         exchange.detached = buffer
         return buffer
     }
 
     func didAnswer(_ exchange: HTTPExchange) {
         let now = EventLoop.nanoseconds
-        server.service.answered(exchange, status: exchange.status, nanoseconds: now &- exchange.startedAt)
+        server.service.recordAnswer(exchange, status: exchange.status, nanoseconds: now &- exchange.startedAt)
         let workTime = server.noteAnswer(at: now)
         guard exchange.isKept else { return connection.charge(nanoseconds: workTime) }
         // The wait for this answer was no idle time.
         if case .idle = phase { phase = .idle(since: connection.loop.monotonicNow, isFirst: false) }
-        noteHeld(exchange)
+        countHeldBytes(exchange)
         releaseAnswers()
         // Defer this, because the caller may be in the middle of work that the next request would disturb.
         connection.resumeAtEndOfTurn()
     }
 
     /// Counts the bytes that `exchange` has written but cannot send yet. Skipped while another loop is writing them.
-    func noteHeld(_ exchange: HTTPExchange) {
+    func countHeldBytes(_ exchange: HTTPExchange) {
         guard exchange.isKept, !exchange.isLent, let buffer = exchange.detached else { return }
         heldBytes += buffer.remaining - exchange.heldBytes
         exchange.heldBytes = buffer.remaining
@@ -338,7 +338,7 @@ extension HTTPConnection {
                 first.heldBytes = 0
                 first.detached = nil
                 connection.output.append(contentsOf: buffer)
-                connection.loop.outputPool.giveBack(buffer)
+                connection.loop.outputPool.recycle(buffer)
             }
             guard first.state == .answered else { return }
             kept.removeFirst()
@@ -351,7 +351,7 @@ extension HTTPConnection {
     /// Releases an exchange whose answer is in the output.
     private func retire(_ exchange: HTTPExchange) {
         if exchange.closesConnection { end() }
-        server.giveBack(exchange)
+        server.recycle(exchange)
     }
 
     /// Discards all further input, and watches for its end.
@@ -400,7 +400,7 @@ extension HTTPConnection {
         input = []
         exchange.closesConnection = true
         guard !hasKept else {
-            keep(exchange)
+            keepExchange(exchange)
             server.service.refuse(exchange, refusal)
             return
         }
@@ -409,7 +409,7 @@ extension HTTPConnection {
         retire(exchange)
     }
 
-    func receivedPlainText() {
+    func handlePlainText() {
         // A connection that was turned away already has its answer.
         if case .ended = phase { return }
         refuse(.plainText)
@@ -449,7 +449,7 @@ extension HTTPConnection {
             // An earlier answer may have ended the connection and abandoned all waiting requests.
             guard let index = kept.firstIndex(where: { $0 === exchange }) else { continue }
             if exchange.isLent {
-                server.service.expire(substitute(at: index))
+                server.service.expire(replaceLentExchange(at: index))
             } else if exchange.state == .open {
                 server.service.expire(exchange)
             }
@@ -457,7 +457,7 @@ extension HTTPConnection {
     }
 
     /// Replaces an exchange that another loop still holds, so that its client gets an answer in time.
-    private func substitute(at index: Int) -> HTTPExchange {
+    private func replaceLentExchange(at index: Int) -> HTTPExchange {
         let lent = kept[index]
         let exchange = server.takeExchange()
         exchange.head.reset(keeping: lent.head.method)
@@ -479,7 +479,7 @@ extension HTTPConnection {
         kept.contains { exchange in exchange.caller.map { isMeant($0) } ?? false }
     }
 
-    func closed() {
+    func handleClosed() {
         abandonBody()
         if case .held(let exchange) = phase { exchange.abandon() }
         phase = .ended

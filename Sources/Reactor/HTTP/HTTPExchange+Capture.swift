@@ -49,7 +49,7 @@ extension HTTPExchange {
     package func capture(for receiver: any AnswerReceiver) {
         holder.assertInLoop()
         precondition(state == .open && detached == nil && !isCaptured, "only an open exchange can be captured")
-        let buffer = holder.outputPool.take()
+        let buffer = holder.outputPool.acquireBuffer()
         buffer.append("ss....")
         detached = buffer
         answerReceiver = receiver
@@ -70,7 +70,7 @@ extension HTTPExchange {
         detached = nil
         state = .open
         var bytes = buffer.contents
-        holder.outputPool.giveBack(buffer)
+        holder.outputPool.recycle(buffer)
         func put(_ number: Int, at start: Int, size: Int) {
             var span = bytes.mutableSpan
             for index in 0..<size { span[start + index] = UInt8(truncatingIfNeeded: number &>> (8 &* index)) }
@@ -95,7 +95,7 @@ extension HTTPExchange {
     /// Creates an exchange without a connection from a request head. Its answer must be captured. Call it on `loop`.
     ///
     /// Throws if the head is invalid or is followed by more bytes.
-    package static func apart(on loop: EventLoop, head bytes: Span<UInt8>) throws(HTTPFault) -> HTTPExchange {
+    package static func standalone(on loop: EventLoop, head bytes: Span<UInt8>) throws(HTTPFault) -> HTTPExchange {
         loop.assertInLoop()
         let limits = HTTPLimits(
             headerMax: HTTPLimits.headerCeiling, fieldsMax: HTTPLimits.fieldsCeiling, uriMax: HTTPLimits.headerCeiling)

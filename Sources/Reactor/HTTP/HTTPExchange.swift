@@ -167,7 +167,7 @@ extension HTTPExchange {
     var output: OutputBuffer {
         if let detached { return detached }
         if holder === loop, let connection { return connection.output(for: self) }
-        let buffer = holder.outputPool.take()
+        let buffer = holder.outputPool.acquireBuffer()
         detached = buffer
         return buffer
     }
@@ -207,16 +207,16 @@ extension HTTPExchange {
             onClientLeaving = nil
             connection?.didAnswer(self)
         } else {
-            loop.execute { self.takeBack() }
+            loop.execute { self.returnToHomeLoop() }
         }
     }
 
     func noteClientLeaving() {
         leaving.store(true, ordering: .relaxed)
-        tellOfLeaving()
+        runLeavingHandler()
     }
 
-    private func tellOfLeaving() {
+    private func runLeavingHandler() {
         guard let run = onClientLeaving else { return }
         onClientLeaving = nil
         run()
@@ -226,7 +226,7 @@ extension HTTPExchange {
         guard !isAbandoned, isLent || state != .answered else { return }
         abandoned.store(true, ordering: .relaxed)
         connection = nil
-        tellOfLeaving()
+        runLeavingHandler()
     }
 }
 
@@ -236,7 +236,7 @@ extension HTTPExchange {
     /// Lends the exchange to `other`. `run` is called there, with the body in `self.body`, and must answer on that
     /// loop, at once or later. Answering returns the exchange. If there is no memory for the body, the request is
     /// refused instead. Call it on the home loop, which must not touch the holder's state until the exchange is back.
-    package func lend(
+    package func lendToLoop(
         to other: EventLoop, body span: Span<UInt8>, run: @escaping @Sendable (HTTPExchange) -> Void
     ) {
         loop.assertInLoop()
@@ -256,7 +256,7 @@ extension HTTPExchange {
         return connection?.collect(span, of: self) ?? false
     }
 
-    private func takeBack() {
+    private func returnToHomeLoop() {
         loop.assertInLoop()
         isLent = false
         holder = loop

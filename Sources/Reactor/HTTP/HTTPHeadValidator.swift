@@ -88,7 +88,7 @@ struct HTTPHeadValidator {
         let bytes = input.extracting(first: lengthMax)
         var index = Int(position)
         while index < bytes.count && state != .passed {
-            index = try step(bytes, index)
+            index = try readCurrentState(bytes, index)
         }
         position = UInt16(index)
         if state == .passed { return true }
@@ -97,7 +97,7 @@ struct HTTPHeadValidator {
     }
 
     /// Reads from `start` to the end of the state or of the bytes, and returns where it stopped.
-    private mutating func step(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
+    private mutating func readCurrentState(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
         switch state {
         case .method: return try readMethod(bytes, start)
         case .target: return try readTarget(bytes, start)

@@ -128,7 +128,7 @@ extension HTTPLoopServer {
     }
 
     /// Only an exchange that no handler holds is used again: a late answer must not reach the next request.
-    func giveBack(_ exchange: HTTPExchange) {
+    func recycle(_ exchange: HTTPExchange) {
         exchange.connection = nil
         guard !exchange.isKept else {
             // A body is charged to the cache's memory for as long as its exchange lasts.

@@ -72,7 +72,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         do throws(HTTPFault) {
             switch phase {
-            case .idle: return try begin(input, into: head)
+            case .idle: return try beginRequest(input, into: head)
             case .head: return try readHead(input, from: 0, into: head)
             case .length(let left): return try readLength(input, left)
             case .chunk(let left): return try readChunk(input, left)
@@ -85,7 +85,7 @@ package struct HTTPRequestDecoder: ~Copyable {
         }
     }
 
-    private mutating func begin(
+    private mutating func beginRequest(
         _ input: Span<UInt8>, into head: HTTPRequestHead
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         guard input.count > 0 else { return (.incomplete, 0) }
@@ -114,11 +114,11 @@ package struct HTTPRequestDecoder: ~Copyable {
         head.load(bytes.extracting(first: passed.length), fieldCount: Int(passed.fieldCount))
         guard parser.readHead(head, passedBy: passed) else { throw .readingsDiffer }
         head.index()
-        head.place(passed)
+        head.setRequestLine(passed)
         switch passed.body {
         case .none:
             phase = .idle
-            remember(head, passedBy: passed)
+            memoizeFields(head, passedBy: passed)
         case .length(let length): phase = .length(length)
         case .chunked: phase = .chunkSize
         }
@@ -144,7 +144,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     }
 
     /// A connection's first request is not remembered, because many connections have no second.
-    private mutating func remember(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) {
+    private mutating func memoizeFields(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) {
         if memo != nil { memoMisses += 1 }
         let isWanted = hasReadHead && memoMisses < HTTPFieldMemo.missesMax
         hasReadHead = true
@@ -162,7 +162,7 @@ package struct HTTPRequestDecoder: ~Copyable {
         guard input.count > 0 else { return (.incomplete, 0) }
         let count = Int(min(UInt64(input.count), left))
         let isLast = UInt64(count) == left
-        try accept(input.extracting(first: count), endsMessage: isLast)
+        try feedParser(input.extracting(first: count), endsMessage: isLast)
         phase = .length(left - UInt64(count))
         return (.body(0..<count), count)
     }
@@ -178,7 +178,7 @@ extension HTTPRequestDecoder {
         if case .chunkEnd = phase {
             guard try HTTPHeadValidator.chunkEnd(input) else { return (.incomplete, 0) }
             consumed = 2
-            try accept(input.extracting(first: consumed))
+            try feedParser(input.extracting(first: consumed))
             phase = .chunkSize
         }
         if case .chunkSize = phase {
@@ -196,7 +196,7 @@ extension HTTPRequestDecoder {
         let bytes = input.extracting(droppingFirst: consumed)
         guard try gate.advance(over: bytes) else { return (.incomplete, consumed) }
         consumed += gate.length
-        try accept(bytes.extracting(first: gate.length), endsMessage: true)
+        try feedParser(bytes.extracting(first: gate.length), endsMessage: true)
         gate = gate.forNextHead
         phase = .idle
         return (.end, consumed)
@@ -207,12 +207,12 @@ extension HTTPRequestDecoder {
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         let count = Int(min(UInt64(input.count - start), left))
         guard count > 0 else { return (.incomplete, start) }
-        try accept(input.extracting(start..<start + count))
+        try feedParser(input.extracting(start..<start + count))
         phase = UInt64(count) == left ? .chunkEnd : .chunk(left - UInt64(count))
         return (.body(start..<start + count), start + count)
     }
 
-    private mutating func accept(_ bytes: Span<UInt8>, endsMessage: Bool = false) throws(HTTPFault) {
+    private mutating func feedParser(_ bytes: Span<UInt8>, endsMessage: Bool = false) throws(HTTPFault) {
         guard parser.readAll(bytes, endsMessage: endsMessage) else { throw .readingsDiffer }
     }
 }

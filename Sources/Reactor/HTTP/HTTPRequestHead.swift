@@ -168,7 +168,7 @@ package final class HTTPRequestHead {
     }
 }
 
-// Filled in by the decoder, in this order: `load`, the fields by http_parser, `index`, `place`.
+// Filled in by the decoder, in this order: `load`, the fields by http_parser, `index`, `setRequestLine`.
 extension HTTPRequestHead {
     /// Takes a copy of `bytes` and makes room for `fieldCount` fields, which are then written through `fields`.
     func load(_ bytes: Span<UInt8>, fieldCount: Int) {
@@ -217,7 +217,9 @@ extension HTTPRequestHead {
     }
 
     /// Copies the validator's results for the request line and the framing, and splits the target.
-    func place(_ gate: HTTPHeadValidator) { place(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor)) }
+    func setRequestLine(_ gate: HTTPHeadValidator) {
+        setRequestLine(gate, keepAlive: keepsAlive(versionMinor: gate.versionMinor))
+    }
 
     /// The fields of this head, whose field lines begin at `start`.
     func memo(from start: Int) -> HTTPFieldMemo {
@@ -236,10 +238,10 @@ extension HTTPRequestHead {
         for position in known.indices { unsafe fields[position] = known[position].moved(by: start) }
         firsts = memo.firsts
         counts = memo.counts
-        place(gate, keepAlive: memo.keepAlive)
+        setRequestLine(gate, keepAlive: memo.keepAlive)
     }
 
-    private func place(_ gate: HTTPHeadValidator, keepAlive: Bool) {
+    private func setRequestLine(_ gate: HTTPHeadValidator, keepAlive: Bool) {
         var line = Line()
         line.method = gate.method
         line.versionMinor = gate.versionMinor

@@ -171,7 +171,7 @@ package final class HTTPResponseStream {
 
     /// Sends `bytes` without the backlog limit, for callers that limit the connection's backlog themselves. The limit
     /// still applies while the answer waits for earlier ones.
-    package func pass(_ bytes: Span<UInt8>) {
+    package func sendUnlimited(_ bytes: Span<UInt8>) {
         guard let output = append(bytes) else { return }
         if output !== connection?.output, output.remaining > Self.backlogMax { exchange.dropClient() }
     }
@@ -225,7 +225,7 @@ extension HTTPExchange {
     }
 
     fileprivate func noteHeld() {
-        if detached != nil { connection?.noteHeld(self) }
+        if detached != nil { connection?.countHeldBytes(self) }
     }
 
     fileprivate func dropClient() {

@@ -81,7 +81,7 @@ package final class HTTPServer: Sendable {
     }
 
     /// Sets the TLS context for new connections, or plaintext if nil. Thread-safe.
-    package func use(_ context: TLSContext?) {
+    package func setTLSContext(_ context: TLSContext?) {
         for server in loopServers { server.loop.execute { server.tls = context } }
     }
 

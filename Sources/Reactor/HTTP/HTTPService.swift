@@ -15,7 +15,7 @@ package protocol HTTPService: AnyObject {
     func refuse(_ exchange: HTTPExchange, _ refusal: HTTPRefusal)
 
     /// Called when an answer is complete, to update counters and histograms.
-    func answered(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64)
+    func recordAnswer(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64)
 }
 
 /// Where the body of a request goes.

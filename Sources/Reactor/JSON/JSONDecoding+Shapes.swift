@@ -31,7 +31,7 @@ extension JSONShape {
         JSONShape { value, faults in
             var fields = JSONFields(of: value, faults)
             let output = read(&fields)
-            fields.finish()
+            fields.reportExtraMembers()
             return output
         }
     }

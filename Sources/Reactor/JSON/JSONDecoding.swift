@@ -64,7 +64,7 @@ package final class JSONFaults {
     }
 }
 
-/// Looks up the members of one object by name. `finish` reports those that were never looked up.
+/// Looks up the members of one object by name. `reportExtraMembers` reports those that were never looked up.
 package struct JSONFields: ~Escapable {
     package let faults: JSONFaults
     private let object: JSONValue
@@ -114,12 +114,12 @@ package struct JSONFields: ~Escapable {
     }
 
     /// Reports that the member `name` conflicts with other members.
-    package func fault(_ name: String, _ message: String) {
+    package func addFault(_ name: String, _ message: String) {
         if let value = object.member(name) { faults.add(.invalidValue, at: value, message) }
     }
 
     /// Reports unknown and duplicate members.
-    package consuming func finish() {
+    package consuming func reportExtraMembers() {
         guard var members = object.members else { return }
         var seen: UInt64 = 0
         while let member = members.next() {

@@ -88,7 +88,7 @@ final class ChildPipe {
         }
         let bytes = unsafe UnsafeRawBufferPointer(rebasing: UnsafeRawBufferPointer(loop.readBuffer)[..<count])
         let copy = unsafe [UInt8](bytes)
-        for line in lines.take(copy.span) { onLine(line) }
+        for line in lines.splitLines(copy.span) { onLine(line) }
     }
 
     /// Delivers any unterminated last line.

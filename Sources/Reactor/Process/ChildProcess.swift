@@ -99,7 +99,7 @@ extension ChildProcess {
         unsafe options.flags = UV_PROCESS_DETACHED.rawValue
         unsafe options.exit_cb = { handle, code, signal in
             let child = unsafe Unmanaged<ChildProcess>.fromOpaque(handle!.pointee.data).takeUnretainedValue()
-            child.ended(signal == 0 ? .exited(code: Int(code)) : .killed(signal: Int(signal)))
+            child.handleExit(signal == 0 ? .exited(code: Int(code)) : .killed(signal: Int(signal)))
         }
         var streams = unsafe [uv_stdio_container_t](repeating: uv_stdio_container_t(), count: descriptors.count)
         for (index, descriptor) in descriptors.enumerated() {
@@ -134,7 +134,7 @@ extension ChildProcess {
         return unsafe pointers.withUnsafeMutableBufferPointer { unsafe body($0.baseAddress) }
     }
 
-    private func ended(_ end: End) {
+    private func handleExit(_ end: End) {
         self.end = end
         closeHandle()
         input?.close()

@@ -56,14 +56,14 @@ package final class DraftFile: @unchecked Sendable {
     deinit { discard() }
 
     package func append(_ bytes: Span<UInt8>) throws(HostFile.Fault) {
-        var place = 0
-        while place < bytes.count {
-            let written = unsafe bytes.extracting(place...).withUnsafeBufferPointer { rest in
+        var index = 0
+        while index < bytes.count {
+            let written = unsafe bytes.extracting(index...).withUnsafeBufferPointer { rest in
                 unsafe write(descriptor, rest.baseAddress, rest.count)
             }
             if written < 0, errno == EINTR { continue }
             guard written > 0 else { throw HostFile.fault(draft) }
-            place += written
+            index += written
         }
         count += bytes.count
     }
@@ -116,12 +116,12 @@ package final class StoredFile: Sendable {
 
     deinit { Glibc.close(descriptor) }
 
-    /// Reads `length` bytes at offset `place`. Returns fewer at the end of the file or on a read error.
-    package func bytes(at place: Int, _ length: Int) -> [UInt8] {
-        let wanted = max(0, min(length, count - place))
+    /// Reads `length` bytes at `index`. Returns fewer at the end of the file or on a read error.
+    package func bytes(at index: Int, _ length: Int) -> [UInt8] {
+        let wanted = max(0, min(length, count - index))
         return unsafe [UInt8](unsafeUninitializedCapacity: wanted) { buffer, filled in
             while filled < wanted {
-                let got = unsafe pread(descriptor, buffer.baseAddress! + filled, wanted - filled, off_t(place + filled))
+                let got = unsafe pread(descriptor, buffer.baseAddress! + filled, wanted - filled, off_t(index + filled))
                 if got < 0, errno == EINTR { continue }
                 guard got > 0 else { return }
                 filled += got

@@ -8,7 +8,7 @@ package struct LineSplitter {
     package init() {}
 
     /// The lines that `bytes` complete, without their line feeds.
-    package mutating func take(_ bytes: Span<UInt8>) -> [String] {
+    package mutating func splitLines(_ bytes: Span<UInt8>) -> [String] {
         var lines: [String] = []
         for index in bytes.indices {
             let byte = bytes[index]

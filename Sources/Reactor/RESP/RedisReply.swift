@@ -35,20 +35,20 @@ struct RedisReplyDecoder {
 
     /// Appends the replies that `bytes` complete. Returns false if the stream is not RESP2.
     mutating func read(_ bytes: Span<UInt8>, into replies: inout [RedisReply]) -> Bool {
-        var place = 0
-        while place < bytes.count {
+        var index = 0
+        while index < bytes.count {
             if let count = bulkCount {
-                let end = min(bytes.count, place + count + 2 - partial.count)
-                partial += Array(span: bytes.extracting(place..<end))
-                place = end
+                let end = min(bytes.count, index + count + 2 - partial.count)
+                partial += Array(span: bytes.extracting(index..<end))
+                index = end
                 guard partial.count == count + 2 else { break }
                 guard removeLineEnd() else { return false }
                 complete(.bytes(partial), into: &replies)
                 partial = []
                 bulkCount = nil
             } else {
-                partial.append(bytes[place])
-                place += 1
+                partial.append(bytes[index])
+                index += 1
                 guard partial.count <= Self.lineMax else { return false }
                 guard partial.last == 10 else { continue }
                 guard removeLineEnd(), readLine(into: &replies) else { return false }

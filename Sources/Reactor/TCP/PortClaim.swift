@@ -54,14 +54,15 @@ package final class PortClaim: Sendable {
         }
         self.others = others
         isIPv6Only = false
-        (self.address, descriptor) = try Self.take(address, attempts: Self.attemptsMax)
+        (self.address, descriptor) = try Self.claimAddress(address, attempts: Self.attemptsMax)
     }
 
     private init(ipv6Port: UInt16) throws {
         others = []
         isIPv6Only = true
         ipv6Fault = nil
-        (address, descriptor) = try Self.take(SocketAddress(host: "::", port: ipv6Port), isIPv6Only: true, attempts: 1)
+        (address, descriptor) = try Self.claimAddress(
+            SocketAddress(host: "::", port: ipv6Port), isIPv6Only: true, attempts: 1)
     }
 
     /// Whether a node has claimed `address`.
@@ -74,7 +75,7 @@ package final class PortClaim: Sendable {
 
     static func bindFlags(isIPv6Only: Bool) -> UInt32 { isIPv6Only ? UV_TCP_IPV6ONLY.rawValue : 0 }
 
-    private static func take(_ address: SocketAddress, isIPv6Only: Bool = false, attempts: Int) throws
+    private static func claimAddress(_ address: SocketAddress, isIPv6Only: Bool = false, attempts: Int) throws
         -> (SocketAddress, Int32)
     {
         let bound = try bindOnce(address, flags: bindFlags(isIPv6Only: isIPv6Only))
@@ -82,7 +83,7 @@ package final class PortClaim: Sendable {
             return (bound, try takeName(of: bound))
         } catch let taken as Taken {
             guard address.port == 0, attempts > 1 else { throw taken }
-            return try take(address, attempts: attempts - 1)
+            return try claimAddress(address, attempts: attempts - 1)
         }
     }
 

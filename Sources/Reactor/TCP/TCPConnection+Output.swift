@@ -4,7 +4,7 @@ extension TCPConnection {
     /// The buffer for new output. It is flushed at the end of the read callback, or of the turn.
     package var output: OutputBuffer {
         if let gathering { return gathering }
-        let buffer = loop.outputPool.take()
+        let buffer = loop.outputPool.acquireBuffer()
         gathering = buffer
         return buffer
     }
@@ -26,7 +26,7 @@ extension TCPConnection {
     package var isCongested: Bool { backlog > Self.congestedMin &+ extraBacklog }
 
     /// Whether another request may be handled. False while the client reads too little, or once the connection has used
-    /// its share of the turn. A handler that then stops reading gets `drained` when it may continue.
+    /// its share of the turn. A handler that then stops reading gets `handleWritable` when it may continue.
     package var mayTakeMore: Bool { !share.isUsedUp && !isCongested }
 
     /// Counts handling time against the connection's share of the turn.
@@ -41,14 +41,14 @@ extension TCPConnection {
         loop.flushAtEndOfTurn(self)
     }
 
-    /// Asks for `drained` at the end of this turn, or later if there is then too much output to write.
+    /// Asks for `handleWritable` at the end of this turn, or later if there is then too much output to write.
     package func resumeAtEndOfTurn() {
         isHeldUp = true
         flushAtEndOfTurn()
     }
 
-    /// Writes pending output immediately, ignoring the connection's share of the turn and without calling `drained`.
-    /// The connection may be closed when this returns.
+    /// Writes pending output immediately, ignoring the connection's share of the turn and without calling
+    /// `handleWritable`. The connection may be closed when this returns.
     package func writeNow() {
         while let buffer = nextToSend, write(buffer) {}
     }
@@ -60,11 +60,11 @@ extension TCPConnection {
         beginTurn()
         writeOut()
         while isHeldUp {
-            if isStuck, isCongested { handler?.jammed() }
+            if isStuck, isCongested { handler?.handleBlockedOutput() }
             guard !isCongested else { break }
-            guard !share.isUsedUp else { return goOnInNextTurn() }
+            guard !share.isUsedUp else { return flushInNextTurn() }
             isHeldUp = false
-            handler?.drained()
+            handler?.handleWritable()
             writeOut()
         }
         if isAllWritten { didWriteAll() }
@@ -75,7 +75,7 @@ extension TCPConnection {
         if !share.isOf(turn: loop.turn) { share = TurnShare(turn: loop.turn) }
     }
 
-    private func goOnInNextTurn() {
+    private func flushInNextTurn() {
         guard !isGoingOn else { return }
         isGoingOn = true
         loop.execute { [self] in
@@ -86,7 +86,7 @@ extension TCPConnection {
 
     private func writeOut() {
         while let buffer = nextToSend {
-            guard !share.isUsedUp else { return goOnInNextTurn() }
+            guard !share.isUsedUp else { return flushInNextTurn() }
             guard write(buffer) else { return }
         }
     }
@@ -150,7 +150,7 @@ extension TCPConnection {
             return close()
         }
         writingCount = rest.bytes
-        handler?.leftUnread()
+        handler?.handleUnreadOutput()
     }
 
     private func didWrite(status: Int32) {
@@ -173,7 +173,7 @@ extension TCPConnection {
         acceptedCount &+= UInt64(count)
         if buffer.isEmpty {
             sending = nil
-            loop.outputPool.giveBack(buffer)
+            loop.outputPool.recycle(buffer)
         }
     }
 
@@ -215,16 +215,16 @@ extension TCPConnection {
         life = .closing
         loop.connections.remove(self)
         stopReading()
-        if let gathering { loop.outputPool.giveBack(gathering) }
+        if let gathering { loop.outputPool.recycle(gathering) }
         gathering = nil
         layer?.discard()
         // A buffer that libuv is still writing is released in the write callback.
         if writingCount == 0, let sending {
-            loop.outputPool.giveBack(sending)
+            loop.outputPool.recycle(sending)
             self.sending = nil
         }
         closeHandle()
-        handler?.closed()
+        handler?.handleClosed()
         handler = nil
     }
 

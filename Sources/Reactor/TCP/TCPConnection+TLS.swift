@@ -52,11 +52,11 @@ extension TCPConnection {
         func announce() {
             guard !isAnnounced else { return }
             isAnnounced = true
-            if isOpen { handler?.secured() }
+            if isOpen { handler?.handleSecured() }
         }
         layer.receive(bytes) { plaintext in
             announce()
-            if isOpen { handler?.received(plaintext) }
+            if isOpen { handler?.handleInput(plaintext) }
         }
         if case .established = layer.engine.state { announce() }
         switch layer.engine.state {
@@ -76,7 +76,7 @@ extension TCPConnection {
     private func refusePlainText() {
         layer?.count(.failed)
         layer = nil
-        handler?.receivedPlainText()
+        handler?.handlePlainText()
         finish()
         flush()
     }

@@ -3,31 +3,31 @@ import CLibuv
 /// Implements a protocol on a connection. All methods are called on the connection's loop.
 package protocol ConnectionHandler: AnyObject {
     /// The peer sent `bytes`, which are valid only during this call.
-    func received(_ bytes: Span<UInt8>)
+    func handleInput(_ bytes: Span<UInt8>)
     /// The peer will send nothing more; it may still read.
-    func receivedEnd()
+    func handleInputEnd()
     /// The peer sent plaintext to a TLS port. Output written now is sent unencrypted, and then the connection closes.
-    func receivedPlainText()
+    func handlePlainText()
     /// The kernel has no room for more output: the peer reads too little.
-    func leftUnread()
+    func handleUnreadOutput()
     /// The handler is held up by output that the peer does not read. It may raise `TCPConnection.extraBacklog`.
-    func jammed()
+    func handleBlockedOutput()
     /// The connection has room for output and time in this turn again, so paused work may resume.
-    func drained()
+    func handleWritable()
     /// The TLS handshake is complete: output is encrypted, and `peerProof` identifies the peer. Called before the first
-    /// `received`.
-    func secured()
+    /// `handleInput`.
+    func handleSecured()
     /// Called a few times a second. `now` is the loop's monotonic time.
     func checkDeadlines(now: MonotonicTime)
     /// The connection has closed. This is the last call.
-    func closed()
+    func handleClosed()
 }
 
 extension ConnectionHandler {
-    package func receivedPlainText() {}
-    package func leftUnread() {}
-    package func jammed() {}
-    package func secured() {}
+    package func handlePlainText() {}
+    package func handleUnreadOutput() {}
+    package func handleBlockedOutput() {}
+    package func handleSecured() {}
 }
 
 /// One TCP connection of one loop, from accept or dial to close.
@@ -59,7 +59,7 @@ package final class TCPConnection: @unchecked Sendable {
     /// Nil for a plaintext connection.
     var layer: TLSLayer?
     var isFlushScheduled = false
-    /// The handler waits for `drained`, until enough output is written or the turn ends.
+    /// The handler waits for `handleWritable`, until enough output is written or the turn ends.
     var isHeldUp = false
     /// The connection's usage in the latest turn in which it was active.
     var share = TurnShare(turn: 0)
@@ -199,7 +199,7 @@ extension TCPConnection {
             let bytes = unsafe Span(_unsafeStart: start, count: count)
             if let layer { return didRead(bytes, through: layer) }
             guard isOpen else { return }
-            handlerInUse?.received(bytes)
+            handlerInUse?.handleInput(bytes)
             flush()
         } else if count == Int(UV_EOF.rawValue) {
             didReadEnd()
@@ -218,7 +218,7 @@ extension TCPConnection {
         }
         switch life {
         case .open:
-            handler?.receivedEnd()
+            handler?.handleInputEnd()
             flush()
         case .finishing:
             break

@@ -138,8 +138,8 @@ extension TLSContext {
             { ssl, chosen, chosenCount, offered, offeredCount, _ in
                 guard let wanted = unsafe TLSEngine.of(ssl).applicationProtocol else { return SSL_TLSEXT_ERR_NOACK }
                 let list = unsafe UnsafeBufferPointer(start: offered, count: Int(offeredCount))
-                guard let place = unsafe wanted.place(in: list) else { return SSL_TLSEXT_ERR_ALERT_FATAL }
-                unsafe chosen!.pointee = unsafe offered! + place
+                guard let index = unsafe wanted.offset(in: list) else { return SSL_TLSEXT_ERR_ALERT_FATAL }
+                unsafe chosen!.pointee = unsafe offered! + index
                 unsafe chosenCount!.pointee = UInt8(wanted.rawValue.utf8.count)
                 return SSL_TLSEXT_ERR_OK
             }, nil)
@@ -148,13 +148,13 @@ extension TLSContext {
 
 extension TLSApplicationProtocol {
     /// The offset of this name in a client's ALPN list, in which each name follows a length byte.
-    fileprivate func place(in list: UnsafeBufferPointer<UInt8>) -> Int? {
-        var place = 0
-        while place < list.count {
-            let count = unsafe Int(list[place])
-            guard place + 1 + count <= list.count else { return nil }
-            if unsafe list[(place + 1)..<(place + 1 + count)].elementsEqual(rawValue.utf8) { return place + 1 }
-            place += 1 + count
+    fileprivate func offset(in list: UnsafeBufferPointer<UInt8>) -> Int? {
+        var index = 0
+        while index < list.count {
+            let count = unsafe Int(list[index])
+            guard index + 1 + count <= list.count else { return nil }
+            if unsafe list[(index + 1)..<(index + 1 + count)].elementsEqual(rawValue.utf8) { return index + 1 }
+            index += 1 + count
         }
         return nil
     }

@@ -50,7 +50,7 @@ extension TLSEngine {
         ERR_clear_error()
         let status = unsafe SSL_write(ssl, bytes.baseAddress, Int32(bytes.count))
         guard status > 0 else {
-            note(status)
+            handleFailure(status)
             return false
         }
         recordsOfKey += (bytes.count + Self.recordMax - 1) / Self.recordMax

@@ -12,7 +12,7 @@ extension TLSEngine {
     /// On the client: returns the identity and session to offer. OpenSSL copies the identity at once.
     func offerSession() -> (identity: UnsafeMutableBufferPointer<UInt8>, session: OpaquePointer?) {
         guard case .secrets(let secrets) = context.proof else { preconditionFailure("a context without secrets") }
-        let offer = secrets.offer(place: secretPlace)
+        let offer = secrets.offer(index: secretIndex)
         secretNumber = offer.number
         unsafe offeredIdentity.deallocate()
         unsafe offeredIdentity = .allocate(capacity: offer.identity.count)

@@ -27,7 +27,7 @@ package final class TLSEngine {
     let ssl: OpaquePointer
     let pipe = TLSPipe()
     /// The index of the secret to offer, and storage for its identity while OpenSSL copies it.
-    let secretPlace: Int
+    let secretIndex: Int
     var offeredIdentity = unsafe UnsafeMutableBufferPointer<UInt8>(start: nil, count: 0)
     /// The name that the peer claims. It is unverified until the handshake completes.
     var claimedName: String?
@@ -50,7 +50,7 @@ package final class TLSEngine {
     ) {
         self.context = context
         self.applicationProtocol = applicationProtocol
-        secretPlace = secret
+        secretIndex = secret
         guard let ssl = unsafe SSL_new(context.pointer) else {
             preconditionFailure("SSL_new: \(OpenSSLErrors.takeReason())")
         }
@@ -148,7 +148,7 @@ extension TLSEngine {
     private func shakeHands() {
         ERR_clear_error()
         let status = unsafe SSL_do_handshake(ssl)
-        guard status == 1 else { return note(status) }
+        guard status == 1 else { return handleFailure(status) }
         switch context.proof {
         case .secrets where !isResumed:
             // Should be unreachable: the server has no certificate, and the client would not trust one.
@@ -165,7 +165,7 @@ extension TLSEngine {
             ERR_clear_error()
             let count = unsafe SSL_read(ssl, target.baseAddress! + filled, Int32(target.count - filled))
             guard count > 0 else {
-                note(count)
+                handleFailure(count)
                 break
             }
             filled += Int(count)
@@ -176,7 +176,7 @@ extension TLSEngine {
     }
 
     /// Updates `state` after an OpenSSL call that did not succeed.
-    func note(_ status: Int32) {
+    func handleFailure(_ status: Int32) {
         switch unsafe SSL_get_error(ssl, status) {
         case SSL_ERROR_WANT_READ:
             break

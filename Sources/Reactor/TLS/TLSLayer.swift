@@ -56,12 +56,12 @@ extension TLSLayer {
     func receive(_ bytes: Span<UInt8>, deliver: (Span<UInt8>) -> Void) {
         isUntouched = false
         let wasHandshaking = isHandshaking
-        let output = wire ?? loop.outputPool.take()
+        let output = wire ?? loop.outputPool.acquireBuffer()
         wire = nil
         isReceiving = true
         engine.receive(bytes, into: output, scratch: loop.tlsScratch, deliver: deliver)
         isReceiving = false
-        send(output)
+        queueOutput(output)
         if wasHandshaking { countHandshake() }
     }
 
@@ -96,25 +96,25 @@ extension TLSLayer {
     func endOutput() -> Bool {
         guard !hasEndedOutput else { return false }
         hasEndedOutput = true
-        let output = wire ?? loop.outputPool.take()
+        let output = wire ?? loop.outputPool.acquireBuffer()
         wire = nil
         engine.close(into: output)
-        send(output)
+        queueOutput(output)
         return wire != nil
     }
 
     /// Starts the handshake. Only the client calls this.
     func start() {
-        let output = wire ?? loop.outputPool.take()
+        let output = wire ?? loop.outputPool.acquireBuffer()
         wire = nil
         engine.start(into: output)
-        send(output)
+        queueOutput(output)
     }
 
     /// Returns unsent buffers to the pool.
     func discard() {
         for buffer in [sealing, wire] {
-            if let buffer { loop.outputPool.giveBack(buffer) }
+            if let buffer { loop.outputPool.recycle(buffer) }
         }
         sealing = nil
         wire = nil
@@ -127,21 +127,21 @@ extension TLSLayer {
             gathered = nil
         }
         guard let plain = sealing else { return }
-        let output = loop.outputPool.take()
+        let output = loop.outputPool.acquireBuffer()
         let count = engine.seal(plain, max: Self.sealMax, into: output, scratch: loop.tlsScratch)
         plain.noteSent(count)
         // An engine that has part of a message from the peer accepts nothing until the rest arrives. A failed engine
         // never will, so drop its plaintext.
         if plain.isEmpty || (count == 0 && engine.state != .established) {
             sealing = nil
-            loop.outputPool.giveBack(plain)
+            loop.outputPool.recycle(plain)
         }
-        send(output)
+        queueOutput(output)
     }
 
-    private func send(_ output: OutputBuffer) {
+    private func queueOutput(_ output: OutputBuffer) {
         if output.isEmpty {
-            loop.outputPool.giveBack(output)
+            loop.outputPool.recycle(output)
         } else {
             wire = output
         }

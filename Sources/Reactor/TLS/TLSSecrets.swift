@@ -30,9 +30,9 @@ package struct TLSSecrets: Sendable {
         guard !secrets.isEmpty else { throw .secret(reason: "no secret is given") }
         self.name = name
         var entries: [Entry] = []
-        for (place, secret) in secrets.enumerated() {
+        for (index, secret) in secrets.enumerated() {
             guard secret.utf8.count >= Self.secretMin else {
-                throw .secret(reason: "secret \(place + 1) has fewer than \(Self.secretMin) bytes")
+                throw .secret(reason: "secret \(index + 1) has fewer than \(Self.secretMin) bytes")
             }
             let bytes = Array(secret.utf8)
             let digest = Self.digest(of: "tribe peer secret number", with: bytes)
@@ -46,10 +46,10 @@ package struct TLSSecrets: Sendable {
     /// Whether the list has a secret with this number.
     package func contains(number: String) -> Bool { entries.contains { $0.number == number } }
 
-    /// The offer for the secret at index `place`, where 0 is the newest. The index wraps around, so a rejected client
+    /// The offer for the secret at `index`, where 0 is the newest. The index wraps around, so a rejected client
     /// can always try the next one.
-    func offer(place: Int) -> Offer {
-        let entry = entries[place % entries.count]
+    func offer(index: Int) -> Offer {
+        let entry = entries[index % entries.count]
         return Offer(
             identity: Array("\(name)/\(entry.number)".utf8), number: entry.number,
             key: Self.key(of: name, with: entry.secret))

@@ -66,12 +66,12 @@ extension TLSTicketKeys {
         name: UnsafePointer<UInt8>, iv: UnsafePointer<UInt8>, cipher: OpaquePointer, mac: OpaquePointer,
         isForOneUse: Bool
     ) -> Int32 {
-        let place = keys.firstIndex { key in
+        let index = keys.firstIndex { key in
             unsafe key.withUnsafeBytes { unsafe CRYPTO_memcmp($0.baseAddress, name, Self.nameCount) == 0 }
         }
-        guard let place else { return Answer.unknown }
-        guard unsafe begin(keys[place], iv: iv, cipher: cipher, mac: mac, seals: false) else { return Answer.failed }
-        return place == 0 && !isForOneUse ? Answer.known : Answer.knownAndReplaced
+        guard let index else { return Answer.unknown }
+        guard unsafe begin(keys[index], iv: iv, cipher: cipher, mac: mac, seals: false) else { return Answer.failed }
+        return index == 0 && !isForOneUse ? Answer.known : Answer.knownAndReplaced
     }
 
     private func begin(

@@ -64,9 +64,9 @@ package enum DurationText {
     /// Formats a duration for display, truncated to its two largest units: `1m 27s`, `2h`, `350ms`.
     package static func approximate(milliseconds: UInt64) -> String {
         let time = Int64(clamping: milliseconds)
-        guard let place = units.dropLast().firstIndex(where: { time >= $0.milliseconds }) else { return "\(time)ms" }
-        let large = units[place]
-        let small = units[place + 1]
+        guard let index = units.dropLast().firstIndex(where: { time >= $0.milliseconds }) else { return "\(time)ms" }
+        let large = units[index]
+        let small = units[index + 1]
         let rest = small.name == "ms" ? 0 : time % large.milliseconds / small.milliseconds
         return "\(time / large.milliseconds)\(large.name)" + (rest > 0 ? " \(rest)\(small.name)" : "")
     }

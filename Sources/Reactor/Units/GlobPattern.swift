@@ -49,10 +49,10 @@ package struct GlobPattern: Sendable {
     /// The progress of a suspended match.
     package struct Attempt: Sendable {
         fileprivate var element = 0
-        fileprivate var place = 0
+        fileprivate var index = 0
         /// The index of the latest star (negative if none), and the text position at which the rest is being tried.
         fileprivate var star = -1
-        fileprivate var starPlace = 0
+        fileprivate var starIndex = 0
 
         package init() {}
     }
@@ -67,21 +67,21 @@ package struct GlobPattern: Sendable {
     package func matches(_ text: Span<UInt8>, _ attempt: inout Attempt, work: inout Int) -> Bool? {
         guard !isHopeless else { return false }
         guard text.count > 0 else { return elements.isEmpty }
-        while attempt.place < text.count {
+        while attempt.index < text.count {
             guard work > 0 else { return nil }
             work -= 1
             if attempt.element < elements.count, elements[attempt.element] == .star {
                 if attempt.element == elements.count - 1 { return true }
                 attempt.star = attempt.element
-                attempt.starPlace = attempt.place
+                attempt.starIndex = attempt.index
                 attempt.element += 1
-            } else if attempt.element < elements.count, fits(text[attempt.place], elements[attempt.element]) {
+            } else if attempt.element < elements.count, fits(text[attempt.index], elements[attempt.element]) {
                 attempt.element += 1
-                attempt.place += 1
+                attempt.index += 1
             } else {
                 guard attempt.star >= 0 else { return false }
-                attempt.starPlace += 1
-                attempt.place = attempt.starPlace
+                attempt.starIndex += 1
+                attempt.index = attempt.starIndex
                 attempt.element = attempt.star + 1
             }
         }

@@ -128,15 +128,15 @@ extension Timestamp {
         guard start < text.count else { throw .noZone }
         if ["Z", "z", " UTC"].contains(where: { isTail(of: text, from: start, $0) }) { return 0 }
         let isSpaced = text[start] == UInt8(ascii: " ")
-        var place = isSpaced ? start + 1 : start
-        let isSigned = place < text.count && "+-".utf8.contains(text[place])
-        let sign = isSigned && text[place] == UInt8(ascii: "-") ? -1 : 1
-        if isSigned { place += 1 }
-        let hasColon = text.count == place + 5 && text[place + 2] == UInt8(ascii: ":")
+        var index = isSpaced ? start + 1 : start
+        let isSigned = index < text.count && "+-".utf8.contains(text[index])
+        let sign = isSigned && text[index] == UInt8(ascii: "-") ? -1 : 1
+        if isSigned { index += 1 }
+        let hasColon = text.count == index + 5 && text[index + 2] == UInt8(ascii: ":")
         // In a query string, a plus that was not encoded arrives as a space.
-        guard isSigned || (isSpaced && hasColon), hasColon || [2, 4].contains(text.count - place),
-            let hours = number(text, place, 2), hours < 24,
-            let minutes = text.count == place + 2 ? 0 : number(text, text.count - 2, 2), minutes < 60
+        guard isSigned || (isSpaced && hasColon), hasColon || [2, 4].contains(text.count - index),
+            let hours = number(text, index, 2), hours < 24,
+            let minutes = text.count == index + 2 ? 0 : number(text, text.count - 2, 2), minutes < 60
         else { throw .malformed }
         return sign * (hours * 60 + minutes)
     }

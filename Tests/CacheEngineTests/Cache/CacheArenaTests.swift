@@ -24,7 +24,7 @@ import Testing
         let whole = arena.classes.index(for: CacheArena.pageBytes)
         var refs: [UInt32] = []
         for _ in 0..<200 {
-            refs.append(try take(&arena, whole))
+            refs.append(try allocateLiveBlock(&arena, whole))
         }
         #expect(arena.pageCount == 200)
         #expect(refs == (1...200).map { $0 * UInt32(CacheArena.pageUnits) })
@@ -33,7 +33,10 @@ import Testing
         arena.free(refs[70])
         // The first empty page of a class without other room is kept for its next block.
         #expect(arena.pageCount == 198)
-        let again = [try take(&arena, whole), try take(&arena, whole), try take(&arena, whole)]
+        let again = [
+            try allocateLiveBlock(&arena, whole), try allocateLiveBlock(&arena, whole),
+            try allocateLiveBlock(&arena, whole),
+        ]
         #expect(again == [refs[150], refs[3], refs[70]])
     }
 
@@ -44,14 +47,14 @@ import Testing
         for turn in 0..<20_000 {
             if blocks.isEmpty || Int.random(in: 0..<5, using: &generator) < 3 {
                 let sizeClass = Int.random(in: 0..<arena.classes.count - 6, using: &generator)
-                let ref = try take(&arena, sizeClass)
+                let ref = try allocateLiveBlock(&arena, sizeClass)
                 arena.record(ref).version = .init(time: UInt64(turn), node: 0)
                 blocks.append((ref, arena.classes.bytes(sizeClass), UInt64(turn)))
             } else {
-                let place = Int.random(in: 0..<blocks.count, using: &generator)
-                #expect(arena.record(blocks[place].ref).version.time == blocks[place].mark)
-                arena.free(blocks[place].ref)
-                blocks.swapAt(place, blocks.count - 1)
+                let index = Int.random(in: 0..<blocks.count, using: &generator)
+                #expect(arena.record(blocks[index].ref).version.time == blocks[index].mark)
+                arena.free(blocks[index].ref)
+                blocks.swapAt(index, blocks.count - 1)
                 blocks.removeLast()
             }
         }
@@ -65,13 +68,13 @@ import Testing
         var arena = try CacheArena(reserving: 4 * CacheArena.pageBytes)
         let whole = arena.classes.index(for: CacheArena.pageBytes)
         for _ in 0..<3 {
-            _ = try take(&arena, whole)
+            _ = try allocateLiveBlock(&arena, whole)
         }
         let block = arena.allocate(whole)
         #expect(block == nil)
     }
 
-    private func take(_ arena: inout CacheArena, _ sizeClass: Int) throws -> UInt32 {
+    private func allocateLiveBlock(_ arena: inout CacheArena, _ sizeClass: Int) throws -> UInt32 {
         let block = arena.allocate(sizeClass)
         let ref = try #require(block)
         arena.record(ref).flags = .live

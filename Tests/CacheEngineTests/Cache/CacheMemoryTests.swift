@@ -173,13 +173,13 @@ import Testing
     @Test func roomThatIsWantedAgainIsKeptForAsLong() {
         let account = MemoryAccount(budget: 16 << 20, shards: 1)
         account.charge(16 << 20)
-        account.want(1 << 20)
+        account.requestRoom(1 << 20)
         account.forgetWanted(now: 1)
         account.charge(-(4 << 20))
         #expect(account.reserveArriving(1 << 20, held: 0, expected: 1 << 20))
         account.forgetWanted(now: 2)
         account.charge(4 << 20)
-        account.want(1 << 20)
+        account.requestRoom(1 << 20)
         account.forgetWanted(now: 100_000)
         #expect(account.isShort(of: -(1 << 20)))
     }

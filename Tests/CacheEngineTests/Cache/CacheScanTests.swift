@@ -104,8 +104,8 @@ import Testing
         let count = 100_000
         func key(_ number: Int) -> [UInt8] {
             var key = published + [UInt8](repeating: 0, count: 24)
-            for place in 0..<4 {
-                key[8 + place] = UInt8(truncatingIfNeeded: number >> (place * 8))
+            for step in 0..<4 {
+                key[8 + step] = UInt8(truncatingIfNeeded: number >> (step * 8))
             }
             return key
         }

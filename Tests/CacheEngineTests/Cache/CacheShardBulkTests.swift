@@ -131,8 +131,8 @@ import Testing
         #expect(cache.entryCount == 0)
         // As their replicas would, the partitions forget the tombstones of the removal.
         _ = cache.each { shard in
-            for place in 0..<shard.box.contents.table.partitions.count {
-                shard.box.contents.table.forgetTombstones(through: .max, at: place)
+            for index in 0..<shard.box.contents.table.partitions.count {
+                shard.box.contents.table.forgetTombstones(through: .max, at: index)
             }
         }
         let pagesMax = SizeClasses().count * CacheArena.pageCost

@@ -286,9 +286,9 @@ import Testing
         let (_, token) = try #require(callers.granted.first)
         #expect(cache.on("key") { $0.giveUp(token, "key".utf8.span) })
         #expect(callers.granted.map(\.caller) == [0, 10_000])
-        let places = callers.stackPlaces.now
-        #expect(places.count == 10_000)
-        let (lowest, highest) = try (#require(places.min()), #require(places.max()))
+        let addresses = callers.stackAddresses.now
+        #expect(addresses.count == 10_000)
+        let (lowest, highest) = try (#require(addresses.min()), #require(addresses.max()))
         #expect(highest - lowest < 16_384)
     }
 

@@ -230,7 +230,7 @@ private struct History: ~Copyable {
             for number in 0..<5_000 {
                 #expect(harness.remove(bytes("key\(number)")) == .removed)
             }
-            for place in 0..<harness.table.partitions.count { harness.table.forgetTombstones(through: .max, at: place) }
+            for index in 0..<harness.table.partitions.count { harness.table.forgetTombstones(through: .max, at: index) }
             while harness.table.maintain(now: harness.now) {}
             for _ in 0..<64 {
                 _ = harness.table.maintain(now: harness.now)

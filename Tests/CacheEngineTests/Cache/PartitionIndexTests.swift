@@ -46,9 +46,9 @@ import Testing
                     index.insert(hash, ref)
                     twin.append((hash, ref))
                 } else {
-                    let place = Int.random(in: 0..<twin.count, using: &generator)
-                    index.remove(twin[place].hash, twin[place].ref)
-                    twin.swapAt(place, twin.count - 1)
+                    let twinIndex = Int.random(in: 0..<twin.count, using: &generator)
+                    index.remove(twin[twinIndex].hash, twin[twinIndex].ref)
+                    twin.swapAt(twinIndex, twin.count - 1)
                     twin.removeLast()
                 }
             }

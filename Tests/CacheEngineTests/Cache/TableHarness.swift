@@ -157,14 +157,14 @@ extension CacheTable {
         expected.ghosts = ghosts.bytes
         expected.pages = arena.pageCount * CacheArena.pageCost
         var indexed = 0
-        for place in 0..<partitions.count {
-            expected.indexes += partitions[place].index.bytes
-            expected.digests += partitions[place].digest.bytes
-            indexed += partitions[place].index.count
-            expected.indexes += copies[place].byKeyHash.bytes
-            expected.tombstones += copies[place].tombstones.bytes
-            foreign += copies[place].isPrimary ? 0 : partitions[place].index.count
-            auditPartition(place)
+        for index in 0..<partitions.count {
+            expected.indexes += partitions[index].index.bytes
+            expected.digests += partitions[index].digest.bytes
+            indexed += partitions[index].index.count
+            expected.indexes += copies[index].byKeyHash.bytes
+            expected.tombstones += copies[index].tombstones.bytes
+            foreign += copies[index].isPrimary ? 0 : partitions[index].index.count
+            auditPartition(index)
         }
         var records = 0
         var blocks = 0
@@ -193,14 +193,14 @@ extension CacheTable {
     }
 
     /// Digest and count of deadlines against the entries themselves; and the order of the index.
-    private mutating func auditPartition(_ place: Int) {
+    private mutating func auditPartition(_ index: Int) {
         var buckets = [UInt64](repeating: 0, count: PartitionDigest.bucketCount)
         var deadlines = 0
         var visits = Int.max
         collected.removeAll()
-        let end = partitions[place].index.collect(from: 0, into: &collected, entriesMax: .max, visits: &visits)
+        let end = partitions[index].index.collect(from: 0, into: &collected, entriesMax: .max, visits: &visits)
         #expect(end == PartitionIndex.hashEnd)
-        #expect(collected.count == partitions[place].index.count)
+        #expect(collected.count == partitions[index].index.count)
         var latest: UInt32 = 0
         for ref in collected {
             let record = arena.record(ref)
@@ -208,36 +208,36 @@ extension CacheTable {
             buckets[Int(hash >> 56)] ^= PartitionDigest.word(hash, record.version)
             deadlines += record.expiresAt == 0 ? 0 : 1
             #expect(
-                record.expiresAt == 0 || partitions[place].earliestExpiry <= max(record.expiresAt, record.staleUntil))
+                record.expiresAt == 0 || partitions[index].earliestExpiry <= max(record.expiresAt, record.staleUntil))
             let key = key(record.key)
             #expect(key.indexHash >= latest)
-            #expect(partitions.place(of: key.partition) == place)
+            #expect(partitions.localPartition(of: key.partition) == index)
             latest = key.indexHash
         }
-        #expect(deadlines == partitions[place].deadlines)
-        auditCopy(place, &buckets)
-        for bucket in 0..<PartitionDigest.bucketCount where buckets[bucket] != partitions[place].digest[bucket] {
-            Issue.record("bucket \(bucket) of partition \(place)")
+        #expect(deadlines == partitions[index].deadlines)
+        auditCopy(index, &buckets)
+        for bucket in 0..<PartitionDigest.bucketCount where buckets[bucket] != partitions[index].digest[bucket] {
+            Issue.record("bucket \(bucket) of partition \(index)")
         }
-        #expect(buckets.reduce(0, ^) == partitions[place].digest.root)
+        #expect(buckets.reduce(0, ^) == partitions[index].digest.root)
     }
 
     /// The second index against the first, and the tombstones against the digest.
-    private func auditCopy(_ place: Int, _ buckets: inout [UInt64]) {
+    private func auditCopy(_ index: Int, _ buckets: inout [UInt64]) {
         var refs: [UInt32] = []
         var visits = Int.max
-        _ = copies[place].byKeyHash.collect(from: 0, into: &refs, entriesMax: .max, visits: &visits)
+        _ = copies[index].byKeyHash.collect(from: 0, into: &refs, entriesMax: .max, visits: &visits)
         #expect(Set(refs) == Set(collected) && refs.count == collected.count)
         #expect(Set(refs.map { keyHash(arena.record($0)) }).count == refs.count)
-        let cleared = copies[place].clearedThrough
-        #expect(copies[place].tombstones.count + (cleared == .zero ? 0 : 1) == partitions[place].tombstones)
+        let cleared = copies[index].clearedThrough
+        #expect(copies[index].tombstones.count + (cleared == .zero ? 0 : 1) == partitions[index].tombstones)
         #expect(refs.allSatisfy { arena.record($0).version > cleared })
         if cleared != .zero { buckets[0] ^= PartitionDigest.tombstoneWord(Self.clearedHash, cleared) }
         var words: [(bucket: Int, word: UInt64)] = []
-        copies[place].tombstones.forEach(in: 0..<1 << 32) { tombstone in
+        copies[index].tombstones.forEach(in: 0..<1 << 32) { tombstone in
             words.append(
                 (Int(tombstone.keyHash >> 56), PartitionDigest.tombstoneWord(tombstone.keyHash, tombstone.version)))
-            #expect(ref(of: tombstone.keyHash, at: place) == 0)
+            #expect(ref(of: tombstone.keyHash, at: index) == 0)
         }
         for word in words { buckets[word.bucket] ^= word.word }
     }

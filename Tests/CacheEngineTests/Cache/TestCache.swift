@@ -92,7 +92,7 @@ struct TestCache: Sendable {
 
 extension CacheShard {
     func invalidate(tag: String) {
-        learn(TagExcerpt(next: 0, floor: 0, stamps: [TagStamp(tag: tagID(of: tag.utf8.span), time: stamp().time)]))
+        mergeTags(TagExcerpt(next: 0, floor: 0, stamps: [TagStamp(tag: tagID(of: tag.utf8.span), time: stamp().time)]))
     }
 
     func get(_ key: String, allowStale: Bool = false) -> String? {
@@ -120,7 +120,8 @@ extension CacheShard {
         let ids = tags.map { tagID(of: $0.utf8.span) }
         let metadata = CacheMetadata(tags: ids.span)
         do {
-            let outcome = try settle(token, key.utf8.span, .bytes(value.utf8.span), metadata, condition: .always)
+            let outcome = try storeUnderLease(
+                token, key.utf8.span, .bytes(value.utf8.span), metadata, condition: .always)
             if case .stored = outcome { return true }
             return false
         } catch {
@@ -147,7 +148,7 @@ struct LeaseCallers: Sendable {
     let watches = Monitor<[Int: @Sendable () -> Void]>([:])
 
     /// Where the stack stood when waiters were asked whether they leave.
-    let stackPlaces = Monitor<[UInt]>([])
+    let stackAddresses = Monitor<[UInt]>([])
 
     /// Asks for a lease in the name of `caller`.
     func ask(
@@ -173,8 +174,8 @@ struct LeaseCallers: Sendable {
 
         var isLeaving: Bool {
             var mark = 0
-            let place = unsafe withUnsafeMutablePointer(to: &mark) { UInt(bitPattern: $0) }
-            callers.stackPlaces.withLock { $0.append(place) }
+            let address = unsafe withUnsafeMutablePointer(to: &mark) { UInt(bitPattern: $0) }
+            callers.stackAddresses.withLock { $0.append(address) }
             return callers.gone.withLock { $0.contains(number) }
         }
 

@@ -74,7 +74,7 @@ final class DatabaseNode {
     }
 
     func answered(_ ticket: UInt64, _ answer: DurableLogAnswer?) {
-        core.answered(
+        core.handleLogAnswer(
             ticket, answer, &harness.table, at: Moment(monotonic: time, wall: WallTime(milliseconds: harness.now)))
         for (reply, copies) in core.takeEnded() where copies != nil { reply() }
     }
@@ -92,7 +92,7 @@ final class DatabaseNode {
 
     func commit(reply: @escaping () -> Void) {
         for part in harness.table.takeDurableChanges().parts { core.record(part.written + part.dropped, now: time) }
-        core.hold(reply)
+        core.holdReply(reply)
     }
 
     func store(_ log: NaiveLog) {

@@ -76,10 +76,10 @@ struct DurableCoreTests {
                     }
                 }
             }
-            guard let place = underWay.indices.randomElement(using: &random), Bool.random(using: &random) else {
+            guard let index = underWay.indices.randomElement(using: &random), Bool.random(using: &random) else {
                 continue
             }
-            underWay.remove(at: place)()
+            underWay.remove(at: index)()
         }
         #expect(pushed.count > 100 && log.state.epoch > 20)
     }

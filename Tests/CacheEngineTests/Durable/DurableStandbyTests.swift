@@ -15,7 +15,7 @@ extension DatabaseNode {
     }
 
     /// Lets a second pass, and then reads as far as the log goes.
-    fileprivate func look(_ log: NaiveLog) {
+    fileprivate func catchUp(_ log: NaiveLog) {
         time += 10_000
         for _ in 0..<300 { step(log) }
     }
@@ -55,20 +55,20 @@ struct DurableStandbyTests {
         try primary.put(0, 1, log)
         let reads = log.baseReads
         log.isOwnCopyBehind = true
-        for _ in 0..<20 { standby.look(log) }
+        for _ in 0..<20 { standby.catchUp(log) }
         #expect(log.baseReads == reads && standby.core.fitness(now: standby.time) == .cold)
 
         log.isOwnCopyBehind = !arrives
-        for _ in 0..<(arrives ? 1 : 11) { standby.look(log) }
+        for _ in 0..<(arrives ? 1 : 11) { standby.catchUp(log) }
         #expect(standby.report.isStandby && standby.contents() == primary.contents())
     }
 
     @Test func aStandbyThatSawALogOfAnotherNameRewrittenDoesNotRewriteItAgain() throws {
         let (renamed, follower) = (try DatabaseNode(seed: 2), try DatabaseNode(seed: 2))
         (follower.core.home, follower.core.isOwner) = (.away, true)
-        follower.look(log)
+        follower.catchUp(log)
         try renamed.load(log)
-        follower.look(log)
+        follower.catchUp(log)
         let (seals, reads) = (log.seals, log.baseReads)
         try follower.takeOver(log)
         #expect([log.seals, log.baseReads] == [seals, reads] && follower.contents() == renamed.contents())
@@ -104,17 +104,17 @@ struct DurableStandbyTests {
     }
 
     @Test func aStandbyAnswersNothingAndExpiresNothing() throws {
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.report.isStandby && !standby.core.takesRequests && standby.contents() == primary.contents())
         #expect(standby.report.bytesElsewhere == 0)
-        let place = standby.harness.table.place(of: testDatabase)
-        let (counted, isOwn) = (standby.harness.table.statistics.entries, standby.harness.table.isOwn(place))
+        let index = standby.harness.table.localPartition(of: testDatabase)
+        let (counted, isOwn) = (standby.harness.table.statistics.entries, standby.harness.table.isOwn(index))
         #expect(counted == 0 && !isOwn, "expiry visits only a node's own partitions")
     }
 
     /// Durable rule 10.
     @Test func aNodeThatMayHaveARivalClaimsOnlyALogThatHasAnsweredForASecond() throws {
-        standby.look(log)
+        standby.catchUp(log)
         (standby.core.home, standby.core.mayHaveRival) = (.here(isWhole: true), true)
         for _ in 0..<3_000 {
             guard let (ticket, request) = standby.nextCall() else { continue }
@@ -129,21 +129,21 @@ struct DurableStandbyTests {
     }
 
     @Test func aStandbyStaysWarmWhenACompactionRemovesItsLastChunk() throws {
-        standby.look(log)
+        standby.catchUp(log)
         let seals = log.seals
         for value in UInt8(2)...20 { try primary.put(1, value, log) }
         while log.seals == seals {
-            standby.look(log)
+            standby.catchUp(log)
             primary.step(log)
         }
-        standby.look(log)
+        standby.catchUp(log)
         let reads = log.baseReads
         try standby.takeOver(log)
         #expect(standby.contents() == primary.contents() && log.baseReads == reads)
     }
 
     @Test func aStandbyThatACompactionHasOvertakenLoadsAgain() throws {
-        standby.look(log)
+        standby.catchUp(log)
         primary.harness.remove(durableKey(0))
         try primary.compact(log)
         try standby.takeOver(log)
@@ -154,12 +154,12 @@ struct DurableStandbyTests {
     @Test func aStandbyDropsWhatAReplacedLogNeverHad() throws {
         let earlier = (log.state, log.lanes)
         try primary.put(1, 2, log)
-        standby.look(log)
+        standby.catchUp(log)
         (log.state, log.lanes) = earlier
         let next = try DatabaseNode()
         try next.load(log)
         for index in 2...3 { try next.put(index, 3, log) }
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.report.isStandby && standby.contents() == next.contents() && next.contents()[1] == nil)
     }
 
@@ -168,10 +168,10 @@ struct DurableStandbyTests {
         for _ in 0..<2 { standby.step(log) }
         #expect(standby.core.phase == .following && standby.core.fitness(now: standby.time) == .cold)
         #expect(standby.core.fitness(now: standby.time + 60_000) == .fit)
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.core.fitness(now: standby.time) == .fit)
         standby.core.isOwner = false
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.contents().allSatisfy { $0 == nil } && standby.core.fitness(now: standby.time) == .fit)
     }
 
@@ -191,7 +191,7 @@ struct DurableStandbyTests {
         #expect(standby.core.phase == .following && standby.core.fitness(now: standby.time) == .cold)
         #expect(standby.report.isCold)
 
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.core.fitness(now: standby.time) == .fit)
     }
 
@@ -203,7 +203,7 @@ struct DurableStandbyTests {
             #expect(standby.core.fitness(now: standby.time) == fitness && !standby.report.isCold)
             #expect(standby.report.trouble == (fitness == .logless ? .noLog : nil) && !standby.report.isDown)
         }
-        standby.look(log)
+        standby.catchUp(log)
         #expect(standby.core.fitness(now: standby.time) == .fit && standby.report.trouble == nil)
     }
 }

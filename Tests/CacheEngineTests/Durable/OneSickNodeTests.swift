@@ -22,7 +22,7 @@ import Testing
 
     private func overfill(_ network: SickNetwork, _ node: Int, percent: Int = 100) {
         let account = network.nodes[node].database.harness.table.account
-        account.keep(account.budget / 100 * percent, entries: 0, unlogged: account.budget / 100 * percent)
+        account.adjustKept(account.budget / 100 * percent, entries: 0, unlogged: account.budget / 100 * percent)
     }
 
     private func conditions(_ network: SickNetwork, at node: Int) -> [ClusterCondition] {

@@ -114,7 +114,9 @@ final class SickNetwork {
     func run(for time: UInt64) {
         for _ in 0..<time / Self.beat.milliseconds {
             now += Self.beat
-            for process in processes where process.isRunning { perform(process.replication.look(at: moment), process) }
+            for process in processes where process.isRunning {
+                perform(process.replication.checkForStall(at: moment), process)
+            }
             let actions = due
             due = []
             for action in actions { action() }
@@ -181,13 +183,16 @@ final class SickNetwork {
             for range in ReplicationCodec.messages(in: payload.span) {
                 guard let message = try? ReplicationCodec.decode(payload.span.extracting(range)) else { continue }
                 if case .offer = message.body { offerCount += 1 }
-                step(process) { $0.received(message, from: CopyID(peer), &$1, at: moment) }
+                step(process) { $0.handleMessage(message, from: CopyID(peer), &$1, at: moment) }
             }
         case .records:
-            perform(process.replication.received(try! RecordMessage(decoding: payload.span), from: peer.id), process)
+            perform(
+                process.replication.handleRecordMessage(try! RecordMessage(decoding: payload.span), from: peer.id),
+                process)
         case .state:
             perform(
-                process.replication.received(try! StateMessage(decoding: payload.span), from: CopyID(peer)), process)
+                process.replication.handleStateMessage(try! StateMessage(decoding: payload.span), from: CopyID(peer)),
+                process)
             perform(process.replication.readTags(of: peer.id), process)
         default:
             let path = Array(payload[2..<2 + Int(payload[1])])
@@ -210,9 +215,9 @@ final class SickNetwork {
             case .view(let view): step(process) { $0.viewChanged(view.view(of: Self.home), &$1, at: moment) }
             case .show:
                 guard let record = process.replication.table[Self.home] else { continue }
-                step(process) { $0.learnt(record, &$1, at: moment) }
-            case .mistrust: step(process) { replica, _ in replica.stalled(at: moment) }
-            case .trust: step(process) { $0.trusted(&$1, at: moment) }
+                step(process) { $0.handleGossip(record, &$1, at: moment) }
+            case .mistrust: step(process) { replica, _ in replica.handleStall(at: moment) }
+            case .trust: step(process) { $0.restoreTrust(&$1, at: moment) }
             case .send(let message): process.outbox.append(message)
             case .readTags: break
             }
@@ -241,7 +246,7 @@ final class SickNetwork {
             process.replica?.fitness = fitness
             step(process) { $0.tick(&$1, at: moment) }
         }
-        give(.send(process.outbox.take() + process.replication.news()), to: process)
+        give(.send(process.outbox.drainMessages() + process.replication.takeRecordMessages()), to: process)
     }
 
     // MARK: The database

@@ -28,7 +28,7 @@ private struct KeyspaceHistory {
         case 8: same { $0.remove(key.span) }
         case 9: setDeadlines(key)
         case 10: store(key)
-        default: same { $0.use(key.span) }
+        default: same { $0.recordUse(key.span) }
         }
         for key in keys { compare(key) }
     }

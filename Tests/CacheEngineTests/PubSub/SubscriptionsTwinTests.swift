@@ -21,8 +21,8 @@ private struct NaiveSubscriptions {
     }
 
     mutating func unsubscribe(_ entry: Entry) -> Bool {
-        guard let place = entries.firstIndex(of: entry) else { return false }
-        entries.remove(at: place)
+        guard let index = entries.firstIndex(of: entry) else { return false }
+        entries.remove(at: index)
         return true
     }
 

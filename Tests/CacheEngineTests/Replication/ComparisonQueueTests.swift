@@ -13,9 +13,9 @@ struct ComparisonQueueTests {
     @Test func noMorePartitionsThanMayAreComparedWithANode() {
         var queue = ComparisonQueue()
         let (first, second) = (PartitionReplica.Compared([Self.peers[0]]), PartitionReplica.Compared([Self.peers[1]]))
-        for place in 0..<Self.full {
+        for index in 0..<Self.full {
             #expect(queue.busy.isEmpty)
-            queue.changed(place, from: Self.none, to: first, isShort: false, postponed: [], now: 0)
+            queue.changed(index, from: Self.none, to: first, isShort: false, postponed: [], now: 0)
         }
         #expect(queue.busy == [Self.peers[0]])
         queue.changed(50, from: Self.none, to: second, isShort: false, postponed: [Self.peers[0]], now: 0)
@@ -61,26 +61,26 @@ struct ComparisonQueueTests {
         var now: MonotonicTime = 0
         var wanted = [Set<NodeID>](repeating: Set(Self.peers), count: 100)
         var open = [PartitionReplica.Compared](repeating: Self.none, count: 100)
-        func set(_ place: Int, _ after: PartitionReplica.Compared) {
-            let before = open[place]
-            open[place] = after
-            queue.changed(place, from: before, to: after, isShort: false, postponed: wanted[place], now: now)
+        func set(_ index: Int, _ after: PartitionReplica.Compared) {
+            let before = open[index]
+            open[index] = after
+            queue.changed(index, from: before, to: after, isShort: false, postponed: wanted[index], now: now)
         }
-        func step(_ place: Int) {
-            let begun = wanted[place].subtracting(queue.busy)
-            wanted[place].subtract(begun)
-            set(place, PartitionReplica.Compared((open[place].all + begun).sorted(), filled: open[place].filled))
+        func step(_ index: Int) {
+            let begun = wanted[index].subtracting(queue.busy)
+            wanted[index].subtract(begun)
+            set(index, PartitionReplica.Compared((open[index].all + begun).sorted(), filled: open[index].filled))
         }
-        for place in open.indices { step(place) }
+        for index in open.indices { step(index) }
         for _ in 0..<10_000 where open.contains(where: { $0 != Self.none }) || queue.nextDeadline < .never {
             for peer in Self.peers { #expect(open.count { $0.all.contains(peer) } <= Self.full) }
-            if let place = open.indices.filter({ open[$0] != Self.none }).randomElement(using: &random) {
-                let peer = open[place].all.randomElement(using: &random)!
-                let others = open[place].filled.filter { $0 != peer }
-                if Bool.random(using: &random), others == open[place].filled {
-                    set(place, PartitionReplica.Compared(open[place].all, filled: (others + [peer]).sorted()))
+            if let index = open.indices.filter({ open[$0] != Self.none }).randomElement(using: &random) {
+                let peer = open[index].all.randomElement(using: &random)!
+                let others = open[index].filled.filter { $0 != peer }
+                if Bool.random(using: &random), others == open[index].filled {
+                    set(index, PartitionReplica.Compared(open[index].all, filled: (others + [peer]).sorted()))
                 } else {
-                    set(place, PartitionReplica.Compared(open[place].all.filter { $0 != peer }, filled: others))
+                    set(index, PartitionReplica.Compared(open[index].all.filter { $0 != peer }, filled: others))
                 }
             }
             now += .milliseconds(UInt64.random(in: 0...ComparisonQueue.rest.milliseconds, using: &random))

@@ -8,7 +8,7 @@ import Testing
 /// The tombstone that FLUSHDB leaves in a replicated partition.
 struct DatabaseFlushTests {
     private static let name = Array("name".utf8)
-    private static let place = Int(PartitionID(of: name.span, seed: PlacementSeed(rawValue: 1)).rawValue)
+    private static let localPartition = Int(PartitionID(of: name.span, seed: PlacementSeed(rawValue: 1)).rawValue)
     private static let flush = ReplicaEntry(
         keyHash: DatabaseID.all[1].flushHash, version: Version(time: 5, node: 0),
         content: .drop(.deleted, leavesTombstone: true))
@@ -31,7 +31,7 @@ struct DatabaseFlushTests {
         var table = try makeTable()
         let puts = (0...2).map { put(in: $0, at: time) }
         for entry in comesFirst ? [Self.flush] + puts : puts + [Self.flush] {
-            _ = table.apply(entry, at: Self.place, now: 0)
+            _ = table.apply(entry, at: Self.localPartition, now: 0)
         }
         let counts = DatabaseID.all.prefix(3).map { table.entries(of: $0) }
         #expect(counts == [1, time > 5 ? 1 : 0, 1])
@@ -40,8 +40,8 @@ struct DatabaseFlushTests {
     @Test func aFlushedEntryThatArrivesLateIsNotAskedForAgain() throws {
         var table = try makeTable()
         let late = put(in: 1, at: 4)
-        for entry in [Self.flush, late] { _ = table.apply(entry, at: Self.place, now: 0) }
-        let held = table.versions(in: late.keyHash...late.keyHash, countMax: 1, at: Self.place)
+        for entry in [Self.flush, late] { _ = table.apply(entry, at: Self.localPartition, now: 0) }
+        let held = table.versions(in: late.keyHash...late.keyHash, countMax: 1, at: Self.localPartition)
         #expect(held == [HeldVersion(keyHash: late.keyHash, version: Self.flush.version, isTombstone: true)])
     }
 }

@@ -20,17 +20,17 @@ struct DeadlineQueueTests {
         var now: MonotonicTime = 0
         for _ in 0..<2_000 {
             if Bool.random(using: &random) {
-                let place = Int.random(in: 0..<8, using: &random)
+                let index = Int.random(in: 0..<8, using: &random)
                 let time = now + .random(in: 0...30, using: &random)
-                queue.set(place, at: time)
-                table[place] = time
+                queue.set(index, at: time)
+                table[index] = time
             } else {
                 now += .random(in: 0...10, using: &random)
                 #expect(queue.next <= table.min()!)
                 var due: Set<Int> = []
-                while let place = queue.popDue(now: now) { due.insert(place) }
+                while let index = queue.popDue(now: now) { due.insert(index) }
                 #expect(due == Set(table.indices.filter { table[$0] <= now }))
-                for place in due { table[place] = .never }
+                for index in due { table[index] = .never }
             }
         }
     }

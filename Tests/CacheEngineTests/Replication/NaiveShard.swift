@@ -90,8 +90,8 @@ final class NaiveShard: ReplicaShard, @unchecked Sendable {
         if !changes.parts.contains(where: { $0.partition == partition }) {
             changes.parts.append(ShardChanges.Part(partition: partition))
         }
-        for place in changes.parts.indices where changes.parts[place].partition == partition {
-            change(&changes.parts[place])
+        for index in changes.parts.indices where changes.parts[index].partition == partition {
+            change(&changes.parts[index])
         }
     }
 }

@@ -25,7 +25,7 @@ final class NaiveTags: TagBook {
             })
     }
 
-    func learnTags(_ excerpt: TagExcerpt) {
+    func mergeTags(_ excerpt: TagExcerpt) {
         stamps.withLock { stamps in
             for stamp in excerpt.stamps { stamps[stamp.tag] = max(stamps[stamp.tag] ?? 0, stamp.time) }
         }

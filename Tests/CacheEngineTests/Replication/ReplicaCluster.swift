@@ -139,7 +139,7 @@ final class ReplicaCluster: @unchecked Sendable {
             guard links[[sender.id, message.to]] == link, receiver.isRunning,
                 nodes[message.to]?.identity == receiver.identity
             else { return }
-            receiver.hub.received(message.type, message.payload, from: sender)
+            receiver.hub.handleMessage(message.type, message.payload, from: sender)
         }
     }
 
@@ -173,8 +173,8 @@ final class ReplicaCluster: @unchecked Sendable {
         _ id: NodeID, _ partition: PartitionID, _ body: @escaping @Sendable (ReplicaHost, NaiveShard) -> Value
     ) -> Value {
         let node = node(id)
-        let place = Int(partition.rawValue) % Self.loopCount
-        let (host, shard) = (node.hosts[place], node.shards[place])
+        let index = Int(partition.rawValue) % Self.loopCount
+        let (host, shard) = (node.hosts[index], node.shards[index])
         return host.loop.wait { body(host, shard) }
     }
 
@@ -272,7 +272,7 @@ final class HostWatcher: ReplicaObserver {
     var lastToken: UInt64 = 0
     var onRouteChange: (PartitionID) -> Void = { _ in }
 
-    func ended(_ token: WriteToken, _ end: WriteEnd) { completions.removeValue(forKey: token)?(end) }
+    func writeEnded(_ token: WriteToken, _ end: WriteEnd) { completions.removeValue(forKey: token)?(end) }
 
     func routesChanged(_ partitions: [PartitionID]) { partitions.forEach(onRouteChange) }
 }

@@ -228,7 +228,7 @@ struct ReplicaHostTests {
             }
             if !payload.isEmpty { payload[0] %= 18 }
             let bytes = payload
-            cluster.first.wait { cluster.nodes[Self.n1]!.hub.received(type, bytes, from: peer) }
+            cluster.first.wait { cluster.nodes[Self.n1]!.hub.handleMessage(type, bytes, from: peer) }
         }
         #expect(cluster.waitUntilSettled())
         #expect(cluster.put(7, [1], Self.partitions[0]) == .held(copies: 2))

@@ -16,15 +16,15 @@ struct SharedEvictionTests {
         var rounds: [NodeID: [UInt64]] = [:]
         for now in 100..<125 as Range<UInt64> {
             for node in [a, b] {
-                _ = relief.note(101, of: node)
-                if let due = relief.takeRound(now: MonotonicTime(milliseconds: now)) {
+                _ = relief.recordPressure(101, of: node)
+                if let due = relief.takeDueFollower(now: MonotonicTime(milliseconds: now)) {
                     rounds[due, default: []].append(now)
                 }
             }
         }
         #expect(rounds == [a: [100, 110, 120], b: [101, 111, 121]])
         #expect(relief.nextDeadline == 130)
-        for node in [a, b] { _ = relief.note(100, of: node) }
+        for node in [a, b] { _ = relief.recordPressure(100, of: node) }
         #expect(relief.nextDeadline == .never)
     }
 
@@ -47,7 +47,7 @@ struct SharedEvictionTests {
             let partition = TableHarness.partition(of: key).rawValue
             if partition < 400, partition >= 200 || number < 30_000 { try harness.put(key, value) }
         }
-        for place in 200..<1_024 { harness.table.setReign(at: place, isPrimary: false, leavesTombstones: false) }
+        for index in 200..<1_024 { harness.table.setReign(at: index, isPrimary: false, leavesTombstones: false) }
         harness.table.followedPartitions = 200
         let (account, entries) = (harness.account, harness.table.entries)
 
@@ -66,7 +66,7 @@ struct SharedEvictionTests {
         let unit = 1 << 20
         let account = MemoryAccount(budget: 100 * unit, shards: 1)
         account.charge((102 - bodies) * unit)
-        account.keep(kept * unit, entries: 0, unlogged: 0)
+        account.adjustKept(kept * unit, entries: 0, unlogged: 0)
         #expect(account.reserve(bodies * unit) && account.pressure == 102)
         #expect(account.acknowledgedPressure == (isHelped ? 102 : 100))
         #expect(account.mayDeferEviction(extra: 0) == isHelped)

@@ -140,9 +140,9 @@ import Testing
 
         let now = cache.on("key") { $0.now }
         let entry = ahead(of: now)
-        let place = copy.on("key") { $0.box.contents.table.partitions.place(of: entry.partition) }
+        let index = copy.on("key") { $0.box.contents.table.partitions.localPartition(of: entry.partition) }
         let outcome = copy.on("key") { shard in
-            shard.box.contents.table.restore(entry.bytes.span, entry.version, at: place, now: now)
+            shard.box.contents.table.restore(entry.bytes.span, entry.version, at: index, now: now)
         }
         #expect(outcome == .ahead)
     }

@@ -19,7 +19,7 @@ struct IsolationTests {
     @Test func aNodeThatReachesNobodySaysSoWithinTenSeconds() throws {
         let network = CoreNetwork()
         network.start("n1", Self.roster())
-        network.run(for: .zero + ClusterCore.isolationPatience - 100)
+        network.run(for: .zero + ClusterCore.isolationWarningDelay - 100)
         #expect(text(network, "n1") == nil)
         #expect(network.run(atMost: 5_000) { text(network, "n1") != nil })
         #expect(try #require(text(network, "n1")).contains("n2: nothing listens at 10.0.0.2:7400"))

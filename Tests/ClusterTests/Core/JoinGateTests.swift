@@ -17,7 +17,7 @@ import Testing
     /// The gate's answer at each time, given the members heard from.
     private func answers(_ looks: [(heard: [Bool], now: MonotonicTime)]) -> [Bool] {
         var gate = JoinGate(startingAt: 100, patience: 1_000)
-        return looks.map { look in gate.look(members(heard: look.heard), now: look.now) }
+        return looks.map { look in gate.openIfDue(members(heard: look.heard), now: look.now) }
     }
 
     @Test func itOpensOnceAllAreHeardOfAndOnlyOnce() {
@@ -29,8 +29,8 @@ import Testing
 
     @Test func somebodyNewDoesNotCloseIt() {
         var gate = JoinGate(startingAt: 100, patience: 1_000)
-        let wasOpened = gate.look(members(heard: [true]), now: 200)
-        _ = gate.look(members(heard: [true, false]), now: 300)
+        let wasOpened = gate.openIfDue(members(heard: [true]), now: 200)
+        _ = gate.openIfDue(members(heard: [true, false]), now: 300)
         #expect(wasOpened && gate.isOpen)
     }
 

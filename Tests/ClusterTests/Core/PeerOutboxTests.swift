@@ -9,8 +9,11 @@ struct PeerOutboxTests {
     @Test func messagesToOneNodeShareAFrame() {
         var outbox = PeerOutbox(.replication, linkForLong: .control)
         for (byte, peer) in [(1 as UInt8, a), (2, b), (3, a)] { outbox.append(to: peer) { $0.append(byte) } }
-        #expect(outbox.take() == [PeerMessage(.replication, [1, 3], to: a), PeerMessage(.replication, [2], to: b)])
-        #expect(outbox.isEmpty && outbox.take().isEmpty)
+        #expect(
+            outbox.drainMessages() == [
+                PeerMessage(.replication, [1, 3], to: a), PeerMessage(.replication, [2], to: b),
+            ])
+        #expect(outbox.isEmpty && outbox.drainMessages().isEmpty)
     }
 
     @Test func aMessageThatSharesNoFrameKeepsItsPlace() {
@@ -19,7 +22,10 @@ struct PeerOutboxTests {
         outbox.append(to: a) { $0.append(UInt8(1)) }
         outbox.append(bulk)
         outbox.append(to: a) { $0.append(UInt8(2)) }
-        #expect(outbox.take() == [PeerMessage(.replication, [1], to: a), bulk, PeerMessage(.replication, [2], to: a)])
+        #expect(
+            outbox.drainMessages() == [
+                PeerMessage(.replication, [1], to: a), bulk, PeerMessage(.replication, [2], to: a),
+            ])
     }
 
     @Test(arguments: LinkKind.allCases) func shortMessagesShareFramesThatFitAndLongOnesGoAlone(_ linkForLong: LinkKind)
@@ -33,7 +39,7 @@ struct PeerOutboxTests {
         }
         var outbox = PeerOutbox(.exchange, linkForLong: linkForLong)
         for message in messages { outbox.append(to: a) { $0.append(raw: message) } }
-        let frames = outbox.take()
+        let frames = outbox.drainMessages()
         #expect(frames.flatMap(\.payload) == messages.flatMap { $0 })
         let long = frames.filter { $0.payload.count > LinkKind.control.payloadMax }
         #expect(long.map(\.payload) == messages.filter { $0.count > PeerOutbox.sharedMax })

@@ -56,9 +56,9 @@ struct LinkNetwork {
         random = SeededRandom(seed: seed)
         self.delays = delays
         let roster = Self.roster(ids)
-        for (place, id) in roster.nodes.map(\.id).enumerated() {
+        for (index, id) in roster.nodes.map(\.id).enumerated() {
             // Neither in the order of ids nor against it.
-            let identity = Self.identity(id, uid: UInt64(place * 7 % 5), boot: 1)
+            let identity = Self.identity(id, uid: UInt64(index * 7 % 5), boot: 1)
             nodes[id] = Node(table: LinkTable(own: identity, roster: roster, settings: settings))
         }
     }
@@ -118,8 +118,8 @@ struct LinkNetwork {
         let end = now + milliseconds
         while now < end {
             now += 1
-            while let place = nextEvent() {
-                let event = events.remove(at: place)
+            while let index = nextEvent() {
+                let event = events.remove(at: index)
                 let end = event.input.connection.map { End(node: event.node, boot: event.boot, id: $0) }
                 guard let node = nodes[event.node], node.isRunning, node.table.own.boot == event.boot else { continue }
                 if let end, wires[end] == nil, !event.input.isDialFailure { continue }
@@ -171,7 +171,7 @@ struct LinkNetwork {
     private mutating func dial(_ end: End, to target: NodeID) {
         let delay = Interval(milliseconds: UInt64.random(in: delays, using: &random))
         guard !isCut(end.node, target) else {
-            return post(.dialFailed(end.id, .timedOut), to: end, after: nodes[end.node]!.table.settings.dialTime)
+            return post(.dialFailed(end.id, .timedOut), to: end, after: nodes[end.node]!.table.settings.dialTimeout)
         }
         guard nodes[target]!.isRunning else { return post(.dialFailed(end.id, .refused), to: end, after: delay) }
         nodes[target]!.lastAccepted += 2

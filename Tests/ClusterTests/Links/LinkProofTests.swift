@@ -43,10 +43,10 @@ struct LinkProofTests {
         for input in [.start, .link(.accepted(id, claimed: nil)), .link(.received(id, hello.frame))] as [ClusterInput] {
             _ = core.step(input, at: moment, using: &random)
         }
-        #expect(core.links.number(of: peer) == nil && !core.membership.isLinked(to: peer))
+        #expect(core.links.connectionNumber(of: peer) == nil && !core.membership.isLinked(to: peer))
 
         let directives = core.step(.link(.received(id, Frame(type: type))), at: moment, using: &random)
-        #expect(core.links.number(of: peer) == 2 && core.membership.isLinked(to: peer))
+        #expect(core.links.connectionNumber(of: peer) == 2 && core.membership.isLinked(to: peer))
         guard type == .replication else { return }
         let told = directives.firstIndex { if case .links = $0 { true } else { false } }
         let delivered = directives.firstIndex { if case .message = $0 { true } else { false } }

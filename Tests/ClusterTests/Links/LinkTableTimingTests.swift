@@ -18,9 +18,10 @@ struct LinkTableTimingTests {
         network.run(60_000)
         let times = network.nodes[a]!.dials.map(\.time)
         let gaps = zip(times.dropFirst(), times).map { $0.since($1) - 1 }
-        for (place, gap) in gaps.enumerated() {
-            let wait = min(.milliseconds(settings.redialMin.milliseconds << UInt64(min(place, 20))), settings.redialMax)
-            #expect((wait / 2...wait + 1).contains(gap), "dial \(place) after \(gap) ms")
+        for (peerIndex, gap) in gaps.enumerated() {
+            let wait = min(
+                .milliseconds(settings.redialMin.milliseconds << UInt64(min(peerIndex, 20))), settings.redialMax)
+            #expect((wait / 2...wait + 1).contains(gap), "dial \(peerIndex) after \(gap) ms")
         }
         #expect(Set(gaps).count > gaps.count / 2, "no jitter: \(gaps)")
         #expect(network.nodes[a]!.refusedDials.count == times.count)
@@ -98,7 +99,7 @@ struct LinkTableTimingTests {
         var network = LinkNetwork(["a", "b"])
         let id = ConnectionID(rawValue: 1_000)
         network.give(.accepted(id, claimed: nil), to: b)
-        network.run(settings.helloTime - 1)
+        network.run(settings.helloTimeout - 1)
         #expect(network.nodes[b]!.table.connections[id] != nil)
         network.run(1)
         #expect(network.nodes[b]!.table.connections[id] == nil)
@@ -109,9 +110,9 @@ struct LinkTableTimingTests {
         network.call(a) { $0.start(at: $1) }
         network.run(1)
         network.blackHole = [[a, b]]
-        network.run(settings.helloTime + 10)
+        network.run(settings.helloTimeout + 10)
         network.blackHole = []
-        network.run(settings.dialTime + settings.redialMax)
+        network.run(settings.dialTimeout + settings.redialMax)
         #expect(network.isAgreed(a, b))
     }
 
@@ -203,8 +204,8 @@ struct LinkTableTimingTests {
             guard network.now.milliseconds % 1_000 == 0 else { return }
             for left in ids { for right in ids where left != right { _ = network.send("x", from: left, to: right) } }
         }
-        for (place, left) in ids.enumerated() {
-            for right in ids[(place + 1)...] {
+        for (peerIndex, left) in ids.enumerated() {
+            for right in ids[(peerIndex + 1)...] {
                 #expect(network.isAgreed(left, right), "\(left) \(right), seed \(seed)")
                 #expect(network.connectionCount(left, right) == 2, "\(left) \(right), seed \(seed)")
             }

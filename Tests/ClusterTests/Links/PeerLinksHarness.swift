@@ -66,17 +66,17 @@ final class LinkedNode: @unchecked Sendable {
     {
         let claims = try ids.map { _ in try PortClaim(SocketAddress(host: "127.0.0.1", port: 0)) }
         let roster = roster(ids, ports: claims.map(\.address.port))
-        return try zip(ids, zip(claims, secrets)).enumerated().map { place, node in
-            let identity = LinkNetwork.identity(NodeID(node.0)!, uid: UInt64(place + 1))
+        return try zip(ids, zip(claims, secrets)).enumerated().map { index, node in
+            let identity = LinkNetwork.identity(NodeID(node.0)!, uid: UInt64(index + 1))
             return try LinkedNode(
                 identity, roster: roster, claim: node.1.0, secrets: node.1.1, settings: settings)
         }
     }
 
     static func roster(_ ids: [String], ports: [UInt16], hosts: [String] = []) -> Roster {
-        let nodes = zip(ids, ports).enumerated().map { place, node in
+        let nodes = zip(ids, ports).enumerated().map { index, node in
             RosterNode(
-                id: NodeID(node.0)!, host: place < hosts.count ? hosts[place] : "127.0.0.1", peer: Int(node.1), http: 1,
+                id: NodeID(node.0)!, host: index < hosts.count ? hosts[index] : "127.0.0.1", peer: Int(node.1), http: 1,
                 resp: 2)
         }
         return Roster(cluster: "test", generation: 1, nodes: nodes, replicas: 2)
@@ -116,7 +116,7 @@ final class LinkedNode: @unchecked Sendable {
                 _ = peer
                 seen.withLock { $0.texts.append(String(decoding: frame.payload, as: UTF8.self)) }
             case .deliver(let peer, _, let frame):
-                perform(parts.requests.received(frame, from: peer, at: moment(loop)), parts, loop, seen)
+                perform(parts.requests.handleFrame(frame, from: peer, at: moment(loop)), parts, loop, seen)
             }
         }
     }

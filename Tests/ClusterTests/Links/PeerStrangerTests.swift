@@ -14,10 +14,10 @@ struct PeerStrangerTests {
 
     private func recordTypes(_ bytes: [UInt8]) -> [UInt8] {
         var types: [UInt8] = []
-        var place = 0
-        while place + 5 <= bytes.count {
-            types.append(bytes[place])
-            place += 5 + Int(bytes[place + 3]) << 8 + Int(bytes[place + 4])
+        var index = 0
+        while index + 5 <= bytes.count {
+            types.append(bytes[index])
+            index += 5 + Int(bytes[index + 3]) << 8 + Int(bytes[index + 4])
         }
         return types
     }

@@ -33,17 +33,17 @@ final class WireTap: @unchecked Sendable {
             self.note = note
         }
 
-        func received(_ bytes: Span<UInt8>) {
+        func handleInput(_ bytes: Span<UInt8>) {
             note(Array(span: bytes))
             other?.output.append(bytes)
             other?.flushAtEndOfTurn()
         }
 
-        func receivedEnd() { other?.finish() }
-        func drained() {}
+        func handleInputEnd() { other?.finish() }
+        func handleWritable() {}
         func checkDeadlines(now: MonotonicTime) {}
 
-        func closed() {
+        func handleClosed() {
             other?.close()
             other = nil
         }
@@ -68,15 +68,15 @@ final class WireTap: @unchecked Sendable {
         _ near: TCPConnection, on loop: EventLoop, to target: UInt16, _ passed: Monitor<[Passed]>
     ) {
         guard let address = try? SocketAddress(host: "127.0.0.1", port: target) else { return near.close() }
-        let place = passed.withLock { passed in
+        let index = passed.withLock { passed in
             passed.append(Passed())
             return passed.count - 1
         }
         _ = TCPDial(loop: loop, to: [address], time: 2_000) { result in
             guard case .success(let far) = result else { return near.close() }
             let sides = [
-                Side(near) { bytes in passed.withLock { $0[place].there += bytes } },
-                Side(far) { bytes in passed.withLock { $0[place].back += bytes } },
+                Side(near) { bytes in passed.withLock { $0[index].there += bytes } },
+                Side(far) { bytes in passed.withLock { $0[index].back += bytes } },
             ]
             (sides[0].other, sides[1].other) = (far, near)
             for side in sides {
@@ -108,16 +108,16 @@ final class RoguePeer: @unchecked Sendable {
             self.hello = hello
         }
 
-        func secured() {
+        func handleSecured() {
             FrameCodec.append(hello, to: connection.output)
             connection.flushAtEndOfTurn()
         }
 
-        func received(_ bytes: Span<UInt8>) {}
-        func receivedEnd() { connection.close() }
-        func drained() {}
+        func handleInput(_ bytes: Span<UInt8>) {}
+        func handleInputEnd() { connection.close() }
+        func handleWritable() {}
         func checkDeadlines(now: MonotonicTime) {}
-        func closed() {}
+        func handleClosed() {}
     }
 
     init(key: String, says identity: PeerIdentity, to address: SocketAddress, secret: String) throws {

@@ -43,9 +43,9 @@ struct RequestTableTests {
                 let (there, back) = (toServing, toAsking)
                 (toServing, toAsking) = ([], [])
                 for frame in there {
-                    note(serving.received(frame, from: LinkNetwork.identity(a), at: moment))
+                    note(serving.handleFrame(frame, from: LinkNetwork.identity(a), at: moment))
                 }
-                for frame in back { note(asking.received(frame, from: LinkNetwork.identity(b), at: moment)) }
+                for frame in back { note(asking.handleFrame(frame, from: LinkNetwork.identity(b), at: moment)) }
             }
         }
 

@@ -92,23 +92,23 @@ struct MembershipCodecTests {
     }
 
     struct Wrong: Sendable {
-        let place: Int
+        let index: Int
         let byte: UInt8
         let fault: WireFault
     }
 
     /// The first message of all, with one byte changed.
     @Test(arguments: [
-        Wrong(place: 0, byte: 6, fault: .invalid), Wrong(place: 17, byte: 2, fault: .invalid),
-        Wrong(place: 16, byte: 0xff, fault: .invalid), Wrong(place: 58, byte: 33, fault: .invalid),
-        Wrong(place: 59, byte: 4, fault: .invalid),
-        Wrong(place: 68, byte: 2, fault: .invalid), Wrong(place: 69, byte: 65, fault: .tooLong),
-        Wrong(place: 71, byte: 0, fault: .invalid), Wrong(place: 71, byte: 33, fault: .invalid),
-        Wrong(place: 72, byte: UInt8(ascii: "N"), fault: .invalid),
+        Wrong(index: 0, byte: 6, fault: .invalid), Wrong(index: 17, byte: 2, fault: .invalid),
+        Wrong(index: 16, byte: 0xff, fault: .invalid), Wrong(index: 58, byte: 33, fault: .invalid),
+        Wrong(index: 59, byte: 4, fault: .invalid),
+        Wrong(index: 68, byte: 2, fault: .invalid), Wrong(index: 69, byte: 65, fault: .tooLong),
+        Wrong(index: 71, byte: 0, fault: .invalid), Wrong(index: 71, byte: 33, fault: .invalid),
+        Wrong(index: 72, byte: UInt8(ascii: "N"), fault: .invalid),
     ])
     func wrongByteHasItsFault(_ wrong: Wrong) {
         var bytes = MembershipCodec.encode(Self.messages[0])
-        bytes[wrong.place] = wrong.byte
+        bytes[wrong.index] = wrong.byte
         #expect(throws: wrong.fault) { try MembershipCodec.decode(bytes.span) }
     }
 

@@ -188,7 +188,7 @@ final class MembershipNetwork {
     private func handle(_ input: Input, at id: NodeID) {
         perform(id) { core, _ in
             switch input {
-            case .message(let message, let from): core.received(message, from: from, at: moment)
+            case .message(let message, let from): core.handleMessage(message, from: from, at: moment)
             case .up(let peer): core.linkUp(peer, at: moment)
             case .broke(let peer): core.linkBroke(peer, at: moment)
             case .closed(let peer): core.linkClosed(peer, at: moment)

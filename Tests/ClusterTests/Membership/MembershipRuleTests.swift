@@ -38,12 +38,12 @@ struct MembershipRuleTests {
                 at: moment(1_000), using: &random)
             for index in 1..<count {
                 directives += core.linkUp(identity(index), at: moment(1_000))
-                hear(index)
+                receiveMessage(index)
             }
             directives = []
         }
 
-        mutating func hear(
+        mutating func receiveMessage(
             _ index: Int, incarnation: UInt64 = 100, state: MemberState = .alive,
             held: MembershipMessage.HeldView? = nil,
             claims: [MemberClaim] = [], from peer: PeerIdentity? = nil
@@ -52,7 +52,7 @@ struct MembershipRuleTests {
                 sequence: 1, incarnation: Incarnation(rawValue: incarnation), state: state,
                 payload: HeartbeatPayload(clock: 0, roster: roster(3).version, epoch: 0),
                 held: held ?? .init(state: .alive, incarnation: core.incarnation), claims: claims)
-            directives += core.received(.heartbeat(heartbeat), from: peer ?? identity(index), at: moment(now))
+            directives += core.handleMessage(.heartbeat(heartbeat), from: peer ?? identity(index), at: moment(now))
         }
 
         mutating func tick(_ time: MonotonicTime) {
@@ -102,8 +102,8 @@ struct MembershipRuleTests {
 
     @Test func nodeOutsideTheRosterIsNoMember() {
         var subject = Subject(2)
-        subject.hear(3)
-        subject.hear(1, claims: [Self.claim(3, .alive)])
+        subject.receiveMessage(3)
+        subject.receiveMessage(1, claims: [Self.claim(3, .alive)])
         #expect(subject.core.members.count == 2)
         #expect(subject.events == [])
     }
@@ -117,7 +117,7 @@ struct MembershipRuleTests {
         #expect(subject.core.state(of: Self.ids[2]) == nil)
         #expect(subject.directives.contains(.closeLinks(Self.ids[2])))
         // Later gossip about the removed node is ignored.
-        subject.hear(1, claims: [Self.claim(2, .alive, incarnation: 200)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .alive, incarnation: 200)])
         #expect(subject.core.state(of: Self.ids[2]) == nil)
     }
 
@@ -144,7 +144,7 @@ struct MembershipRuleTests {
     @Test func suspectRefutesWithHigherIncarnation() {
         var subject = Subject()
         let before = subject.core.incarnation
-        subject.hear(1, claims: [Self.claim(0, .suspect, by: [(2, false)])])
+        subject.receiveMessage(1, claims: [Self.claim(0, .suspect, by: [(2, false)])])
         #expect(subject.core.incarnation == before.next)
         subject.directives = []
         subject.wait(until: 1_100)
@@ -156,7 +156,7 @@ struct MembershipRuleTests {
     @Test func nodeThatIsToldHowItIsHeldRefutesAtOnce() {
         var subject = Subject()
         let before = subject.core.incarnation
-        subject.hear(1, held: .init(state: .unreachable, incarnation: before))
+        subject.receiveMessage(1, held: .init(state: .unreachable, incarnation: before))
         #expect(subject.heartbeats(to: 1).map(\.incarnation) == [before.next])
     }
 
@@ -166,16 +166,16 @@ struct MembershipRuleTests {
         #expect(subject.state(1) == .suspect)
         #expect(subject.core.members[1].incarnation == Incarnation(rawValue: 100))
         // A third member that hears it does not make it alive.
-        subject.hear(2, claims: [Self.claim(1, .alive)])
+        subject.receiveMessage(2, claims: [Self.claim(1, .alive)])
         #expect(subject.state(1) == .suspect)
-        subject.hear(2, claims: [Self.claim(1, .alive, incarnation: 101)])
+        subject.receiveMessage(2, claims: [Self.claim(1, .alive, incarnation: 101)])
         #expect(subject.state(1) == .alive)
     }
 
     @Test func accusationOfAnEarlierIncarnationIsNoAccusation() {
         var subject = Subject()
         let before = subject.core.incarnation
-        subject.hear(1, claims: [Self.claim(0, .unreachable, incarnation: 99)])
+        subject.receiveMessage(1, claims: [Self.claim(0, .unreachable, incarnation: 99)])
         #expect(subject.core.incarnation == before)
     }
 
@@ -184,7 +184,7 @@ struct MembershipRuleTests {
     @Test(arguments: [MemberState.alive, .suspect, .unreachable, .left])
     func nodeJumpsAboveWhatIsSaidOfItsPredecessor(state: MemberState) {
         var subject = Subject()
-        subject.hear(1, claims: [Self.claim(0, state, incarnation: 700, boot: 70, uid: 9)])
+        subject.receiveMessage(1, claims: [Self.claim(0, state, incarnation: 700, boot: 70, uid: 9)])
         #expect(subject.core.incarnation == Incarnation(rawValue: 701))
     }
 
@@ -201,7 +201,7 @@ struct MembershipRuleTests {
                     uid: UInt64.random(in: 0...1, using: &random))
             }
             subject.now += .random(in: 0...40, using: &random)
-            subject.hear(
+            subject.receiveMessage(
                 Int.random(in: 1...3, using: &random), incarnation: UInt64.random(in: 90...130, using: &random),
                 claims: claims)
             if step % 7 == 0 { subject.tick(subject.now) }
@@ -217,9 +217,9 @@ struct MembershipRuleTests {
     @Test func aNodeThatHearsAnAccusedMemberWarnsItAndKeepsItAlive() {
         var subject = Subject()
         subject.now = 1_100
-        subject.hear(2)
+        subject.receiveMessage(2)
         subject.directives = []
-        subject.hear(1, claims: [Self.claim(2, .unreachable)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .unreachable)])
         #expect(subject.state(2) == .alive)
         #expect(subject.heartbeats(to: 2).map(\.held.state) == [.unreachable])
     }
@@ -227,11 +227,11 @@ struct MembershipRuleTests {
     @Test func aNodeThatCannotHearAnAccusedMemberBelievesTheAccuser() {
         var subject = Subject()
         subject.now = 5_000
-        for index in 1...2 { subject.hear(index) }
+        for index in 1...2 { subject.receiveMessage(index) }
         subject.wait(until: 5_700)
-        subject.hear(1, claims: [Self.claim(2, .suspect, by: [(1, false)])])
+        subject.receiveMessage(1, claims: [Self.claim(2, .suspect, by: [(1, false)])])
         #expect(subject.state(2) == .suspect)
-        subject.hear(1, claims: [Self.claim(2, .unreachable)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .unreachable)])
         #expect(subject.state(2) == .unreachable)
         #expect(subject.events.map(\.cause) == [.rumour, .rumour])
         #expect(subject.directives.contains(.closeLinks(Self.ids[2])))
@@ -242,14 +242,14 @@ struct MembershipRuleTests {
         var subject = Subject()
         subject.wait(until: 1_700)
         subject.directives = []
-        subject.hear(1, claims: [Self.claim(2, .unreachable)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .unreachable)])
         #expect(subject.state(2) == .alive)
         #expect(subject.heartbeats(to: 2).map(\.held.state) == [.unreachable])
         subject.directives += subject.core.linkBroke(Self.identity(2), at: Self.moment(1_700))
-        subject.hear(1, claims: [Self.claim(2, .unreachable)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .unreachable)])
         #expect(subject.state(2) == .suspect)
         subject.directives += subject.core.dialRefused(Self.ids[2], at: Self.moment(1_700))
-        subject.hear(1, claims: [Self.claim(2, .unreachable)])
+        subject.receiveMessage(1, claims: [Self.claim(2, .unreachable)])
         #expect(subject.state(2) == .unreachable)
     }
 
@@ -259,8 +259,8 @@ struct MembershipRuleTests {
         var subject = Subject(4)
         for time in stride(from: 1_250, through: 1_500, by: 250) as StrideThrough<UInt64> {
             subject.tick(MonotonicTime(milliseconds: time))
-            subject.hear(2)
-            subject.hear(3)
+            subject.receiveMessage(2)
+            subject.receiveMessage(3)
         }
         subject.directives = []
         subject.wait(until: 1_501)
@@ -279,7 +279,7 @@ struct MembershipRuleTests {
         let answer = MembershipMessage.RelayedProbe(
             step: .result, origin: Self.ids[0], target: Self.ids[1], askedAt: 1_500,
             held: .init(state: .alive, incarnation: Incarnation(rawValue: 100)), claim: Self.claim(1, .alive))
-        subject.directives += subject.core.received(.relay(answer), from: Self.identity(2), at: Self.moment(1_600))
+        subject.directives += subject.core.handleMessage(.relay(answer), from: Self.identity(2), at: Self.moment(1_600))
         subject.wait(until: 2_499)
         #expect(subject.state(1) == .alive)
         subject.wait(until: 2_501)
@@ -292,10 +292,10 @@ struct MembershipRuleTests {
             step: .ask, origin: Self.ids[1], target: Self.ids[2], askedAt: 5,
             held: .init(state: .suspect, incarnation: Incarnation(rawValue: 100)))
         #expect(
-            subject.core.received(.relay(ask), from: Self.identity(1), at: Self.moment(1_001))
+            subject.core.handleMessage(.relay(ask), from: Self.identity(1), at: Self.moment(1_001))
                 == [.send(.relay(Self.with(ask, .probe)), to: Self.ids[2])])
         let answer = Self.with(ask, .answer, Self.claim(2, .alive, incarnation: 101))
-        let passed = subject.core.received(.relay(answer), from: Self.identity(2), at: Self.moment(1_002))
+        let passed = subject.core.handleMessage(.relay(answer), from: Self.identity(2), at: Self.moment(1_002))
         #expect(passed.contains(.send(.relay(Self.with(answer, .result, answer.claim)), to: Self.ids[1])))
         // The relay has learnt what the target said of itself.
         #expect(subject.core.members[2].incarnation == Incarnation(rawValue: 101))
@@ -317,7 +317,7 @@ struct MembershipRuleTests {
         let probe = MembershipMessage.RelayedProbe(
             step: .probe, origin: Self.ids[2], target: Self.ids[0], askedAt: 5,
             held: .init(state: .suspect, incarnation: before))
-        let directives = subject.core.received(.relay(probe), from: Self.identity(1), at: Self.moment(1_001))
+        let directives = subject.core.handleMessage(.relay(probe), from: Self.identity(1), at: Self.moment(1_001))
         let claims = directives.compactMap { directive -> MemberClaim? in
             if case .send(.relay(let relay), to: Self.ids[1]) = directive { relay.claim } else { nil }
         }
@@ -340,7 +340,7 @@ struct MembershipRuleTests {
     @Test func stallIsSeenWhateverInputComesFirst() {
         var subject = Subject()
         subject.now = 9_000
-        subject.hear(1)
+        subject.receiveMessage(1)
         subject.tick(9_001)
         #expect(subject.state(2) == .alive)
         #expect(subject.events == [])
@@ -380,9 +380,9 @@ struct MembershipRuleTests {
         subject.directives += subject.core.dialRefused(Self.ids[1], at: Self.moment(1_002))
         #expect(subject.state(1) == .suspect)
         subject.now = 1_003
-        subject.hear(2, claims: [Self.claim(1, .suspect, by: [(2, false)])])
+        subject.receiveMessage(2, claims: [Self.claim(1, .suspect, by: [(2, false)])])
         #expect(subject.state(1) == .suspect)
-        subject.hear(2, claims: [Self.claim(1, .suspect, by: [(2, true)])])
+        subject.receiveMessage(2, claims: [Self.claim(1, .suspect, by: [(2, true)])])
         #expect(subject.state(1) == .unreachable)
     }
 
@@ -431,7 +431,7 @@ struct MembershipRuleTests {
         let again = Self.identity(1, boot: 200)
         subject.directives += subject.core.linkUp(again, at: Self.moment(1_100))
         subject.now = 1_101
-        subject.hear(1, incarnation: 200, from: again)
+        subject.receiveMessage(1, incarnation: 200, from: again)
         #expect(subject.events.map(\.identity) == [again])
         #expect(subject.events.map(\.previous) == [.alive])
         #expect(subject.events.map(\.state) == [.alive])
@@ -439,9 +439,9 @@ struct MembershipRuleTests {
 
     @Test func framesOfAnEarlierProcessAreNotHeard() {
         var subject = Subject()
-        subject.hear(1, incarnation: 200, from: Self.identity(1, boot: 200))
+        subject.receiveMessage(1, incarnation: 200, from: Self.identity(1, boot: 200))
         subject.directives = []
-        subject.hear(1, incarnation: 300, from: Self.identity(1, boot: 100))
+        subject.receiveMessage(1, incarnation: 300, from: Self.identity(1, boot: 100))
         #expect(subject.core.members[1].identity == Self.identity(1, boot: 200))
         #expect(subject.directives == [])
     }
@@ -449,11 +449,11 @@ struct MembershipRuleTests {
     @Test func secondNodeWithAnIDThatIsStillHeardIsRefused() {
         var subject = Subject()
         let other = Self.identity(1, uid: 66, boot: 900)
-        subject.hear(1, incarnation: 900, from: other)
+        subject.receiveMessage(1, incarnation: 900, from: other)
         #expect(subject.core.members[1].identity == Self.identity(1))
         #expect(subject.directives == [.conflict(other)])
         // Nor is it believed of somebody else.
-        subject.hear(2, claims: [Self.claim(1, .alive, incarnation: 900, boot: 900, uid: 66)])
+        subject.receiveMessage(2, claims: [Self.claim(1, .alive, incarnation: 900, boot: 900, uid: 66)])
         #expect(subject.core.members[1].identity == Self.identity(1))
     }
 
@@ -465,7 +465,7 @@ struct MembershipRuleTests {
         // It is told how its predecessor is held, jumps above, and is the member.
         #expect(subject.heartbeats(to: 1).last?.held.incarnation == Incarnation(rawValue: 100))
         subject.now = 1_101
-        subject.hear(1, incarnation: 101, from: wiped)
+        subject.receiveMessage(1, incarnation: 101, from: wiped)
         #expect(subject.state(1) == .alive)
         #expect(subject.core.members[1].identity == wiped)
     }
@@ -474,10 +474,10 @@ struct MembershipRuleTests {
 
     @Test func linkedNodesCompareAllTheyHoldAndSendItOnlyIfItDiffers() {
         var subject = Subject()
-        let same = subject.core.received(
+        let same = subject.core.handleMessage(
             .exchange(viewHash: subject.core.viewHash), from: Self.identity(1), at: Self.moment(1_001))
         #expect(same == [])
-        let other = subject.core.received(.exchange(viewHash: 1), from: Self.identity(1), at: Self.moment(1_001))
+        let other = subject.core.handleMessage(.exchange(viewHash: 1), from: Self.identity(1), at: Self.moment(1_001))
         guard case .send(.state(let state), to: Self.ids[1]) = other.first else {
             Issue.record("no state was sent: \(other)")
             return

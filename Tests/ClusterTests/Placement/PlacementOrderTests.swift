@@ -11,7 +11,7 @@ struct PlacementOrderTests {
         let order = PlacementOrder(nodes: PlacementRosters.numbered(count), replicas: 2, seed: Self.seed)
         #expect(order.homeCount == min(2, count))
         for partition in PartitionID.all {
-            #expect(order.places(of: partition).sorted() == Array(0..<UInt16(count)))
+            #expect(order.nodeIndexes(of: partition).sorted() == Array(0..<UInt16(count)))
             #expect(order.homeOwners(of: partition) == Array(order.nodes(of: partition).prefix(order.homeCount)))
         }
     }
@@ -31,7 +31,9 @@ struct PlacementOrderTests {
         let ten = [4, 8, 2, 4, 4].enumerated().map { PlacementNode(id: PlacementRosters.id("n\($0)"), weight: $1) }
         let first = PlacementOrder(nodes: one, replicas: 2, seed: Self.seed)
         let second = PlacementOrder(nodes: ten, replicas: 2, seed: Self.seed)
-        for partition in PartitionID.all { #expect(first.places(of: partition) == second.places(of: partition)) }
+        for partition in PartitionID.all {
+            #expect(first.nodeIndexes(of: partition) == second.nodeIndexes(of: partition))
+        }
     }
 
     @Test(arguments: [1, 2, 3])
@@ -41,13 +43,13 @@ struct PlacementOrderTests {
         let nodes = weights.enumerated().map { PlacementNode(id: PlacementRosters.id("n\($0)"), weight: $1) }
         let order = PlacementOrder(nodes: nodes, replicas: replicas, seed: Self.seed)
         let loads = PlacementLoads(order)
-        for (place, weight) in weights.enumerated() {
+        for (index, weight) in weights.enumerated() {
             let mean = 1024 * weight / whole
-            #expect(Double(loads.primaries[place]) <= max(mean.rounded(.up), 1.1 * mean), "\(place)")
+            #expect(Double(loads.primaries[index]) <= max(mean.rounded(.up), 1.1 * mean), "\(index)")
             // Two and a half deviations below, as no cap holds a node up.
-            #expect(Double(loads.primaries[place]) >= mean - 2.5 * mean.squareRoot(), "\(place)")
+            #expect(Double(loads.primaries[index]) >= mean - 2.5 * mean.squareRoot(), "\(index)")
             let copies = mean * Double(replicas - 1)
-            #expect(Double(loads.copies[place]) <= max(copies.rounded(.up), 1.1 * copies), "\(place)")
+            #expect(Double(loads.copies[index]) <= max(copies.rounded(.up), 1.1 * copies), "\(index)")
         }
     }
 
@@ -56,14 +58,14 @@ struct PlacementOrderTests {
         let order = PlacementOrder(nodes: nodes, replicas: 2, seed: Self.seed)
         let caps = PlacementCaps(nodes: nodes, owners: 2, partitions: 1024)
         let loads = PlacementLoads(order)
-        for place in nodes.indices {
-            #expect(loads.primaries[place] <= caps.primaries[place] && loads.copies[place] <= caps.copies[place])
+        for index in nodes.indices {
+            #expect(loads.primaries[index] <= caps.primaries[index] && loads.copies[index] <= caps.copies[index])
         }
         #expect(loads.primaries[0] + loads.copies[0] >= 1000)
     }
 
     @Test(.optimisedOnly, arguments: [21, 22, 23, 24] as [UInt64])
-    func noPartitionAndNodeWouldRatherHaveEachOther(seed: UInt64) {
+    func placementIsAStableMatching(seed: UInt64) {
         var random = SeededRandom(seed: seed)
         let nodes = PlacementRosters.drawn(Int.random(in: 4...40, using: &random), using: &random)
         let order = PlacementOrder(nodes: nodes, replicas: 2, seed: Self.seed)
@@ -72,14 +74,14 @@ struct PlacementOrderTests {
         var weakest = order.nodes.map { _ in 0.0 }
         var held = order.nodes.map { _ in 0 }
         for partition in PartitionID.all {
-            for owner in order.homePlaces(of: partition).map(Int.init) {
+            for owner in order.homeIndexes(of: partition).map(Int.init) {
                 held[owner] += 1
                 weakest[owner] = max(weakest[owner], scores[owner][Int(partition.rawValue)])
             }
         }
         for partition in PartitionID.all {
             let number = Int(partition.rawValue)
-            let owners = order.homePlaces(of: partition)
+            let owners = order.homeIndexes(of: partition)
             let worst = owners.map { scores[Int($0)][number] }.max() ?? 0
             for node in order.nodes.indices where !owners.contains(UInt16(node)) && scores[node][number] < worst {
                 let isFull = held[node] == caps.primaries[node] + caps.copies[node]
@@ -97,7 +99,7 @@ struct PlacementOrderTests {
             let seed = PlacementSeed(clusterName: "cluster \(number)")
             let order = PlacementOrder(nodes: nodes, replicas: replicas, seed: seed)
             for partition in PartitionID.all {
-                let used = Set(order.homePlaces(of: partition).map { order.nodes[Int($0)].zone })
+                let used = Set(order.homeIndexes(of: partition).map { order.nodes[Int($0)].zone })
                 #expect(used.count == replicas, "cluster \(number), partition \(partition.rawValue)")
             }
             let loads = PlacementLoads(order)
@@ -110,7 +112,7 @@ struct PlacementOrderTests {
         let nodes = (0..<6).map { PlacementNode(id: PlacementRosters.id("n\($0)"), zone: $0 < 3 ? "a" : "b") }
         let order = PlacementOrder(nodes: nodes, replicas: 3, seed: Self.seed)
         for partition in PartitionID.all {
-            #expect(Set(order.homePlaces(of: partition).map { order.nodes[Int($0)].zone }).count == 2)
+            #expect(Set(order.homeIndexes(of: partition).map { order.nodes[Int($0)].zone }).count == 2)
         }
     }
 

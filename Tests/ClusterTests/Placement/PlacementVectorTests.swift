@@ -34,10 +34,10 @@ struct PlacementVectorTests {
 
     /// Each partition's owners as places, two hexadecimal digits each.
     private func text(_ placement: Placement) -> String {
-        let places = Dictionary(uniqueKeysWithValues: placement.order.nodes.enumerated().map { ($1.id, $0) })
+        let indexes = Dictionary(uniqueKeysWithValues: placement.order.nodes.enumerated().map { ($1.id, $0) })
         return PartitionID.all.map { partition in
             placement.owners(of: partition).map { id in
-                let digits = String(places[id] ?? 255, radix: 16)
+                let digits = String(indexes[id] ?? 255, radix: 16)
                 return digits.count == 1 ? "0" + digits : digits
             }.joined()
         }.joined(separator: " ")
@@ -63,8 +63,8 @@ struct PlacementVectorTests {
             #expect(text(present) == roster.present, "\(roster.note)")
             #expect(present.epoch == roster.epochPresent, "\(roster.note)")
             var bytes: [UInt8] = []
-            for place in PartitionID.all.flatMap({ order.places(of: $0) }) {
-                bytes += [UInt8(place & 0xFF), UInt8(place >> 8)]
+            for index in PartitionID.all.flatMap({ order.nodeIndexes(of: $0) }) {
+                bytes += [UInt8(index & 0xFF), UInt8(index >> 8)]
             }
             #expect(XXH3.hash(bytes.span, seed: 0) == UInt64(roster.orders, radix: 16), "\(roster.note)")
         }
@@ -75,7 +75,7 @@ struct PlacementVectorTests {
             let nodes = nodes(of: roster)
             let sorted = nodes.map(\.id).sorted()
             let jobs = JobPlacement(nodes: nodes, replicas: 3, seed: PlacementSeed(clusterName: roster.cluster))
-            let expected = roster.jobs.map { places in places.map { sorted[$0] } }
+            let expected = roster.jobs.map { indexes in indexes.map { sorted[$0] } }
             #expect(JobPartitionID.first(16).map { jobs.replicas(of: $0) } == expected, "\(roster.note)")
         }
     }

@@ -14,7 +14,7 @@ struct RegistryExchangeTests {
             let question = RegistryMessage.compare(registry.range(after: after)).bytes
             #expect(question.count <= RequestTable.payloadMax - 1)
             guard case .compare(let range) = try RegistryMessage(decoding: question.span) else { return messages }
-            let answer = other.news(for: range).bytes
+            let answer = other.missingRecords(for: range).bytes
             #expect(answer.count <= RequestTable.payloadMax)
             let news = try RegistryNews(decoding: answer.span)
             _ = registry.merge(news.records, now: 1)

@@ -43,7 +43,7 @@ struct RegistryTests {
         #expect(registry.view["a"] == nil)
         #expect(registry.all.count == 1)
         _ = try registry.change("state/a", to: nil, by: "ann", at: Self.n1, now: 2)
-        #expect(registry.tidy(now: WallTime(milliseconds: 400 * Self.day)) == false)
+        #expect(registry.removeExpired(now: WallTime(milliseconds: 400 * Self.day)) == false)
         #expect(
             registry.all.map(\.key) == ["a"]
                 && registry.merge([old], now: WallTime(milliseconds: 400 * Self.day)).isEmpty)
@@ -63,7 +63,7 @@ struct RegistryTests {
         }
         let now = WallTime(milliseconds: 400 * Self.day)
         let untidied = present.all
-        _ = present.tidy(now: now)
+        _ = present.removeExpired(now: now)
         #expect((1_000..<1_050).contains(present.all.count) && present["k1499"] != nil && present["k0"] == nil)
         #expect(present.merge(untidied, now: now).isEmpty)
 
@@ -77,8 +77,8 @@ struct RegistryTests {
         let record = try registry.change("a", to: [1], by: "ann", until: 500, at: Self.n1, now: 1)
         _ = try registry.change("b", to: [1], by: "ann", until: 900, at: Self.n1, now: 1)
         #expect(registry.nextEnd == 500)
-        #expect(registry.tidy(now: 499) == false)
-        #expect(registry.tidy(now: 500) == true)
+        #expect(registry.removeExpired(now: 499) == false)
+        #expect(registry.removeExpired(now: 500) == true)
         #expect(registry.view.records.map(\.key) == ["b"])
         #expect(registry.nextEnd == 900)
         var other = Registry()
@@ -143,11 +143,11 @@ struct RegistryTests {
         let read = try RegistryFile.read(bytes, now: 1)
         #expect(read.0.all == registry.all)
         #expect(read.1.records == changes.records)
-        for place in bytes.indices {
+        for index in bytes.indices {
             var damaged = bytes
-            damaged[place] ^= 0x10
+            damaged[index] ^= 0x10
             #expect(throws: WireFault.self) { try RegistryFile.read(damaged, now: 1) }
-            #expect(throws: WireFault.self) { try RegistryFile.read(Array(bytes[..<place]), now: 1) }
+            #expect(throws: WireFault.self) { try RegistryFile.read(Array(bytes[..<index]), now: 1) }
         }
     }
 }

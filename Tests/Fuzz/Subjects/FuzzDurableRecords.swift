@@ -19,7 +19,7 @@ struct FuzzDurableRecords: FuzzSubject {
             [.clear(through: version)],
             receipt: WriteReceipt(id: WriteID(high: 1, low: 2), executedAt: WallTime(milliseconds: 3), outcome: [4])
         )
-        let log = writer.take(max: .max)
+        let log = writer.takeChunk(max: .max)
         return [[0] + log, [200] + log]
     }
 
@@ -43,6 +43,6 @@ struct FuzzDurableRecords: FuzzSubject {
             reader.add(DurableChunk(number: UInt64(start), epoch: epoch, bytes: Array(log[start...].prefix(chunk))))
             while let record = try reader.next() { writer.add(record.entries, receipt: record.receipt) }
         }
-        return writer.take(max: .max)
+        return writer.takeChunk(max: .max)
     }
 }

@@ -47,17 +47,17 @@ private func cuts(of count: Int, _ source: [UInt8]) -> [Int] {
 /// first of them end most streams.
 private func frames(_ source: [UInt8]) -> [Frame] {
     var frames: [Frame] = []
-    var place = 0
-    while place + 3 <= source.count {
-        let type = FrameType.allCases[Int(source[place]) % FrameType.allCases.count]
-        let end = min(place + 3 + Int(source[place + 2]), source.count)
-        let isWhole = type.mayBeCut && source[place + 1] & 4 == 0
+    var index = 0
+    while index + 3 <= source.count {
+        let type = FrameType.allCases[Int(source[index]) % FrameType.allCases.count]
+        let end = min(index + 3 + Int(source[index + 2]), source.count)
+        let isWhole = type.mayBeCut && source[index + 1] & 4 == 0
         frames.append(
             Frame(
-                type: type, flags: isWhole ? 0 : source[place + 1] & (type.mayBeCut ? 3 : 255),
-                stream: UInt32(source[place]) << 20,
-                payload: Array(source[(place + 3)..<end])))
-        place = end
+                type: type, flags: isWhole ? 0 : source[index + 1] & (type.mayBeCut ? 3 : 255),
+                stream: UInt32(source[index]) << 20,
+                payload: Array(source[(index + 3)..<end])))
+        index = end
     }
     return frames
 }

@@ -39,7 +39,7 @@ private func checkRewriting(of document: JSONValue) {
 /// The faults of its members lead to the same places that each value knows of itself.
 private func checkPlaces(of document: JSONValue, in source: Span<UInt8>) {
     let faults = JSONFaults()
-    JSONFields(of: document, faults).finish()
+    JSONFields(of: document, faults).reportExtraMembers()
     for fault in faults.report(in: document) {
         check((0..<source.count).contains(fault.offset), "a fault outside of the document: \(fault)")
     }

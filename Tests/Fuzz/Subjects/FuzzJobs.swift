@@ -19,7 +19,8 @@ struct FuzzJobs: FuzzSubject {
         (report.notes.unheard, report.notes.notices) = (FuzzRaft.members.all.map(\.id), ["restoring"])
         let lease = LeaseCall.Part(JobPartitionID(rawValue: 1), LeaseRequest(queues: ["mail"]))
         return [
-            JobTick(time: WallTime(milliseconds: 1), leasesMayEnd: true, retention: JobRetention(), oldPlace: 2).bytes,
+            JobTick(time: WallTime(milliseconds: 1), leasesMayEnd: true, retention: JobRetention(), retentionCursor: 2)
+                .bytes,
             JobRewind(time: WallTime(milliseconds: 2), relativeSince: WallTime(milliseconds: 1)).bytes, report.bytes,
             LeaseCall(id: WriteID(high: 1, low: 2), waits: true, parts: [lease]).bytes,
             JobManifestQuestion.agree(manifest, roster: RosterVersion(generation: 1, hash: 2)).bytes,

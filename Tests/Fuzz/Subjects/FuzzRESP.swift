@@ -42,7 +42,7 @@ private func decode(_ bytes: [UInt8], cuts: [Int], budget: Budget) -> Outcome {
                 check(count > 0 && count <= kept.count, "\(count) consumed of \(kept.count)")
                 kept.removeFirst(count)
             }
-            let count = decoder.kept(of: kept.span)
+            let count = decoder.bytesToKeep(of: kept.span)
             check(count >= 0 && count <= kept.count, "\(count) kept of \(kept.count)")
             kept.removeLast(kept.count - count)
         }

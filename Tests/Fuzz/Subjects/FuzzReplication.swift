@@ -106,8 +106,8 @@ extension FuzzReplication {
             .exchange(.init(session: 1, entries: entries, wanted: [2])), .exchanged(session: 1, entries),
             .offer(.init(session: 1, root: 2, time: 3, leavesTombstones: true)), .pull(number: 1, keyHash: 2, start: 3),
             .part(.init(number: 1, version: version, bytes: [2], next: 3)),
-            .poll(number: 1, until: WallTime(milliseconds: 2)),
-            .polled(
+            .leaseRequest(number: 1, until: WallTime(milliseconds: 2)),
+            .leaseGrant(
                 .init(number: 1, until: WallTime(milliseconds: 2), tenure: 3, othersUntil: WallTime(milliseconds: 4))),
         ]
     }

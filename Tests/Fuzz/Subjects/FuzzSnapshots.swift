@@ -32,12 +32,12 @@ struct FuzzSnapshots: FuzzSubject {
             ranges.append(file.count..<file.count + block.byteCount)
             file += block.head(at: file.count) + block.contents
         }
-        let (place, bits) = (Int(input.number(at: 0, size: 2)) % file.count, UInt8(input.number(at: 2)))
+        let (index, bits) = (Int(input.number(at: 0, size: 2)) % file.count, UInt8(input.number(at: 2)))
         let cut = min(Int(input.number(at: 3)), file.count)
-        file[place] ^= bits
+        file[index] ^= bits
         file.removeLast(cut)
 
-        let spared = zip(blocks, ranges).filter { $1.upperBound <= file.count && (bits == 0 || !$1.contains(place)) }
+        let spared = zip(blocks, ranges).filter { $1.upperBound <= file.count && (bits == 0 || !$1.contains(index)) }
         var scanner = SnapshotScanner(byteCount: file.count) { [file] in Array(file.dropFirst($0).prefix($1)) }
         var found: [SnapshotBlock] = []
         while let block = scanner.next() { found.append(block) }

@@ -55,11 +55,11 @@ import Testing
             case .sortStore, .geoStore: words[words.count - 2] = "STORE"
             }
             let valid = ArgumentList(words.map { Array($0.utf8) })
-            let places = Array(command.keys.places(in: valid.arguments))
-            #expect(!places.isEmpty, "\(words)")
-            for place in places {
+            let indexes = Array(command.keys.indexes(in: valid.arguments))
+            #expect(!indexes.isEmpty, "\(words)")
+            for index in indexes {
                 var call = words
-                call[place] = "other"
+                call[index] = "other"
                 var list = ArgumentList()
                 for word in call { list.append(Array(word.utf8).span) }
                 let refusal = Caller.token(token).refusal(of: command, list.arguments, in: .zero)

@@ -51,7 +51,7 @@ import Testing
     }
 
     @Test(arguments: [["NOSUCH"], ["GET"], ["CLIENT", "NOSUCH"], ["CONFIG", "GET"], ["get", "a", "b"]])
-    func withoutATokenNobodyIsToldWhatIsWrong(words: [String]) throws {
+    func noAuthPrecedesSyntaxErrors(words: [String]) throws {
         let client = try RESPLineClient(Self.node)
         #expect(try client.ask(words) == "-NOAUTH Authentication required.")
     }

@@ -9,32 +9,32 @@ import Testing
     @Test func aBurstIsGrantedAtOnceAndThenTheRate() {
         let limiter = RateLimiter(RateLimit(perSecond: 10, burst: 3))
         let now = 5 * second
-        #expect((0..<3).allSatisfy { _ in limiter.take(now: now) == nil })
-        #expect(limiter.take(now: now) == second / 10)
-        #expect(limiter.take(now: now + second / 10 - 1) == 1)
-        #expect(limiter.take(now: now + second / 10) == nil)
-        #expect(limiter.take(now: now + second / 10) == second / 10)
+        #expect((0..<3).allSatisfy { _ in limiter.acquire(now: now) == nil })
+        #expect(limiter.acquire(now: now) == second / 10)
+        #expect(limiter.acquire(now: now + second / 10 - 1) == 1)
+        #expect(limiter.acquire(now: now + second / 10) == nil)
+        #expect(limiter.acquire(now: now + second / 10) == second / 10)
     }
 
     @Test func refusalsCostNothing() {
         let limiter = RateLimiter(RateLimit(perSecond: 1, burst: 1))
-        #expect(limiter.take(now: second) == nil)
-        for _ in 0..<1_000 { #expect(limiter.take(now: second) == second) }
-        #expect(limiter.take(now: 2 * second) == nil)
+        #expect(limiter.acquire(now: second) == nil)
+        for _ in 0..<1_000 { #expect(limiter.acquire(now: second) == second) }
+        #expect(limiter.acquire(now: 2 * second) == nil)
     }
 
     @Test func aPauseFillsNoMoreThanABurst() {
         let limiter = RateLimiter(RateLimit(perSecond: 100, burst: 5))
-        let granted = (0..<100).count { _ in limiter.take(now: 1_000 * second) == nil }
+        let granted = (0..<100).count { _ in limiter.acquire(now: 1_000 * second) == nil }
         #expect(granted == 5)
     }
 
     @Test func theExtremesCount() {
         let fast = RateLimiter(RateLimit(perSecond: RateLimit.max, burst: RateLimit.max))
-        #expect((0..<RateLimit.max).allSatisfy { _ in fast.take(now: second) == nil })
-        #expect(fast.take(now: second) == 1_000)
+        #expect((0..<RateLimit.max).allSatisfy { _ in fast.acquire(now: second) == nil })
+        #expect(fast.acquire(now: second) == 1_000)
         let slow = RateLimiter(RateLimit(perSecond: 1, burst: RateLimit.max))
-        #expect(slow.take(now: .max / 2) == nil)
+        #expect(slow.acquire(now: .max / 2) == nil)
     }
 
     /// Against a bucket that is refilled in steps.
@@ -52,7 +52,7 @@ import Testing
                 filledAt = now
                 let isGranted = bucket >= interval
                 if isGranted { bucket -= interval }
-                #expect((limiter.take(now: now) == nil) == isGranted, "\(limit)")
+                #expect((limiter.acquire(now: now) == nil) == isGranted, "\(limit)")
             }
         }
     }

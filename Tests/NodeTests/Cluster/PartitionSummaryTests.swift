@@ -16,27 +16,27 @@ import Testing
 
     @Test func aNodeIsFilledOnceItHoldsAllThatIsItsOwn() {
         var gate = FillingGate(now: 0)
-        #expect(gate.look(lacking: 600, now: 100) == .closed && !gate.isOpen)
-        #expect(gate.look(lacking: 1, now: 200) == .closed)
-        #expect(gate.look(lacking: 0, now: 300) == .opens && gate.isOpen)
+        #expect(gate.recordProgress(lacking: 600, now: 100) == .closed && !gate.isOpen)
+        #expect(gate.recordProgress(lacking: 1, now: 200) == .closed)
+        #expect(gate.recordProgress(lacking: 0, now: 300) == .opens && gate.isOpen)
     }
 
     @Test func aNodeThatGetsNothingMoreIsNotWaitedForForEver() {
         var gate = FillingGate(now: 0)
-        #expect(gate.look(lacking: 10, now: 1_000) == .closed)
-        #expect(gate.look(lacking: 3, now: 29_000) == .closed)
-        #expect(gate.look(lacking: 3, now: 58_999) == .closed)
-        #expect(gate.look(lacking: 3, now: 59_000) == .givesUp(lacking: 3) && gate.isOpen)
+        #expect(gate.recordProgress(lacking: 10, now: 1_000) == .closed)
+        #expect(gate.recordProgress(lacking: 3, now: 29_000) == .closed)
+        #expect(gate.recordProgress(lacking: 3, now: 58_999) == .closed)
+        #expect(gate.recordProgress(lacking: 3, now: 59_000) == .givesUp(lacking: 3) && gate.isOpen)
     }
 
     @Test func aMigrationIsToldOnceASecondAtMost() {
         var progress = MigrationProgress()
-        #expect(progress.look(moving: 0, now: 0) == nil)
-        #expect(progress.look(moving: 300, now: 100) == .init(stage: .begun, left: 300))
-        #expect(progress.look(moving: 250, now: 1_099) == nil)
-        #expect(progress.look(moving: 200, now: 1_100) == .init(stage: .moving, left: 200))
-        #expect(progress.look(moving: 200, now: 5_000) == nil)
-        #expect(progress.look(moving: 0, now: 5_001) == .init(stage: .over, left: 0))
-        #expect(progress.look(moving: 0, now: 9_000) == nil)
+        #expect(progress.recordProgress(moving: 0, now: 0) == nil)
+        #expect(progress.recordProgress(moving: 300, now: 100) == .init(stage: .begun, left: 300))
+        #expect(progress.recordProgress(moving: 250, now: 1_099) == nil)
+        #expect(progress.recordProgress(moving: 200, now: 1_100) == .init(stage: .moving, left: 200))
+        #expect(progress.recordProgress(moving: 200, now: 5_000) == nil)
+        #expect(progress.recordProgress(moving: 0, now: 5_001) == .init(stage: .over, left: 0))
+        #expect(progress.recordProgress(moving: 0, now: 9_000) == nil)
     }
 }

@@ -22,8 +22,8 @@ import Testing
             let count = bytes.span.bitCount(in: range)
             #expect(count == list[range].count { $0 }, "seed \(seed): \(bytes) \(range)")
             for isSet in [false, true] {
-                let place = bytes.span.firstBit(isSet, in: range)
-                #expect(place == list[range].firstIndex(of: isSet), "seed \(seed): \(bytes) \(range) \(isSet)")
+                let index = bytes.span.firstBit(isSet, in: range)
+                #expect(index == list[range].firstIndex(of: isSet), "seed \(seed): \(bytes) \(range) \(isSet)")
             }
         }
     }

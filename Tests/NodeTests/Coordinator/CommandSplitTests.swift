@@ -10,7 +10,7 @@ struct CommandSplitTests {
     private static let table = CommandTable.shared
 
     private static func command(_ name: String) -> Command {
-        table.commands[table.place(of: Array(name.utf8).span)!]
+        table.commands[table.index(of: Array(name.utf8).span)!]
     }
 
     /// By the first byte of the key.

@@ -10,7 +10,7 @@ struct CommandWorkTests {
     private func work(_ words: [String]) -> CommandWork {
         let table = CommandTable.shared
         let list = ArgumentList(words.map { Array($0.utf8) })
-        return CommandWork(table.commands[table.place(of: Array(words[0].utf8).span)!], list)
+        return CommandWork(table.commands[table.index(of: Array(words[0].utf8).span)!], list)
     }
 
     private func read(_ bytes: [UInt8]) throws -> CommandWork {
@@ -35,7 +35,7 @@ struct CommandWorkTests {
 
     @Test func transactionsAreReadWithTheKeysThatTheyWatch() throws {
         let table = CommandTable.shared
-        let command = table.commands[table.place(of: Array("incr".utf8).span)!]
+        let command = table.commands[table.index(of: Array("incr".utf8).span)!]
         let queued = QueuedCommand(command: command, list: ArgumentList([Array("INCR".utf8), Array("k".utf8)]))
         let watched = [
             WatchedKey([1], stamp: nil), WatchedKey([], stamp: Version(time: 1 << 20, node: 3)),

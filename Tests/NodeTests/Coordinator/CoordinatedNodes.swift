@@ -49,8 +49,8 @@ final class CoordinatedNodes: Sendable {
             (state.isCut(index, target) || state.hasNoRoom(index, target), state.ports[target], state.ports[index])
         }
         let firsts = (nodes[index].context.group.loops[0], nodes[target].context.group.loops[0])
-        guard !isCut else { return firsts.0.execute { own.unsent(payload, to: peer) } }
-        firsts.1.execute { try? port.received(payload, from: sender) }
+        guard !isCut else { return firsts.0.execute { own.handleUnsent(payload, to: peer) } }
+        firsts.1.execute { try? port.handleFrame(payload, from: sender) }
     }
 
     // MARK: Test controls
@@ -63,7 +63,7 @@ final class CoordinatedNodes: Sendable {
         }
         for (own, other) in [(left, right), (right, left)] {
             let first = nodes[own].context.group.loops[0]
-            first.wait { ports[own].lost(Board.id(other)!) }
+            first.wait { ports[own].handleLinkLost(Board.id(other)!) }
         }
     }
 
@@ -203,7 +203,7 @@ final class BoardReplicas: ReplicaService {
             return state.ends.isEmpty ? WriteEnd.held(copies: copiesWanted) : state.ends.removeFirst()
         }
         let box = LoopBound(self, on: loop)
-        loop.execute { box.value.observer?.ended(token, end) }
+        loop.execute { box.value.observer?.writeEnded(token, end) }
         return 0
     }
 

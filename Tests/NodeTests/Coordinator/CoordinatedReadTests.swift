@@ -217,8 +217,8 @@ import Testing
                 loop.wait {
                     let table = CommandTable.shared
                     let reply = CommandExecutor.reply { () throws(CommandError) in
-                        let place = table.place(of: words.arguments[0])!
-                        return try table.keyedHandlers[place](cache.shards[loop.index].lendKeyspace(), words.arguments)
+                        let index = table.index(of: words.arguments[0])!
+                        return try table.keyedHandlers[index](cache.shards[loop.index].lendKeyspace(), words.arguments)
                     }
                     if case .ok = reply {} else { Issue.record("\(reply)") }
                 }

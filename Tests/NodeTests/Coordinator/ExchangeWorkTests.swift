@@ -68,9 +68,9 @@ struct ExchangeWorkTests {
     @Test func operationsFromAlteredBytesAreRefusedOrWhole() {
         let bytes = BatchWork(Self.operations, requestID: "id").forwarded.bytes
         var random = SeededRandom(seed: 5)
-        for place in bytes.indices {
+        for index in bytes.indices {
             var altered = bytes
-            altered[place] ^= UInt8.random(in: 1...255, using: &random)
+            altered[index] ^= UInt8.random(in: 1...255, using: &random)
             guard let work = try? read(altered) else { continue }
             #expect(work.forwarded.bytes.count == altered.count)
         }
@@ -87,7 +87,7 @@ struct ExchangeWorkTests {
         ]
         for (index, head) in (heads + ["GET /v1/cache/k HTTP/1.1\r\nHost: a\r\n\r\n"]).enumerated() {
             let isRead = loop.wait {
-                let exchange = try? HTTPExchange.apart(on: loop, head: Array(head.utf8).span)
+                let exchange = try? HTTPExchange.standalone(on: loop, head: Array(head.utf8).span)
                 return exchange.flatMap { node.context.api.keyedAction(of: $0) } != nil
             }
             #expect(isRead == (index == heads.count), "\(head)")

@@ -26,10 +26,10 @@ struct LateAnswersTests {
         var late = LateAnswers()
         for number in 1...4 as ClosedRange<UInt64> { late.append(answer(number, bytes: 900_000), to: peer, now: 0) }
         late.append(answer(5, bytes: 9 << 20), to: peer, now: 0)
-        #expect(numbers(late.take()) == [1, 2])
-        #expect(numbers(late.take()) == [3, 4])
+        #expect(numbers(late.takeRetries()) == [1, 2])
+        #expect(numbers(late.takeRetries()) == [3, 4])
         // An answer that exceeds the batch limit is sent on its own.
-        #expect(numbers(late.take()) == [5])
+        #expect(numbers(late.takeRetries()) == [5])
         #expect(late.isEmpty && late.bytes == 0)
     }
 
@@ -39,10 +39,10 @@ struct LateAnswersTests {
         late.append(answer(1), to: other, now: 0)
         for number in 0..<33 as Range<UInt64> { late.append(answer(number), to: peer, now: 0) }
         #expect(late.crowded == [peer])
-        for _ in 0..<2 { _ = late.take() }
+        for _ in 0..<2 { _ = late.takeRetries() }
         #expect(late.crowded.isEmpty)
         #expect(late.bytes > 30 << 20)
-        late.lost(peer)
+        late.handleLinkLost(peer)
         #expect(late.isEmpty && late.bytes == 0)
     }
 
@@ -51,7 +51,7 @@ struct LateAnswersTests {
         late.append(answer(1), to: peer, now: 1_000)
         var time: MonotonicTime = 1_000
         while !late.isEmpty, time < 60_000 {
-            #expect(numbers(late.take()) == [1])
+            #expect(numbers(late.takeRetries()) == [1])
             time += 100
             late.append(answer(1), to: peer, now: time)
         }
@@ -62,19 +62,19 @@ struct LateAnswersTests {
         var late = LateAnswers()
         for number in 0..<6 as Range<UInt64> { late.append(answer(number, bytes: 50 << 20), to: peer, now: 0) }
         #expect(late.bytes <= LateAnswers.bytesMax && late.bytes > 200 << 20)
-        late.lost(peer)
+        late.handleLinkLost(peer)
         #expect(late.isEmpty && late.bytes == 0)
     }
 
     /// It has sent its requests elsewhere; those that it sends over a new link are answered.
     @Test func nothingIsKeptForAPeerWhoseLinkHasBroken() {
         var late = LateAnswers()
-        late.lost(peer)
+        late.handleLinkLost(peer)
         late.append(answer(1), to: peer, now: 0)
         #expect(late.isEmpty)
-        late.heard(peer)
+        late.recordContact(peer)
         late.append(answer(2), to: peer, now: 0)
-        #expect(numbers(late.take()) == [2])
+        #expect(numbers(late.takeRetries()) == [2])
     }
 }
 

@@ -33,7 +33,7 @@ import Testing
     }
 
     private static func command(_ list: ArgumentList) -> CommandWork {
-        CommandWork(CommandTable.shared.commands[CommandTable.shared.place(of: list.arguments[0])!], list)
+        CommandWork(CommandTable.shared.commands[CommandTable.shared.index(of: list.arguments[0])!], list)
     }
 
     /// The first node's answer when the second asks for `work` on `partition`.

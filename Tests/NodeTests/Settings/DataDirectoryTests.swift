@@ -51,7 +51,7 @@ struct DataDirectoryTests {
         let fixture = try SettingsFixture()
         let node = RosterNode(id: try #require(NodeID("n1")), host: "127.0.0.1", peer: 1, http: 2, resp: 3)
         let roster = Roster(cluster: "a", generation: 1, nodes: [node], replicas: 1)
-        try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keep(roster, departing: [])
+        try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).save(roster, departing: [])
         #expect(
             try DataDirectory(of: settings(), ServiceList.settings, at: fixture.path("data")).keptRoster() == roster)
         #expect(

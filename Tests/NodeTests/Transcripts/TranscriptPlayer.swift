@@ -75,7 +75,7 @@ struct TranscriptPlayer {
             let words = TranscriptWords.split(line, now: loop.now)
             let name = words[0]
             guard let command = executor.table.command(named: name.span) else { continue }
-            for place in command.keys.places(in: words.count) { keys.insert(words[place]) }
+            for index in command.keys.indexes(in: words.count) { keys.insert(words[index]) }
         }
         return Array(keys)
     }
@@ -90,7 +90,7 @@ struct TranscriptPlayer {
 
     private func run(_ arguments: Arguments, _ keys: any Keyspace) throws(CommandError) -> Reply {
         let command = try executor.table.resolve(arguments)
-        _ = try executor.place(of: command.keys.places(in: arguments.count), in: arguments)
+        _ = try executor.place(of: command.keys.indexes(in: arguments.count), in: arguments)
         switch command.handler {
         case .keyed, .get, .set: return try command.keyedHandler(keys, arguments)
         case .local(let handler): return try handler(executor.context(Requester(.unlimited)), arguments)

@@ -22,11 +22,11 @@ private struct Partitions {
     var all: [String] { hashes.enumerated().flatMap { partition, hashes in hashes.map { "\(partition) \($0)" } } }
 
     /// Simulates a partition's answer. Each key is named after its position.
-    func answer(_ place: ScanCursor, entriesMax: Int) -> WalkAnswer {
-        let left = hashes[place.partition].filter { $0 >= place.hash }
+    func answer(_ cursor: ScanCursor, entriesMax: Int) -> WalkAnswer {
+        let left = hashes[cursor.partition].filter { $0 >= cursor.hash }
         let shown = left.prefix(entriesMax)
         return WalkAnswer(
-            rows: shown.map { WalkRow(key: Array("\(place.partition) \($0)".utf8), hash: $0, isDecided: true) },
+            rows: shown.map { WalkRow(key: Array("\(cursor.partition) \($0)".utf8), hash: $0, isDecided: true) },
             count: shown.count, next: left.count > shown.count ? left[shown.count] : nil)
     }
 }
@@ -42,7 +42,7 @@ private struct Partitions {
             var (found, steps): ([String], Int) = ([], 0)
             while plan.position != nil {
                 let answers = plan.step(wanted: 500).map { partitions.answer($0, entriesMax: 500) }
-                let used = plan.answered(answers, wanted: 500)
+                let used = plan.consumeAnswers(answers, wanted: 500)
                 #expect(used > 0)
                 found += Self.names(answers.prefix(used).flatMap(\.rows))
                 steps += 1
@@ -59,7 +59,7 @@ private struct Partitions {
         while let from = position {
             var plan = WalkPlan(from: from, isOrdered: true, entries: 3_000)
             let answers = plan.step(wanted: wanted).map { partitions.answer($0, entriesMax: wanted) }
-            found += Self.names(answers.prefix(plan.answered(answers, wanted: wanted)).flatMap(\.rows))
+            found += Self.names(answers.prefix(plan.consumeAnswers(answers, wanted: wanted)).flatMap(\.rows))
             position = plan.position
         }
         #expect(found == partitions.all)
@@ -73,7 +73,7 @@ private struct Partitions {
         while plan.position != nil {
             let answers = plan.step(wanted: 4_096).map { partitions.answer($0, entriesMax: 1) }
             asked += answers.count
-            found += Self.names(answers.prefix(plan.answered(answers, wanted: 4_096)).flatMap(\.rows))
+            found += Self.names(answers.prefix(plan.consumeAnswers(answers, wanted: 4_096)).flatMap(\.rows))
         }
         #expect(found == partitions.all)
         #expect(asked < PartitionID.count + 3 * 2_000)

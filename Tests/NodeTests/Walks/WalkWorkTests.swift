@@ -21,7 +21,8 @@ import Testing
     }
 
     private static let tasks: [WalkWork.Task] = [
-        .show(filter, from: 7, entriesMax: 9), .show(KeyFilter(), from: .max, entriesMax: .max), .count, .draw,
+        .listEntries(filter, from: 7, entriesMax: 9), .listEntries(KeyFilter(), from: .max, entriesMax: .max), .count,
+        .draw,
         .remove(prefix: Array("user:".utf8), from: 3), .clear,
     ]
 
@@ -66,9 +67,9 @@ import Testing
     @Test func keysAreComparedAtHomeWithALongPattern() throws {
         var filter = KeyFilter()
         filter.setPattern(Array((String(repeating: "[ab]", count: 1_000) + "*").utf8).span)
-        let work = WalkWork(partition: Self.partition, task: .show(filter, from: 0, entriesMax: 1))
+        let work = WalkWork(partition: Self.partition, task: .listEntries(filter, from: 0, entriesMax: 1))
         #expect(work.forwarded.bytes.count < 100)
-        guard case .show(let read, _, _) = try Self.read(work.forwarded.bytes).task else {
+        guard case .listEntries(let read, _, _) = try Self.read(work.forwarded.bytes).task else {
             Issue.record("the task was read as another kind")
             return
         }

@@ -80,9 +80,9 @@ struct ForwardCodecTests {
     @Test(arguments: messages) func alteredBytesThatDecodeAreEncodedIdentically(_ message: Sample) {
         let bytes = message.bytes
         var random = SeededRandom(seed: UInt64(bytes.count))
-        for place in bytes.indices {
+        for index in bytes.indices {
             var altered = bytes
-            altered[place] ^= UInt8.random(in: 1...255, using: &random)
+            altered[index] ^= UInt8.random(in: 1...255, using: &random)
             guard let read = try? Sample.all(in: altered) else { continue }
             #expect(read.flatMap { $0.bytes } == altered)
         }

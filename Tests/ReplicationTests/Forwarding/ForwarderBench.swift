@@ -39,7 +39,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
             bench.runs.append(.execute(name))
             guard let runsAtOnce = bench.runsAtOnce else { return }
             bench.recordBytes = runsAtOnce(name)
-            bench.forwarder.ran(number, [1])
+            bench.forwarder.handleOutcome(number, [1])
         }
 
         func finish(_ ending: Forwarder.Ending) {
@@ -113,7 +113,7 @@ class ForwarderBench: ForwarderHost, ReplicaService {
         var writer = WireWriter()
         write(&writer)
         let payload = writer.bytes
-        forwarder.received(try! ForwardCodec.decode(payload.span), in: payload.span, from: peer)
+        forwarder.handleMessages(try! ForwardCodec.decode(payload.span), in: payload.span, from: peer)
         return events()
     }
 
@@ -122,22 +122,22 @@ class ForwarderBench: ForwarderHost, ReplicaService {
     }
 
     func ran(_ name: Int, _ outcome: [UInt8] = [1]) -> [Event] {
-        forwarder.ran(numbers[name]!, outcome)
+        forwarder.handleOutcome(numbers[name]!, outcome)
         return events()
     }
 
     func end(_ name: Int, _ end: WriteEnd) -> [Event] {
-        forwarder.ended(WriteToken(rawValue: numbers[name]!.rawValue), end)
+        forwarder.writeEnded(WriteToken(rawValue: numbers[name]!.rawValue), end)
         return events()
     }
 
     func unsent(_ name: Int, to peer: NodeID) -> [Event] {
-        forwarder.unsent([numbers[name]!], to: peer)
+        forwarder.handleUnsent([numbers[name]!], to: peer)
         return events()
     }
 
     func lose(_ peer: NodeID) -> [Event] {
-        forwarder.lost(peer)
+        forwarder.handleLinkLost(peer)
         return events()
     }
 

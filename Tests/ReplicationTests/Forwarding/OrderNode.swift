@@ -31,7 +31,7 @@ final class OrderNode: ForwarderBench {
             var writer = WireWriter()
             writer.append(UInt32(node.world.stores[call.partition]!.latest[call.node]))
             if call.isChange { node.uncommitted = name }
-            node.forwarder.ran(number, writer.bytes)
+            node.forwarder.handleOutcome(number, writer.bytes)
         }
 
         func finish(_ ending: Forwarder.Ending) {
@@ -108,14 +108,14 @@ final class OrderNode: ForwarderBench {
         for sender in links.indices {
             while let (at, messages, payload) = links[sender].first, at <= now {
                 links[sender].removeFirst()
-                forwarder.received(messages, in: payload.span, from: OrderRun.ids[sender])
+                forwarder.handleMessages(messages, in: payload.span, from: OrderRun.ids[sender])
             }
         }
         for store in OrderRun.partitions.map({ world.stores[$0]! }) where store.primary == index {
             let held = Array(store.pending.prefix { $0.at <= now })
             store.pending.removeFirst(held.count)
             store.confirmedCount = held.last?.count ?? store.confirmedCount
-            for (token, _, _) in held { forwarder.ended(token, .held(copies: 2)) }
+            for (token, _, _) in held { forwarder.writeEnded(token, .held(copies: 2)) }
         }
         if now.milliseconds % Forwarder.tickInterval.milliseconds == 0 { _ = forwarder.tick() }
     }

@@ -77,7 +77,7 @@ final class OrderRun {
             }
             let numbers = messages.filter(isRequest).map(\.number)
             messages.removeAll(where: isRequest)
-            node.news.append((now + .milliseconds(draw(0...30)), { $0.forwarder.unsent(numbers, to: frame.to) }))
+            node.news.append((now + .milliseconds(draw(0...30)), { $0.forwarder.handleUnsent(numbers, to: frame.to) }))
         }
         nodes[Self.ids.firstIndex(of: frame.to)!].links[node.index].append(
             (now + .milliseconds(draw(0...delayMax)), messages, payload))
@@ -95,7 +95,7 @@ final class OrderRun {
         case 4:
             for (one, peer) in [(node, other), (other, node)] {
                 one.links[peer.index] = []
-                one.news.append((now, { [id = Self.ids[peer.index]] in $0.forwarder.lost(id) }))
+                one.news.append((now, { [id = Self.ids[peer.index]] in $0.forwarder.handleLinkLost(id) }))
             }
         case 5: move(partition, to: node.index)
         default:
@@ -114,7 +114,7 @@ final class OrderRun {
         }
         store.latest = nodes.map { node in store.log.last { calls[$0.name].node == node.index }?.name ?? 0 }
         for (token, _, _) in store.pending {
-            nodes[store.primary].news.append((now, { $0.forwarder.ended(token, .refused(.reignLost)) }))
+            nodes[store.primary].news.append((now, { $0.forwarder.writeEnded(token, .refused(.reignLost)) }))
         }
         store.pending = []
         nodes[store.primary].believed[partition] = nil

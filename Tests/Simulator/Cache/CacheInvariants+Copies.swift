@@ -10,14 +10,14 @@ extension CacheInvariants {
         _ number: UInt64, _ version: Version, _ machine: CacheMachine, _ primary: CacheNode, _ world: CacheWorld
     ) {
         let exchange = clients.history[Int(number) - 1]
-        let (key, place) = (exchange.operation.key, place(of: exchange.operation.partition))
-        guard [.register, .counter].contains(CacheLayout.use(of: key)), primary.stores[place].held[key] != nil else {
+        let (key, index) = (exchange.operation.key, localPartition(of: exchange.operation.partition))
+        guard [.register, .counter].contains(CacheLayout.use(of: key)), primary.stores[index].held[key] != nil else {
             return
         }
         for other in world.machines where other !== machine {
-            guard let copy = other.process?.cache, copy.wouldReadCopy(at: place, world.moment(on: other.index)),
-                copy.stores[place].held[key].map({ $0.version < version }) ?? true,
-                primary.core.view?.isAlive(copy.own) == true, follows(copy, primary, at: place)
+            guard let copy = other.process?.cache, copy.wouldReadCopy(at: index, world.moment(on: other.index)),
+                copy.stores[index].held[key].map({ $0.version < version }) ?? true,
+                primary.core.view?.isAlive(copy.own) == true, follows(copy, primary, at: index)
             else { continue }
             explain(exchange, until: world.now, world)
             return fail(.freshCopies, world, "\(name(other.index)) answers reads without \(exchange)")
@@ -26,11 +26,11 @@ extension CacheInvariants {
 
     /// Whether the copy has its lease from this primary, or from the one whose reign it inherited. Otherwise two
     /// primaries reign on the sides of a split.
-    private func follows(_ copy: CacheNode, _ primary: CacheNode, at place: Int) -> Bool {
-        guard let known = copy.ask(place, { $0.record }) else { return false }
+    private func follows(_ copy: CacheNode, _ primary: CacheNode, at index: Int) -> Bool {
+        guard let known = copy.ask(index, { $0.record }) else { return false }
         guard known.primary != primary.own else { return true }
-        guard let (from, handover) = handovers[place], handover.primary == primary.own else { return false }
+        guard let (from, handover) = handovers[index], handover.primary == primary.own else { return false }
         return known.primary == from && known.reign < handover.reign
-            && primary.ask(place) { $0.record?.reign } == handover.reign
+            && primary.ask(index) { $0.record?.reign } == handover.reign
     }
 }

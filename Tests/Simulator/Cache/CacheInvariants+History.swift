@@ -9,7 +9,7 @@ extension CacheInvariants {
     func demandAll(_ world: CacheWorld) {
         if let roster = cluster.best, !hasSurrendered(world) {
             let order = PlacementOrder(of: roster)
-            for place in partitions.indices { demandEquality(place, order, world) }
+            for index in partitions.indices { demandEquality(index, order, world) }
         }
         guard cluster.violation == nil else { return }
         checkIncrements(world)
@@ -93,13 +93,13 @@ extension CacheInvariants {
     }
 
     /// The owners are complete and equal, the first of them reigns, and nobody else holds anything.
-    private func demandEquality(_ place: Int, _ order: PlacementOrder, _ world: CacheWorld) {
-        let partition = partitions[place]
+    private func demandEquality(_ index: Int, _ order: PlacementOrder, _ world: CacheWorld) {
+        let partition = partitions[index]
         let owners = order.homeOwners(of: partition)
         for id in order.nodes.map(\.id) {
             let machine = ClusterLayout.machine(of: id)
-            guard let cache = world.machines[machine].process?.cache, cache.replicas.count > place,
-                let record = cache.replicas[place].record
+            guard let cache = world.machines[machine].process?.cache, cache.replicas.count > index,
+                let record = cache.replicas[index].record
             else { return fail(.equalCopies, world, "\(id) has no record of \(partition.rawValue)") }
             guard record.primary.node == owners[0], !record.isPartial,
                 record.complete.map(\.node) == owners.sorted()
@@ -109,17 +109,17 @@ extension CacheInvariants {
                     "\(id) has \(record.text) for \(partition.rawValue), whose owners are "
                         + owners.map(\.text).joined(separator: " "))
             }
-            if owners.contains(id), !cache.replicas[place].isWhole {
+            if owners.contains(id), !cache.replicas[index].isWhole {
                 return fail(.equalCopies, world, "\(id) owns \(partition.rawValue), but is not whole")
             }
-            if !owners.contains(id), !cache.stores[place].held.isEmpty {
+            if !owners.contains(id), !cache.stores[index].held.isEmpty {
                 return fail(
-                    .equalCopies, world, "\(id) holds \(cache.stores[place].held.count) of \(partition.rawValue)")
+                    .equalCopies, world, "\(id) holds \(cache.stores[index].held.count) of \(partition.rawValue)")
             }
         }
         // The primary's latest writes may be in flight, so accept copies that were equal at the last check.
-        let wereEqual = settled[place].last.map { world.now.since($0.time) < 1_000_000 } ?? false
-        if !wereEqual, !areEqual(place, on: owners, world) {
+        let wereEqual = settled[index].last.map { world.now.since($0.time) < 1_000_000 } ?? false
+        if !wereEqual, !areEqual(index, on: owners, world) {
             fail(.equalCopies, world, "copies of \(partition.rawValue) differ")
         }
     }
@@ -141,12 +141,12 @@ extension CacheInvariants {
 
     private func check(_ written: CacheClients.Exchange, _ world: CacheWorld) {
         let (operation, outcome) = (written.operation, written.outcome!)
-        let place = place(of: operation.partition)
+        let index = localPartition(of: operation.partition)
         let serving = world.machines.first { machine in
-            guard let cache = machine.process?.cache, cache.replicas.count > place else { return false }
-            return cache.replicas[place].isServing
+            guard let cache = machine.process?.cache, cache.replicas.count > index else { return false }
+            return cache.replicas[index].isServing
         }
-        guard let serving, let store = serving.process?.cache?.stores[place] else { return }
+        guard let serving, let store = serving.process?.cache?.stores[index] else { return }
         guard let held = store.held[operation.key] else {
             guard outcome.value != nil, !mayHaveEnded(written) else { return }
             explain(written, until: world.now, world)
@@ -178,10 +178,10 @@ extension CacheInvariants {
         var failed: Set<Int> = []
         guard let answeredAt = written.endedAt else { return true }
         // When two rosters conflict, one loses, and a primary that only the loser lists leaves the cluster.
-        let outsiders = reigned[place(of: written.operation.partition)].lazy
+        let outsiders = reigned[localPartition(of: written.operation.partition)].lazy
             .filter { $0.time >= answeredAt && !(self.cluster.best?.contains($0.machine) ?? true) }.map(\.machine)
         if Set(outsiders).count >= holders { return true }
-        var times = settled[place(of: written.operation.partition)].drop { $0.time <= answeredAt }
+        var times = settled[localPartition(of: written.operation.partition)].drop { $0.time <= answeredAt }
         for death in deaths where death.time >= written.startedAt {
             while let time = times.first, time.time <= death.time {
                 times.removeFirst()
@@ -215,7 +215,7 @@ extension CacheInvariants {
 
     private func isExcused(_ first: CacheClients.Exchange, _ second: CacheClients.Exchange) -> Bool {
         let (start, end) = (min(first.startedAt, second.startedAt), max(first.endedAt!, second.endedAt!))
-        let partials = partials[place(of: first.operation.partition)]
+        let partials = partials[localPartition(of: first.operation.partition)]
         return troubles.wasSplit(from: start, to: end) || partials.contains { $0 >= start && $0 <= end }
             || first.isPartial || second.isPartial || mayBeLost(first)
     }

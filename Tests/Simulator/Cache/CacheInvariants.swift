@@ -41,7 +41,7 @@ final class CacheInvariants {
     private var rivalsSince: [Rivals: SimulatedTime] = [:]
 
     private struct Rivals: Hashable {
-        let place: Int
+        let localPartition: Int
         let first: Int
         let second: Int
     }
@@ -64,11 +64,11 @@ final class CacheInvariants {
 
     func name(_ machine: Int) -> String { "n\(machine + 1)" }
 
-    func place(of partition: PartitionID) -> Int { partitions.firstIndex(of: partition)! }
+    func localPartition(of partition: PartitionID) -> Int { partitions.firstIndex(of: partition)! }
 
     // MARK: After each turn
 
-    func look(at machine: CacheMachine, in world: CacheWorld) {
+    func check(at machine: CacheMachine, in world: CacheWorld) {
         guard let cache = machine.process?.cache, !cache.news.isEmpty else { return }
         let news = cache.news
         cache.news.removeAll(keepingCapacity: true)
@@ -88,12 +88,13 @@ final class CacheInvariants {
                 world.trace.note(
                     .news, machine: machine.index, record.reign.rawValue << 16 | UInt64(record.edit), at: world.now,
                     "\(partition.rawValue): \(record.text)")
-                if record.isPartial { partials[place(of: partition)].append(world.now) }
-                reigned[place(of: partition)].append((world.now, ClusterLayout.machine(of: record.primary.node)))
-                if record.primary != cache.own { handovers[place(of: partition)] = (cache.own, record) }
-                takeovers.note(record, at: place(of: partition), by: cache.own)
+                if record.isPartial { partials[localPartition(of: partition)].append(world.now) }
+                reigned[localPartition(of: partition)].append(
+                    (world.now, ClusterLayout.machine(of: record.primary.node)))
+                if record.primary != cache.own { handovers[localPartition(of: partition)] = (cache.own, record) }
+                takeovers.note(record, at: localPartition(of: partition), by: cache.own)
             case .serves(let partition, let waited):
-                checkTakeover(place(of: partition), waited, machine, cache, world)
+                checkTakeover(localPartition(of: partition), waited, machine, cache, world)
             case .broken(let broken): fail(.soundCores, world, "n\(machine.index + 1): \(broken.rule)")
             case .surrendered: surrenderedAt = world.now
             }
@@ -102,9 +103,9 @@ final class CacheInvariants {
 
     /// Before it serves, a new primary fetches the writes that the dead one sent to only some copies (Cache rule 5).
     private func checkTakeover(
-        _ place: Int, _ waited: Interval, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
+        _ localPartition: Int, _ waited: Interval, _ machine: CacheMachine, _ cache: CacheNode, _ world: CacheWorld
     ) {
-        guard takeovers.claimed[place] == cache.own, waited < ReplicationSettings().fetchTime,
+        guard takeovers.claimed[localPartition] == cache.own, waited < ReplicationSettings().fetchTime,
             // After a split, the other side's writes can reach the surviving nodes at any moment.
             !troubles.mayBeArriving(at: world.now)
         else { return }
@@ -113,15 +114,15 @@ final class CacheInvariants {
                 seen.isPresent, seen.link != nil, seen.boot == peer.own.boot,
                 areWell(machine.index, other.index, for: CacheBounds.hearingMin, world)
             else { continue }
-            let missing = peer.stores[place].held.values.filter { entry in
+            let missing = peer.stores[localPartition].held.values.filter { entry in
                 let use = CacheLayout.use(of: entry.keyHash)
                 guard !entry.isTombstone, use == .register || use == .counter else { return false }
-                return cache.stores[place].held[entry.keyHash].map { $0.version < entry.version } ?? true
+                return cache.stores[localPartition].held[entry.keyHash].map { $0.version < entry.version } ?? true
             }
             guard let entry = missing.min(by: { $0.keyHash < $1.keyHash }) else { continue }
             fail(
                 .fetchedFirst, world,
-                "\(name(machine.index)) serves \(partitions[place].rawValue) after \(waited) ms without "
+                "\(name(machine.index)) serves \(partitions[localPartition].rawValue) after \(waited) ms without "
                     + "\(missing.count) entries of \(name(other.index)), one of \(entry.version)")
         }
     }
@@ -161,24 +162,24 @@ final class CacheInvariants {
     /// Whether two may have reigned over the key's partition, each without what the other knew.
     private func isSplit(_ key: CacheClients.Place, since start: SimulatedTime, _ world: CacheWorld) -> Bool {
         troubles.wasSplit(from: start, to: world.now)
-            || partials[place(of: key.partition)].contains { $0 >= start }
+            || partials[localPartition(of: key.partition)].contains { $0 >= start }
     }
 
     /// Every node counted as a copy holds the write, or has died since.
     private func checkHolders(_ number: UInt64, _ version: Version, _ copies: Int, _ world: CacheWorld) {
         let exchange = clients.history[Int(number) - 1]
-        let (key, place) = (exchange.operation.key, place(of: exchange.operation.partition))
+        let (key, localPartition) = (exchange.operation.key, localPartition(of: exchange.operation.partition))
         guard CacheLayout.use(of: key) != .spare, CacheLayout.use(of: key) != .ending else { return }
         let holders = world.machines.count { machine in
-            machine.process?.cache?.stores[place].held[key].map { $0.version >= version } ?? false
+            machine.process?.cache?.stores[localPartition].held[key].map { $0.version >= version } ?? false
         }
         let died = Set(deaths.lazy.filter { $0.time >= exchange.startedAt }.map(\.machine)).count
         if holders + died < copies {
             explain(exchange, until: world.now, world)
             for machine in world.machines {
                 guard let cache = machine.process?.cache else { continue }
-                let held = cache.stores[place].held[key].map { "\($0.version)" } ?? "nothing"
-                let record = cache.replicas.isEmpty ? nil : cache.replicas[place].record
+                let held = cache.stores[localPartition].held[key].map { "\($0.version)" } ?? "nothing"
+                let record = cache.replicas.isEmpty ? nil : cache.replicas[localPartition].record
                 world.trace.note(
                     .news, machine: machine.index, at: world.now, "holds \(held) in \(record?.text ?? "no record")")
             }
@@ -203,10 +204,10 @@ final class CacheInvariants {
     func sample(_ world: CacheWorld) {
         checkMoves(world)
         lists.checkContents(world)
-        for place in partitions.indices {
-            checkReigns(place, world)
-            checkRecords(place, world)
-            if let holders = holders(of: place, world) { settled[place].append((world.now, holders)) }
+        for localPartition in partitions.indices {
+            checkReigns(localPartition, world)
+            checkRecords(localPartition, world)
+            if let holders = holders(of: localPartition, world) { settled[localPartition].append((world.now, holders)) }
         }
     }
 
@@ -236,16 +237,16 @@ final class CacheInvariants {
     }
 
     /// If two nodes that can reach each other both serve a partition, one steps down.
-    private func checkReigns(_ place: Int, _ world: CacheWorld) {
+    private func checkReigns(_ localPartition: Int, _ world: CacheWorld) {
         let serving = world.machines.filter { machine in
-            guard let cache = machine.process?.cache, cache.replicas.count > place else { return false }
-            return cache.replicas[place].isServing
+            guard let cache = machine.process?.cache, cache.replicas.count > localPartition else { return false }
+            return cache.replicas[localPartition].isServing
         }
-        let before = rivalsSince.filter { $0.key.place == place }
+        let before = rivalsSince.filter { $0.key.localPartition == localPartition }
         for rivals in before.keys { rivalsSince[rivals] = nil }
         for (index, first) in serving.enumerated() {
             for second in serving[(index + 1)...] {
-                let rivals = Rivals(place: place, first: first.index, second: second.index)
+                let rivals = Rivals(localPartition: localPartition, first: first.index, second: second.index)
                 guard areWell(first.index, second.index, for: CacheBounds.rivalsMax, world),
                     cluster.watches[first.index].roster == cluster.watches[second.index].roster
                 else { continue }
@@ -254,23 +255,25 @@ final class CacheInvariants {
                 if world.now.since(began) >= CacheBounds.rivalsMax * 1_000 {
                     fail(
                         .oneReign, world,
-                        "\(name(first.index)) and \(name(second.index)) both serve \(partitions[place].rawValue)")
+                        "\(name(first.index)) and \(name(second.index)) both serve "
+                            + "\(partitions[localPartition].rawValue)"
+                    )
                 }
             }
         }
     }
 
-    private func checkRecords(_ place: Int, _ world: CacheWorld) {
+    private func checkRecords(_ localPartition: Int, _ world: CacheWorld) {
         var editions: [Edition: PartitionRecord] = [:]
         for machine in world.machines {
-            guard let cache = machine.process?.cache, cache.replicas.count > place,
-                let record = cache.replicas[place].record
+            guard let cache = machine.process?.cache, cache.replicas.count > localPartition,
+                let record = cache.replicas[localPartition].record
             else { continue }
             let other = editions.updateValue(record, forKey: record.edition) ?? record
             if other != record {
                 fail(
                     .oneRecord, world,
-                    "\(name(machine.index)) has \(record.text) for \(partitions[place].rawValue), another "
+                    "\(name(machine.index)) has \(record.text) for \(partitions[localPartition].rawValue), another "
                         + "\(other.text)")
             }
         }
@@ -278,9 +281,9 @@ final class CacheInvariants {
 
     /// Whether copies are equal but for what has expired: that goes here and there at its time, with a tombstone or
     /// without.
-    func areEqual(_ place: Int, on nodes: [NodeID], _ world: CacheWorld) -> Bool {
+    func areEqual(_ localPartition: Int, on nodes: [NodeID], _ world: CacheWorld) -> Bool {
         let soon = WallTime(milliseconds: world.now.milliseconds + MachineClock.epoch / 1_000 + 1_000)
-        let stores = nodes.map { world.machines[ClusterLayout.machine(of: $0)].process?.cache?.stores[place] }
+        let stores = nodes.map { world.machines[ClusterLayout.machine(of: $0)].process?.cache?.stores[localPartition] }
         return [false, true].contains { leavesTombstones in
             let digests = stores.map { store in
                 var store = store
@@ -292,30 +295,35 @@ final class CacheInvariants {
     }
 
     /// How many complete copies a partition has, if all of them are there and equal, and everybody knows; nil: no.
-    private func holders(of place: Int, _ world: CacheWorld) -> Int? {
+    private func holders(of localPartition: Int, _ world: CacheWorld) -> Int? {
         var record: PartitionRecord?
         var roots: [UInt64] = []
         for machine in world.machines {
-            guard let cache = machine.process?.cache, cache.replicas.count > place else { continue }
-            guard let known = cache.replicas[place].record, !known.isPartial, record.map({ $0 == known }) ?? true else {
+            guard let cache = machine.process?.cache, cache.replicas.count > localPartition else { continue }
+            guard let known = cache.replicas[localPartition].record, !known.isPartial,
+                record.map({ $0 == known }) ?? true
+            else {
                 return nil
             }
             record = known
             guard known.complete.contains(cache.own) else { continue }
-            roots.append(cache.stores[place].digestRoot)
+            roots.append(cache.stores[localPartition].digestRoot)
         }
         guard let record, record.complete.count == roots.count else { return nil }
-        let isEqual = roots.allSatisfy { $0 == roots[0] } || areEqual(place, on: record.complete.map(\.node), world)
-        return isEqual && !isAnythingNewer(than: record, place, world) ? roots.count : nil
+        let isEqual =
+            roots.allSatisfy { $0 == roots[0] } || areEqual(localPartition, on: record.complete.map(\.node), world)
+        return isEqual && !isAnythingNewer(than: record, localPartition, world) ? roots.count : nil
     }
 
     /// Whether a node that served a part of a split still has writes that the primary has not read.
-    private func isAnythingNewer(than record: PartitionRecord, _ place: Int, _ world: CacheWorld) -> Bool {
-        let caches = world.machines.compactMap { $0.process?.cache }.filter { $0.replicas.count > place }
-        guard let primary = caches.first(where: { $0.own == record.primary })?.stores[place] else { return false }
+    private func isAnythingNewer(than record: PartitionRecord, _ localPartition: Int, _ world: CacheWorld) -> Bool {
+        let caches = world.machines.compactMap { $0.process?.cache }.filter { $0.replicas.count > localPartition }
+        guard let primary = caches.first(where: { $0.own == record.primary })?.stores[localPartition] else {
+            return false
+        }
         return caches.contains { cache in
             !record.complete.contains(cache.own)
-                && cache.stores[place].held.values.contains { entry in
+                && cache.stores[localPartition].held.values.contains { entry in
                     primary.version(of: entry.keyHash).map { $0 < entry.version } ?? false
                 }
         }
@@ -332,13 +340,13 @@ private struct Takeovers {
         primaries = claimed
     }
 
-    mutating func note(_ record: PartitionRecord, at place: Int, by copy: CopyID) {
+    mutating func note(_ record: PartitionRecord, at localPartition: Int, by copy: CopyID) {
         if record.primary != copy {
-            claimed[place] = nil
-        } else if primaries[place] != copy {
-            claimed[place] = copy
+            claimed[localPartition] = nil
+        } else if primaries[localPartition] != copy {
+            claimed[localPartition] = copy
         }
-        primaries[place] = record.primary
+        primaries[localPartition] = record.primary
     }
 }
 

@@ -110,7 +110,7 @@ struct CacheMutation {
         case .compare: if mutant == .compareNothing { return nil }
         case .dismiss: if mutant == .keepForeign { return nil }
         case .acknowledge, .gap, .equal, .differs, .versions, .exchange, .exchanged, .holding, .offer, .ready,
-            .surrender, .pull, .part, .poll, .polled:
+            .outOfMemory, .pull, .part, .leaseRequest, .leaseGrant:
             break
         }
         return ReplicationMessage(partition: message.partition, reign: message.reign, body: body)

@@ -15,27 +15,27 @@ struct ListVersion: Sendable {
 extension CacheNode {
     /// Does what `StructureGate` does for a command on structures.
     func runOnLists(_ operation: CacheOperation, as number: ForwardNumber) {
-        guard let place = place(of: operation.partition) else { preconditionFailure("a route to no replica") }
+        guard let index = localPartition(of: operation.partition) else { preconditionFailure("a route to no replica") }
         let access = structureAccess(of: operation.partition)
         var outcome = CacheOutcome()
         outcome.operation = operation.number
         if access != .open { wantStructures(in: operation.partition) }
         guard access == .open || mutation.changesInMinority else {
-            return access == .soon ? forwarder.postpone(number) : forwarder.ran(number, outcome.bytes)
+            return access == .soon ? forwarder.postpone(number) : forwarder.handleOutcome(number, outcome.bytes)
         }
-        let parents = CacheLayout.lists.map { stores[place].version(of: $0) }
-        changes = change(operation, in: &stores[place])
+        let parents = CacheLayout.lists.map { stores[index].version(of: $0) }
+        changes = change(operation, in: &stores[index])
         let versions = changes.map { entry in
             ListVersion(
                 key: entry.keyHash, version: entry.version,
                 parent: parents[entry.keyHash == CacheLayout.lists[0] ? 0 : 1],
-                content: stores[place].held[entry.keyHash]!.content)
+                content: stores[index].held[entry.keyHash]!.content)
         }
         if let own = versions.first(where: { $0.key == operation.key }) {
             (outcome.version, outcome.isWritten) = (own.version, true)
             news.append(.listsChanged(operation.number, versions, hearsMajority: hearsMajority))
         }
-        forwarder.ran(number, outcome.bytes, changesStructure: true)
+        forwarder.handleOutcome(number, outcome.bytes, changesStructure: true)
     }
 
     private func change(_ operation: CacheOperation, in store: inout NaiveReplicaStore) -> [ReplicaEntry] {
@@ -65,14 +65,14 @@ extension CacheNode {
     }
 
     func structureAccess(of partition: PartitionID) -> StructureAccess {
-        place(of: partition).map { place in ask(place) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
+        localPartition(of: partition).map { index in ask(index) { $0.structureGrant.access(at: moment.wall) } } ?? .soon
     }
 
     func certainty(of partition: PartitionID) -> ReignCertainty {
-        place(of: partition).map { place in ask(place) { $0.structureGrant.certainty } } ?? .sure
+        localPartition(of: partition).map { index in ask(index) { $0.structureGrant.certainty } } ?? .sure
     }
 
     func wantStructures(in partition: PartitionID) {
-        if let place = place(of: partition), replicas[place].wantStructures(at: moment) { note(dirty: place) }
+        if let index = localPartition(of: partition), replicas[index].wantStructures(at: moment) { note(dirty: index) }
     }
 }

@@ -19,7 +19,9 @@ extension CacheNode {
     /// Acknowledgements carry it.
     func notePressure() {
         let pressure = pressure
-        for place in stores.indices where stores[place].pressure != pressure { stores[place].pressure = pressure }
+        for localPartition in stores.indices where stores[localPartition].pressure != pressure {
+            stores[localPartition].pressure = pressure
+        }
     }
 
     func lookAtMemory() {
@@ -28,8 +30,10 @@ extension CacheNode {
         let pressure = pressure
         let full = pressures.filter { $0.value > 100 }.keys
         pressures = [:]
-        let pressed = replicas.indices.filter { place in
-            let (isServing, isFollowerPressed) = ask(place) { ($0.isServing, full.contains(where: $0.isFollowed)) }
+        let pressed = replicas.indices.filter { localPartition in
+            let (isServing, isFollowerPressed) = ask(localPartition) {
+                ($0.isServing, full.contains(where: $0.isFollowed))
+            }
             return (isServing || mutation.evictsCopies) && (pressure > 100 || isFollowerPressed)
         }
         evict(of: pressed)
@@ -42,25 +46,25 @@ extension CacheNode {
         guard let since = fullSince, now >= since + Self.surrenderInterval else { return }
         fullSince = now
         let copies = replicas.indices.filter { !replicas[$0].isPrimary && stores[$0].entryCount > 0 }
-        guard let place = copies.max(by: { stores[$0].entryCount < stores[$1].entryCount }) else { return }
+        guard let localPartition = copies.max(by: { stores[$0].entryCount < stores[$1].entryCount }) else { return }
         let moment = moment
         news.append(.surrendered)
-        step(place) { $0.surrender(&$1, at: moment) }
+        step(localPartition) { $0.requestDismissal(&$1, at: moment) }
     }
 
-    private func evict(of places: [Int]) {
-        let candidates = places.flatMap { place in
-            stores[place].held.values.filter { CacheLayout.use(of: $0.keyHash) == .spare && !$0.isTombstone }
-                .map { (place: place, entry: $0) }
+    private func evict(of localPartitions: [Int]) {
+        let candidates = localPartitions.flatMap { localPartition in
+            stores[localPartition].held.values.filter { CacheLayout.use(of: $0.keyHash) == .spare && !$0.isTombstone }
+                .map { (localPartition: localPartition, entry: $0) }
         }.sorted { ($0.entry.version, $0.entry.keyHash) < ($1.entry.version, $1.entry.keyHash) }
-        for (place, entry) in candidates.prefix(Self.evictions) {
-            let leavesTombstone = replicas[place].dropsLeaveTombstones
+        for (localPartition, entry) in candidates.prefix(Self.evictions) {
+            let leavesTombstone = replicas[localPartition].dropsLeaveTombstones
             drop(
                 [
                     ReplicaEntry(
                         keyHash: entry.keyHash, version: entry.version,
                         content: .drop(.evicted, leavesTombstone: leavesTombstone))
-                ], at: place)
+                ], at: localPartition)
         }
     }
 }

@@ -5,10 +5,10 @@ import Replication
 
 extension CacheNode {
     /// Before anything else, whatever has come: the loop may have stood still.
-    func look(at moment: Moment) {
+    func checkForStall(at moment: Moment) {
         var watch = StallWatch(at: self.moment)
         self.moment = moment
-        let directives = core.look(at: moment)
+        let directives = core.checkForStall(at: moment)
         guard !directives.isEmpty, !mutation.forgetsStalls else { return }
         staleWindow.stalled(for: watch.idle(at: moment), at: now, isAlone: isAlone)
         perform(directives)
@@ -28,21 +28,21 @@ extension CacheNode {
                     continue
                 }
                 guard let sent = try? ReplicationCodec.decode(payload.span.extracting(range)), !replicas.isEmpty,
-                    let message = mutation.incoming(sent, own: own), let place = place(of: message.partition)
+                    let message = mutation.incoming(sent, own: own), let index = localPartition(of: message.partition)
                 else { continue }
                 if case .pull(_, let key, let start) = message.body {
-                    (pulledAt[place], lastPull) = (now, (key, start))
+                    (pulledAt[index], lastPull) = (now, (key, start))
                 }
-                let received = mutation.withoutLackingBases(message, stores[place])
-                guard !takeSteadily(received, from: sender, at: place) else { continue }
-                step(place) { $0.received(received, from: sender, &$1, at: moment) }
+                let received = mutation.withoutLackingBases(message, stores[index])
+                guard !takeSteadily(received, from: sender, at: index) else { continue }
+                step(index) { $0.handleMessage(received, from: sender, &$1, at: moment) }
             }
         case .records:
             guard let message = try? RecordMessage(decoding: payload.span) else { return }
-            perform(core.received(mutation.incoming(message, own: own), from: peer.id))
+            perform(core.handleRecordMessage(mutation.incoming(message, own: own), from: peer.id))
         case .state:
             guard let message = try? StateMessage(decoding: payload.span) else { return }
-            perform(core.received(message, from: sender))
+            perform(core.handleStateMessage(message, from: sender))
             // Nothing here has tags.
             perform(core.readTags(of: peer.id))
         case .exchange: receivedExchange(payload, from: peer.id)
@@ -58,7 +58,7 @@ extension CacheNode {
             case .show(let partitions): show(partitions)
             case .mistrust:
                 isTrusted = false
-                for place in replicas.indices { step(place) { replica, _ in replica.stalled(at: moment) } }
+                for index in replicas.indices { step(index) { replica, _ in replica.handleStall(at: moment) } }
             case .trust: trust()
             case .send(let message): outbox.append(message)
             case .readTags: break
@@ -70,9 +70,9 @@ extension CacheNode {
         readLeases.viewChanged(view, now: now)
         guard !replicas.isEmpty else { return begin(view) }
         let moment = moment
-        for place in replicas.indices {
-            let view = view.view(of: partitions[place])
-            step(place) { $0.viewChanged(view, &$1, at: moment) }
+        for index in replicas.indices {
+            let view = view.view(of: partitions[index])
+            step(index) { $0.viewChanged(view, &$1, at: moment) }
         }
     }
 
@@ -80,10 +80,11 @@ extension CacheNode {
     private func show(_ partitions: [PartitionID]) {
         let moment = moment
         for partition in partitions {
-            guard let record = core.table[partition], let place = place(of: partition), !replicas.isEmpty else {
+            guard let record = core.table[partition], let index = localPartition(of: partition), !replicas.isEmpty
+            else {
                 continue
             }
-            step(place) { $0.learnt(record, &$1, at: moment) }
+            step(index) { $0.handleGossip(record, &$1, at: moment) }
         }
     }
 
@@ -91,6 +92,6 @@ extension CacheNode {
         isTrusted = true
         staleWindow.trusted(at: now)
         let moment = moment
-        for place in replicas.indices { step(place) { $0.trusted(&$1, at: moment) } }
+        for index in replicas.indices { step(index) { $0.restoreTrust(&$1, at: moment) } }
     }
 }

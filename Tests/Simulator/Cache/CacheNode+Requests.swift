@@ -33,7 +33,7 @@ private final class OperationWork: Work {
 
     func run(as number: ForwardNumber) {
         guard !operation.isOnList else { return node.runOnLists(operation, as: number) }
-        node.forwarder.ran(number, node.run(operation, givenUpAt: givenUpAt).bytes)
+        node.forwarder.handleOutcome(number, node.run(operation, givenUpAt: givenUpAt).bytes)
     }
 
     func finish(_ ending: Forwarder.Ending) {
@@ -68,17 +68,17 @@ extension CacheNode: ForwarderHost {
                 head.deadline = mutation.deadline(head.deadline, now: moment.wall)
                 message.body = .request(head, kind)
             }
-            forwarder.received([message], in: payload.span, from: peer)
+            forwarder.handleMessages([message], in: payload.span, from: peer)
         }
     }
 
-    func lost(_ peer: NodeID) { forwarder.lost(peer) }
+    func lost(_ peer: NodeID) { forwarder.handleLinkLost(peer) }
 
-    func relinked(_ peer: NodeID) { forwarder.relinked(peer) }
+    func relinked(_ peer: NodeID) { forwarder.handleReconnect(peer) }
 
     func unsent(_ payload: [UInt8], to peer: NodeID) {
         let messages = (try? ForwardCodec.decode(payload.span)) ?? []
-        forwarder.unsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)
+        forwarder.handleUnsent(messages.compactMap { if case .request = $0.body { $0.number } else { nil } }, to: peer)
     }
 
     func work(_ kind: ForwardedWork.Kind, _ bytes: Span<UInt8>, _ head: RequestHead) throws(WireFault) -> any Work {
@@ -110,15 +110,15 @@ extension CacheNode: ForwarderHost {
     }
 
     fileprivate func run(_ operation: CacheOperation, givenUpAt: WallTime) -> CacheOutcome {
-        guard let place = place(of: operation.partition) else { preconditionFailure("a route to no replica") }
+        guard let index = localPartition(of: operation.partition) else { preconditionFailure("a route to no replica") }
         let wall = moment.wall
         var clock = clock
-        var (outcome, entry) = operation.run(on: stores[place], now: wall) { clock.stamp(now: wall) }
+        var (outcome, entry) = operation.run(on: stores[index], now: wall) { clock.stamp(now: wall) }
         self.clock = clock
         outcome.operation = operation.number
         guard let entry else { return outcome }
-        let before = stores[place].held[entry.keyHash]?.version
-        _ = stores[place].apply(entry)
+        let before = stores[index].held[entry.keyHash]?.version
+        _ = stores[index].apply(entry)
         changes.append(entry)
         news.append(.executed(operation.number, deadline: givenUpAt, entry.version, over: before))
         return outcome
@@ -129,7 +129,7 @@ extension CacheNode: ForwarderHost {
 
 extension CacheNode: ReplicaService {
     private func ask<Answer>(_ partition: PartitionID, _ body: (inout PartitionReplica) -> Answer) -> Answer? {
-        replicas.isEmpty ? nil : place(of: partition).map { ask($0, body) }
+        replicas.isEmpty ? nil : localPartition(of: partition).map { ask($0, body) }
     }
 
     func route(_ partition: PartitionID, isRead: Bool, hops: Int) -> ReplicaRoute {
@@ -145,20 +145,20 @@ extension CacheNode: ReplicaService {
     }
 
     func commit(_ partition: PartitionID, id: WriteID, outcome: [UInt8], demand: AckDemand, token: WriteToken) -> Int {
-        guard let place = place(of: partition) else { preconditionFailure("a write to no replica") }
+        guard let index = localPartition(of: partition) else { preconditionFailure("a write to no replica") }
         let entries = changes
         changes = []
         waiting[token] = try? CacheOutcome(Array(outcome.dropFirst()))
         let receipt = WriteReceipt(id: id, executedAt: moment.wall, outcome: outcome, touched: TouchedKey(entries))
         let record =
-            entries.isEmpty && replicas[place].knows(id)
-            ? replicas[place].repetition(of: id, stores[place]) : ReplicaRecord(entries: entries, receipt: receipt)
+            entries.isEmpty && replicas[index].knows(id)
+            ? replicas[index].repetition(of: id, stores[index]) : ReplicaRecord(entries: entries, receipt: receipt)
         if case .second = demand, record != nil, copiesWanted > 1, core.view?.order.nodes.count ?? 0 >= 3 {
-            seconds[token] = (place, now)
+            seconds[token] = (index, now)
         }
-        if demand != .usual || record.map({ writeSteadily($0, token: token, at: place) }) != true {
-            replicas[place].wrote(record, token: token, demand: mutation.demand(demand), at: moment)
-            note(dirty: place)
+        if demand != .usual || record.map({ writeSteadily($0, token: token, at: index) }) != true {
+            replicas[index].replicateWrite(record, token: token, demand: mutation.demand(demand), at: moment)
+            note(dirty: index)
         }
         if mutation.answersAtOnce { ended.append((token, .held(copies: 2))) }
         return entries.reduce(0) { $0 + $1.byteCount }
@@ -191,12 +191,12 @@ extension CacheNode: ReplicaService {
                 if case .held(let copies) = end, outcome.isWritten {
                     news.append(.held(outcome.operation, outcome.version, copies: copies))
                 }
-                if let (place, time) = seconds.removeValue(forKey: token), end == .held(copies: 1),
-                    pulledAt[place, default: 0] < time
+                if let (index, time) = seconds.removeValue(forKey: token), end == .held(copies: 1),
+                    pulledAt[index, default: 0] < time
                 {
                     news.append(.heldAlone(outcome.operation))
                 }
-                observer?.ended(token, end)
+                observer?.writeEnded(token, end)
             }
             observer?.routesChanged(rerouted.map { partitions[$0] })
         }

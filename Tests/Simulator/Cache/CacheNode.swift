@@ -54,7 +54,7 @@ final class CacheNode {
     var deadlineAsSent: WallTime = 0
     var nextTickAt: MonotonicTime?
     /// The changes of lists that wait for a second node: the place of their partition, and when they were made.
-    var seconds: [WriteToken: (place: Int, time: MonotonicTime)] = [:]
+    var seconds: [WriteToken: (index: Int, time: MonotonicTime)] = [:]
     /// By place: when a node last asked for a part of a tree, and which.
     var pulledAt: [Int: MonotonicTime] = [:]
     var lastPull: (keyHash: UInt64, start: Int) = (0, 0)
@@ -97,7 +97,7 @@ final class CacheNode {
     /// Whether something here would be lost, or have fewer copies than it can have.
     var isNeeded: Bool { replicas.indices.contains { replicas[$0].isNeeded(stores[$0]) } }
 
-    func place(of partition: PartitionID) -> Int? { partitions.firstIndex(of: partition) }
+    func localPartition(of partition: PartitionID) -> Int? { partitions.firstIndex(of: partition) }
 
     var now: MonotonicTime { moment.monotonic }
 
@@ -112,48 +112,48 @@ final class CacheNode {
     }
 
     /// Asks a replica in place: a copy of it costs more than its answer.
-    func ask<Answer>(_ place: Int, _ body: (inout PartitionReplica) -> Answer) -> Answer { body(&replicas[place]) }
+    func ask<Answer>(_ index: Int, _ body: (inout PartitionReplica) -> Answer) -> Answer { body(&replicas[index]) }
 
     func step(
-        _ place: Int, _ body: (inout PartitionReplica, inout NaiveReplicaStore) -> [ReplicaDirective]
+        _ index: Int, _ body: (inout PartitionReplica, inout NaiveReplicaStore) -> [ReplicaDirective]
     ) {
-        if !mutation.forgetsGrants { replicas[place].readLeasesGranted = readLeases.granted }
-        for directive in body(&replicas[place], &stores[place]) { perform(directive, at: place) }
-        deadlines[place] = replicas[place].nextDeadline
-        noteServing(at: place)
-        checkInvariants(at: place)
+        if !mutation.forgetsGrants { replicas[index].readLeasesGranted = readLeases.granted }
+        for directive in body(&replicas[index], &stores[index]) { perform(directive, at: index) }
+        deadlines[index] = replicas[index].nextDeadline
+        noteServing(at: index)
+        checkInvariants(at: index)
     }
 
-    private func checkInvariants(at place: Int) {
-        do { try replicas[place].checkInvariants() } catch { news.append(.broken(error)) }
+    private func checkInvariants(at index: Int) {
+        do { try replicas[index].checkInvariants() } catch { news.append(.broken(error)) }
     }
 
-    private func noteServing(at place: Int) {
-        let (isServing, isPrimary) = ask(place) { ($0.isServing, $0.isPrimary) }
-        switch (serving[place], isServing) {
+    private func noteServing(at index: Int) {
+        let (isServing, isPrimary) = ask(index) { ($0.isServing, $0.isPrimary) }
+        switch (serving[index], isServing) {
         case (.yes, true): break
         case (.soon(let since), true):
-            serving[place] = .yes
-            news.append(.serves(partitions[place], waited: now.since(since)))
+            serving[index] = .yes
+            news.append(.serves(partitions[index], waited: now.since(since)))
         case (.no, true):
-            serving[place] = .yes
-            news.append(.serves(partitions[place], waited: 0))
+            serving[index] = .yes
+            news.append(.serves(partitions[index], waited: 0))
         case (.soon, false) where isPrimary && isTrusted: break
-        case (_, false): serving[place] = isPrimary && isTrusted ? .soon(since: now) : .no
+        case (_, false): serving[index] = isPrimary && isTrusted ? .soon(since: now) : .no
         }
     }
 
-    private func perform(_ directive: ReplicaDirective, at place: Int) {
+    private func perform(_ directive: ReplicaDirective, at index: Int) {
         switch directive {
         case .send(let message, let peer, let kind):
-            guard let message = mutation.outgoing(message, lastPull, stores[place]) else { return }
+            guard let message = mutation.outgoing(message, lastPull, stores[index]) else { return }
             if case .exchange(let exchange) = message.body { entriesMoved += UInt64(exchange.entries.count) }
             if case .exchanged(_, let entries) = message.body { entriesMoved += UInt64(entries.count) }
             ReplicationCodec.append(message, to: peer, over: kind, in: &outbox)
         case .publish(let record):
-            news.append(.published(partitions[place], record))
-            core.publish(record, of: partitions[place])
-        case .routeChanged: rerouted.append(place)
+            news.append(.published(partitions[index], record))
+            core.publish(record, of: partitions[index])
+        case .routeChanged: rerouted.append(index)
         case .release(let token, let copies): ended.append((token, .held(copies: copies)))
         case .refuse(let token, let refusal): ended.append((token, .refused(refusal)))
         case .merge where mutation.mergesNoClock: break
@@ -163,37 +163,37 @@ final class CacheNode {
     }
 
     /// Returns false if the write has to take the usual way.
-    func writeSteadily(_ record: ReplicaRecord, token: WriteToken, at place: Int) -> Bool {
-        guard let due = replicas[place].wroteSteadily(record, token: token, into: &outbox, at: moment) else {
+    func writeSteadily(_ record: ReplicaRecord, token: WriteToken, at index: Int) -> Bool {
+        guard let due = replicas[index].wroteSteadily(record, token: token, into: &outbox, at: moment) else {
             return false
         }
-        deadlines[place] = due
-        checkInvariants(at: place)
+        deadlines[index] = due
+        checkInvariants(at: index)
         return true
     }
 
     /// The same for a message, as a mutant has left it.
-    func takeSteadily(_ message: ReplicationMessage, from sender: CopyID, at place: Int) -> Bool {
+    func takeSteadily(_ message: ReplicationMessage, from sender: CopyID, at index: Int) -> Bool {
         let bytes = ReplicationCodec.encode(message)
         switch ReplicationCodec.steadyMessage(in: bytes.span) {
         case .record(let record, let position):
             guard
-                let time = replicas[place].followSteadily(
-                    record, at: position, from: sender, &stores[place], into: &outbox, at: moment)
+                let time = replicas[index].followSteadily(
+                    record, at: position, from: sender, &stores[index], into: &outbox, at: moment)
             else { return false }
-            perform(.merge(time: time), at: place)
+            perform(.merge(time: time), at: index)
         case .acknowledge(let position, let pressure):
             pressures[sender.node] = pressure
-            guard let due = replicas[place].acknowledgedSteadily(position, by: sender, into: &ended, at: moment)
+            guard let due = replicas[index].acknowledgedSteadily(position, by: sender, into: &ended, at: moment)
             else { return false }
-            deadlines[place] = due
+            deadlines[index] = due
         case nil: return false
         }
-        checkInvariants(at: place)
+        checkInvariants(at: index)
         return true
     }
 
-    func note(dirty place: Int) { isDirty[place] = true }
+    func note(dirty index: Int) { isDirty[index] = true }
 
     // MARK: Time
 
@@ -201,30 +201,30 @@ final class CacheNode {
     func wake() {
         if now >= nextPulseAt {
             nextPulseAt = now + Self.pulseInterval
-            for place in replicas.indices where ask(place, { $0.isServing }) { expire(place) }
+            for index in replicas.indices where ask(index, { $0.isServing }) { expire(index) }
             lookAtMemory()
         }
-        for place in replicas.indices where deadlines[place] <= now {
+        for index in replicas.indices where deadlines[index] <= now {
             let moment = moment
-            step(place) { $0.tick(&$1, at: moment) }
+            step(index) { $0.tick(&$1, at: moment) }
         }
         perform(core.tick())
         tickRequests()
     }
 
     /// As the upkeep of a table does where the node reigns.
-    private func expire(_ place: Int) {
+    private func expire(_ index: Int) {
         drop(
-            stores[place].drops(through: moment.wall, leavesTombstones: replicas[place].dropsLeaveTombstones), at: place
+            stores[index].drops(through: moment.wall, leavesTombstones: replicas[index].dropsLeaveTombstones), at: index
         )
     }
 
     /// Applies and replicates drops that no client asked for.
-    func drop(_ drops: [ReplicaEntry], at place: Int) {
+    func drop(_ drops: [ReplicaEntry], at index: Int) {
         guard !drops.isEmpty else { return }
-        for drop in drops { _ = stores[place].apply(drop) }
-        replicas[place].dropped(drops)
-        note(dirty: place)
+        for drop in drops { _ = stores[index].apply(drop) }
+        replicas[index].dropped(drops)
+        note(dirty: index)
     }
 
     var nextWake: MonotonicTime {
@@ -237,17 +237,17 @@ final class CacheNode {
     /// Returns the messages for peers that this turn produced.
     func endTurn() -> [PeerMessage] {
         repeat {
-            for place in replicas.indices where isDirty[place] {
-                isDirty[place] = false
+            for index in replicas.indices where isDirty[index] {
+                isDirty[index] = false
                 let moment = moment
-                step(place) { $0.flush(&$1, at: moment) }
+                step(index) { $0.flush(&$1, at: moment) }
             }
             tellRequests()
         } while isDirty.contains(true)
-        let messages = outbox.take() + core.news() + forwarder.takeOutput()
+        let messages = outbox.drainMessages() + core.takeRecordMessages() + forwarder.takeOutput()
         do { try forwarder.checkInvariants() } catch { news.append(.broken(error)) }
         notePressure()
-        if mutation.leavesNoTombstones { for place in stores.indices { stores[place].forgetTombstones(through: .max) } }
+        if mutation.leavesNoTombstones { for index in stores.indices { stores[index].forgetTombstones(through: .max) } }
         return messages
     }
 }

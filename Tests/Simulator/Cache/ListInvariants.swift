@@ -91,7 +91,7 @@ final class ListInvariants {
         _ change: Change, _ version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
     ) -> Bool {
         // A primary that began while the last holder was away stays ignorant after that holder has made new copies.
-        let settledAt = cache.settled[cache.place(of: place.partition)].last?.time
+        let settledAt = cache.settled[cache.localPartition(of: place.partition)].last?.time
         if let weakenedAt = history.weakenedAt, settledAt.map({ $0 <= weakenedAt }) ?? true { return true }
         // A simulated node that is removed gets no time to hand over what it holds, so it counts as failed.
         let roster = cache.cluster.watches[Int(change.made.version.node) - 1].roster
@@ -105,7 +105,7 @@ final class ListInvariants {
         of version: Version, _ history: History, _ place: CacheClients.Place, _ world: CacheWorld
     ) -> [Int] {
         world.machines.filter { machine in
-            let held = machine.process?.cache?.stores[cache.place(of: place.partition)].version(of: place.key)
+            let held = machine.process?.cache?.stores[cache.localPartition(of: place.partition)].version(of: place.key)
             return held.map { descends($0, from: version, history) } ?? false
         }.map(\.index)
     }

@@ -67,7 +67,7 @@ final class ClusterInvariants {
 
     // MARK: After each turn
 
-    func look(at machine: ClusterMachine, in world: ClusterWorld) {
+    func check(at machine: ClusterMachine, in world: ClusterWorld) {
         guard machine.isRunning else { return }
         if watches[machine.index].boot != machine.boot, let process = machine.process {
             begin(machine, process, in: world)

@@ -106,7 +106,7 @@ package struct ClusterProcess: SimulatedProcess {
         _ event: ProcessEvent<ClusterConfiguration>, at moment: Moment, calls: inout [SystemCall]
     ) {
         if mutation.forgetsStalls { relive(until: moment, calls: &calls) }
-        runningCache?.look(at: moment)
+        runningCache?.checkForStall(at: moment)
         switch event {
         case .started:
             lastWrite = Self.identityWrite

@@ -141,8 +141,8 @@ package struct ClusterSimulation {
         let operators = ClusterOperators(nodes: nodes, machines: machines, invariants)
         let cache = watchCache(of: world, configuration.partitions, invariants)
         world.afterTurn = { world, machine in
-            invariants.look(at: machine, in: world)
-            cache?.look(at: machine, in: world)
+            invariants.check(at: machine, in: world)
+            cache?.check(at: machine, in: world)
         }
         world.edit = { world, edit in operators.edit(edit, in: world) }
         world.schedule(schedule)

@@ -48,13 +48,13 @@ final class DurableNode {
             return (call.ticket, .append(append))
         }
         guard mutant == .checkLocally, case .check = call.request else { return call }
-        core.answered(call.ticket, core.known, &keys.table, at: moment)
+        core.handleLogAnswer(call.ticket, core.known, &keys.table, at: moment)
         return nil
     }
 
     func answered(_ ticket: UInt64, _ request: DurableLogRequest, _ answer: DurableLogAnswer?, at moment: Moment) {
         let answer = tampered(answer, to: request)
-        core.answered(ticket, answer, &keys.table, at: moment)
+        core.handleLogAnswer(ticket, answer, &keys.table, at: moment)
         releaseReplies()
     }
 
@@ -85,7 +85,7 @@ final class DurableNode {
     }
 
     private func hold(_ reply: DurableReply) {
-        if mutant == .replyBeforeLog { replies.append(reply) } else { core.hold(reply, bytes: 128) }
+        if mutant == .replyBeforeLog { replies.append(reply) } else { core.holdReply(reply, bytes: 128) }
     }
 
     private func releaseReplies() {

@@ -51,7 +51,7 @@ struct DurableProcess: SimulatedProcess {
         if case .asked = event {} else { log.handle(event, at: moment, calls: &calls) }
         if case .terminate = event { return }
         repeat {
-            while !log.news.isEmpty { take(log.news.removeFirst(), at: moment, calls: &calls) }
+            while !log.news.isEmpty { handleNews(log.news.removeFirst(), at: moment, calls: &calls) }
             if call?.failsAt ?? .never <= moment.monotonic { finish(nil, at: moment) }
             if let (ticket, request) = node.nextCall(at: moment) {
                 call = Call(
@@ -63,7 +63,7 @@ struct DurableProcess: SimulatedProcess {
         calls.append(.wake(at: min(log.wakeAt, node.tickAt, call?.sendAt ?? .never, call?.failsAt ?? .never)))
     }
 
-    private mutating func take(_ news: JobProcess.News, at moment: Moment, calls: inout [SystemCall]) {
+    private mutating func handleNews(_ news: JobProcess.News, at moment: Moment, calls: inout [SystemCall]) {
         switch news {
         case .heard(.call(let number, let bytes), let caller):
             callers[number] = caller

@@ -70,7 +70,7 @@ final class DurableWatch {
 
     // MARK: Checks
 
-    func look(at machine: Machine<DurableProcess>, in world: DurableWorld) {
+    func check(at machine: Machine<DurableProcess>, in world: DurableWorld) {
         guard let node = machine.process?.node, let news = machine.process?.news else { return }
         machine.process?.news = []
         for item in news { note(item, of: machine.index, world) }

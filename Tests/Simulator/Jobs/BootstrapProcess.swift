@@ -47,7 +47,7 @@ struct BootstrapProcess: SimulatedProcess {
         if case .terminate = event { calls.append(.exit) }
         if case .persisted = event {
             founded += saving[0].founded
-            core.kept(saving.removeFirst().record)
+            core.handleSaved(saving.removeFirst().record)
             tickAt = now
         }
         if tickAt <= now {
@@ -81,7 +81,7 @@ struct BootstrapProcess: SimulatedProcess {
         case .up: noteLinks(calls: &calls)
         case .down(let peer, _):
             for question in unanswered.removeValue(forKey: peer.id) ?? [] {
-                perform(core.answered(peer.id, question, nil, using: &random), calls: &calls)
+                perform(core.handleAnswer(peer.id, question, nil, using: &random), calls: &calls)
             }
             noteLinks(calls: &calls)
         case .message(.question(let question), let peer):
@@ -90,7 +90,7 @@ struct BootstrapProcess: SimulatedProcess {
             perform(directives, calls: &calls)
         case .message(.answer(let question, let answer), let peer):
             guard unanswered[peer.id]?.remove(question) != nil else { return }
-            perform(core.answered(peer.id, question, answer, using: &random), calls: &calls)
+            perform(core.handleAnswer(peer.id, question, answer, using: &random), calls: &calls)
         case .message: preconditionFailure("a message of another kind of run")
         }
     }

@@ -67,7 +67,7 @@ struct JobDisks {
         if redo.takeDraftTask() == .make { isDrafting = true }
         if isDrafting, random.happens(permille: 200) {
             isDrafting = false
-            redo.drafted(isMade: !random.happens(permille: 20))
+            redo.handleDraftResult(isMade: !random.happens(permille: 20))
         }
         orders += redo.takeOrders()
         while wait == nil, let order = orders.popMerged() { try follow(order, at: now, calls: &calls) }
@@ -87,7 +87,7 @@ struct JobDisks {
         case .header(let checkpoint):
             try copy.stage(redoCheckpoint: checkpoint)
             commit(.checkpoint(checkpoint), at: now)
-        case .checkpoint(let checkpoint): redo.checkpointed(checkpoint.generation, isStored: true)
+        case .checkpoint(let checkpoint): redo.handleCheckpoint(checkpoint.generation, isStored: true)
         case .commit(let write, let results):
             redo.noteCommit(through: write, allowsRing: !random.happens(permille: 10))
             if let results { redo.stage(results) }

@@ -30,7 +30,7 @@ final class JobMishaps {
 
     func run() {
         world.machines[0].configuration.isFounder = true
-        world.afterTurn = { [watch] world, machine in watch.look(at: machine, in: world) }
+        world.afterTurn = { [watch] world, machine in watch.check(at: machine, in: world) }
         for machine in Self.machines { world.putIntoService(machine) }
         at(3_000) { [self] in
             watch.goOn(world)

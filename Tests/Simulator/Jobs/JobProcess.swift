@@ -78,7 +78,7 @@ struct JobProcess: SimulatedProcess {
 
     mutating func handle(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]) {
         do {
-            try take(event, at: moment, calls: &calls)
+            try handleEvent(event, at: moment, calls: &calls)
             compareClocks(at: moment, calls: &calls)
             pulse(at: moment.monotonic, calls: &calls)
             try work(at: moment, calls: &calls)
@@ -90,7 +90,9 @@ struct JobProcess: SimulatedProcess {
         calls.append(.wake(at: wakeAt))
     }
 
-    private mutating func take(_ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall])
+    private mutating func handleEvent(
+        _ event: ProcessEvent<Configuration>, at moment: Moment, calls: inout [SystemCall]
+    )
         throws
     {
         let now = moment.monotonic
@@ -145,7 +147,7 @@ struct JobProcess: SimulatedProcess {
         var limits = RaftProcess.settings
         limits.absenceMax = 5_000
         let raft = RaftCore(
-            own: own, logID: 1, stored: try copy!.stored(), settings: limits, seed: random.next(),
+            own: own, logID: 1, stored: try copy!.storedRaftState(), settings: limits, seed: random.next(),
             termMin: Term(rawValue: (mutant == .repeatTerms ? 0 : moment.wall).milliseconds), at: now)
         replica = JobReplica(raft, try copy!.status(), settings)
         disks = JobDisks(copy!, file: file, ring: found["ring"], configuration, seed: random.next())
@@ -176,7 +178,9 @@ struct JobProcess: SimulatedProcess {
     private mutating func noteState() throws {
         let status = try copy!.status()
         news.append(
-            .reached(try copy!.stored().log.position(at: status.applied), time: status.time, digest: try copy!.digest())
+            .reached(
+                try copy!.storedRaftState().log.position(at: status.applied), time: status.time,
+                digest: try copy!.digest())
         )
     }
 
@@ -281,12 +285,12 @@ struct JobProcess: SimulatedProcess {
     }
 
     private mutating func sendSnapshot(to member: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]) throws {
-        guard replica!.raft.hears(member), links.peers.contains(member) else {
+        guard replica!.raft.isRecentlyActive(member), links.peers.contains(member) else {
             return replica!.raft.snapshotEnded(for: member, at: nil, at: now)
         }
         var part = SnapshotPart()
         part.transfer = try files.snapshot(of: copy!, without: mutant == .snapshotWithoutKeys ? "keys" : nil)
-        let stored = try copy!.stored()
+        let stored = try copy!.storedRaftState()
         (part.last, part.members) = (stored.log.position(at: stored.applied), stored.members[0].members)
         (part.term, sentSnapshots[member]) = (replica!.raft.hardState.term, stored.applied)
         links.send(.copy(.part(part)), to: member, calls: &calls)
@@ -300,7 +304,8 @@ struct JobProcess: SimulatedProcess {
     private mutating func ask(_ ticket: UInt64, _ bytes: [UInt8], at moment: Moment) throws {
         guard replica?.isDiskHung == false else { return news.append(.answered(ticket, nil)) }
         guard bytes[0] != 0 else {
-            return replica!.ask(ticket, try JobQuery(reading: bytes.span.extracting(droppingFirst: 1)), at: moment)
+            return replica!.submitQuery(
+                ticket, try JobQuery(reading: bytes.span.extracting(droppingFirst: 1)), at: moment)
         }
         var entry = try JobEntry(reading: bytes.span)
         if mutant == .appendPastClaim { replica!.shortcut.barrier = .zero }
@@ -362,7 +367,7 @@ struct JobProcess: SimulatedProcess {
                 break
             }
             for (member, message) in work.messages { links.send(.copy(message), to: member, calls: &calls) }
-            disks!.redo.take(work.tasks, isAwaited: work.isAwaited)
+            disks!.redo.addTasks(work.tasks, isAwaited: work.isAwaited)
             snapshots += work.snapshots
             try driveDisks(at: moment.monotonic, calls: &calls)
             let isWoken = answer(work, at: moment)
@@ -397,7 +402,7 @@ struct JobProcess: SimulatedProcess {
         if let synced { replica!.synced(write: synced, at: moment.monotonic) }
         while let results = disks!.redo.nextResults() {
             news += results.answers.map { .applied($0.position, $0.answer) }
-            replica!.take(results, at: moment)
+            replica!.handleResults(results, at: moment)
             isNews = true
         }
         return isNews

@@ -235,7 +235,7 @@ final class JobWatch {
 
     // MARK: After each turn
 
-    func look(at machine: Machine<JobProcess>, in world: JobWorld) {
+    func check(at machine: Machine<JobProcess>, in world: JobWorld) {
         guard machine.process?.news.isEmpty == false, let all = machine.process?.news else { return }
         machine.process?.news = []
         let name = "n\(machine.index + 1)"

@@ -41,14 +41,16 @@ struct LeaseLeader {
             waiting.insert(request)
             waiters.enter(request, LeaseWaiters.Waiter(queues: [Self.queue], since: now))
         }
-        look(request, at: now)
+        leaseIfReady(request, at: now)
     }
 
     private mutating func wake(at now: MonotonicTime) {
-        for request in waiters.wake([ReadyJobs(queue: Self.queue, type: "t", count: 1)]) { look(request, at: now) }
+        for request in waiters.wake([ReadyJobs(queue: Self.queue, type: "t", count: 1)]) {
+            leaseIfReady(request, at: now)
+        }
     }
 
-    private mutating func look(_ request: UInt64, at now: MonotonicTime) {
+    private mutating func leaseIfReady(_ request: UInt64, at now: MonotonicTime) {
         if outcomes[request] == nil, leased == completed, leased < enqueued {
             leased += 1
             outcomes[request] = leased

@@ -61,7 +61,7 @@ struct LeaseProcess: SimulatedProcess {
         case .dialFailed(let socket, let outcome): transport.dialFailed(socket, outcome, into: &inbox)
         case .closed(let socket, let reason): transport.closed(socket, reason, into: &inbox)
         case .received(let socket, let bytes): received(bytes, from: socket)
-        case .asked(let bytes): obey(Order(rawValue: bytes[0])!)
+        case .asked(let bytes): executeOrder(Order(rawValue: bytes[0])!)
         case .congested, .drained, .persisted, .reload, .terminate: break
         }
         work()
@@ -78,14 +78,14 @@ struct LeaseProcess: SimulatedProcess {
         for _ in 0..<Self.workers { begin(job: 0) }
     }
 
-    private mutating func obey(_ order: Order) {
+    private mutating func executeOrder(_ order: Order) {
         switch order {
         case .enqueue: leader?.enqueue(at: moment.monotonic)
         case .breakLink:
-            guard let socket = links.peer(peer).flatMap(links.number).map(SocketID.init) else { return }
+            guard let socket = links.peer(peer).flatMap(links.connectionNumber).map(SocketID.init) else { return }
             broken.insert(socket)
             inbox.append(.link(.closed(socket.connection, .reset)))
-        case .deliverLate: while let message = late.popLast() { take(message) }
+        case .deliverLate: while let message = late.popLast() { handleMessage(message) }
         }
     }
 
@@ -118,8 +118,8 @@ struct LeaseProcess: SimulatedProcess {
             case .close(let connection, let isAfterWriting):
                 transport.close(connection.socket, isAfterWriting: isAfterWriting, calls: &calls)
             case .replaced where mutant == .ignoreReplacedLinks: break
-            case .down, .replaced: requests.lost(peer, at: now)
-            case .deliver(_, _, let frame): take(frame.payload)
+            case .down, .replaced: requests.handleLinkLost(peer, at: now)
+            case .deliver(_, _, let frame): handleMessage(frame.payload)
             // The end of a bulk link would give a break away.
             case .dial(let connection, _, .bulk): inbox.append(.link(.dialFailed(connection, .timedOut)))
             case .up, .dialRefused, .undelivered, .rejected: break
@@ -137,7 +137,7 @@ struct LeaseProcess: SimulatedProcess {
 
     private mutating func perform(_ directives: [JobRequestDirective]) {
         for case .send(let request, _) in directives where !send(request, jobs[Int(request)]) {
-            requests.unsent(request, at: now)
+            requests.handleUnsent(request, at: now)
         }
     }
 
@@ -148,11 +148,11 @@ struct LeaseProcess: SimulatedProcess {
         return true
     }
 
-    private mutating func take(_ message: [UInt8]) {
+    private mutating func handleMessage(_ message: [UInt8]) {
         let request = UInt64(littleEndian: message)
         let job = UInt64(littleEndian: Array(message[8...]))
         if leader == nil {
-            if requests.answered(request, by: peer) { begin(job: job) }
+            if requests.acceptAnswer(request, by: peer) { begin(job: job) }
         } else if job == 0 {
             leader?.lease(request, at: moment.monotonic)
         } else {

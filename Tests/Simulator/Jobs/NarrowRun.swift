@@ -50,7 +50,7 @@ struct NarrowRun {
             seed: seed, shape: NetworkShape(using: &random), configurations: Array(repeating: configuration, count: 3),
             keeping: keeping)
         let watch = RaftWatch()
-        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        world.afterTurn = { world, machine in watch.check(at: machine, in: world) }
         world.machines[0].configuration.isFounder = true
         for machine in 0..<3 { world.putIntoService(machine) }
 

@@ -184,7 +184,8 @@ package struct RaftProcess: SimulatedProcess {
                 adoptTarget(at: now)
             case .message(.raft(let message), let peer):
                 if !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
-            case .message(.snapshot(let machine), let peer): take(machine, from: peer, at: now, calls: &calls)
+            case .message(.snapshot(let machine), let peer):
+                installSnapshot(machine, from: peer, at: now, calls: &calls)
             case .message(.installed(let index), let peer): core?.snapshotEnded(for: peer, at: index, at: now)
             case .message: preconditionFailure("a message of another kind of run")
             }
@@ -199,7 +200,7 @@ package struct RaftProcess: SimulatedProcess {
     // MARK: Snapshots
 
     /// The copy gets a journal of its own, with this node's hard state; then the file `log` names it (Job rule 38).
-    private mutating func take(
+    private mutating func installSnapshot(
         _ machine: RaftMachine, from peer: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]
     ) {
         // The leader waits for an answer, also from a node that is busy with its disk.
@@ -253,7 +254,9 @@ package struct RaftProcess: SimulatedProcess {
             begin(at: now)
         case .batch(let batch):
             isWriting = false
-            if let number = batch.write, configuration.mutant != .answerBeforeSync { core?.written(number, at: now) }
+            if let number = batch.write, configuration.mutant != .answerBeforeSync {
+                core?.handleWriteSynced(number, at: now)
+            }
             note(batch.applied)
         case .snapshot(let peer): calls.append(.persist(wait(.install(from: peer)), name: "log", [journal]))
         case .install(let peer):
@@ -316,7 +319,7 @@ package struct RaftProcess: SimulatedProcess {
         queue.write = write.number
         queue.bytes += RaftRecord.write(write).bytes
         if configuration.mutant == .answerBeforeSync {
-            core!.written(write.number, at: now)
+            core!.handleWriteSynced(write.number, at: now)
             note(applied)
         } else {
             queue.applied += applied

@@ -42,7 +42,7 @@ package struct RaftRun {
     package func run() -> (world: World<RaftProcess>, watch: RaftWatch) {
         let (world, operators) = makeWorld(of: RaftProcess.self)
         let (watch, nemesis) = (RaftWatch(), RaftNemesis(seed: seed))
-        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        world.afterTurn = { world, machine in watch.check(at: machine, in: world) }
         if !schedule.faults.isEmpty { watch.onTurningPoint = { nemesis.strike($0, in: $1) } }
         let clients = RaftClients(seed: seed, until: SimulatedTime(milliseconds: Self.clientsUntil), watch)
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), clients.goOn)
@@ -59,7 +59,7 @@ package struct RaftRun {
     func runJobs() -> (world: World<JobProcess>, watch: JobWatch) {
         let world = makeWorld(of: JobProcess.self).world
         let (watch, nemesis) = (JobWatch(seed: seed), RaftNemesis(seed: seed))
-        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        world.afterTurn = { world, machine in watch.check(at: machine, in: world) }
         for case .clockJump(_, 5_000...) in schedule.faults.map(\.kind) { watch.mayDelayJobs = true }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
         world.schedule(at: SimulatedTime(milliseconds: Self.clientsFrom), watch.goOn)
@@ -83,7 +83,7 @@ package struct RaftRun {
         let (watch, nemesis) = (DurableWatch(seed: seed), RaftNemesis(seed: seed))
         // A run whose only voter loses its file has no final history to check.
         for machine in world.machines { machine.configuration.mayLoseFile = false }
-        world.afterTurn = { world, machine in watch.look(at: machine, in: world) }
+        world.afterTurn = { world, machine in watch.check(at: machine, in: world) }
         if !schedule.faults.isEmpty { watch.onElection = { nemesis.strike($0, in: $1) } }
         if schedule.faults.contains(where: { $0.family == .power }) { watch.onReply = { nemesis.cutAllPower(in: $0) } }
         watch.homes.plan(schedule, in: world)

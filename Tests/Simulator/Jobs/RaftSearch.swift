@@ -71,8 +71,8 @@ package struct RaftSearch {
         while let state = open.popLast(), violation == nil { explore(state) }
     }
 
-    private func core(_ place: Int, _ stored: RaftStored) -> RaftCore {
-        RaftCore(own: members[place], logID: 1, stored: stored, settings: settings, seed: 0, at: 0)
+    private func core(_ index: Int, _ stored: RaftStored) -> RaftCore {
+        RaftCore(own: members[index], logID: 1, stored: stored, settings: settings, seed: 0, at: 0)
     }
 
     private mutating func visit(_ state: State) {
@@ -117,44 +117,44 @@ package struct RaftSearch {
             let sender = members[letter.from]
             happen(to: letter.to, in: next) { $0.receive(letter.message, from: sender, at: 0) }
         }
-        for place in members.indices {
-            let core = state.cores[place]
+        for index in members.indices {
+            let core = state.cores[index]
             if isLate == false, core.role == .leader || core.hardState.term.rawValue >= terms { continue }
             if core.role == .leader {
                 // Its links are always new, so it speaks to all of them.
-                happen(to: place, in: state) { _ in }
+                happen(to: index, in: state) { _ in }
                 if core.log.lastIndex.rawValue < entries {
-                    happen(to: place, in: state) { _ = $0.propose([], at: 0) }
+                    happen(to: index, in: state) { _ = $0.propose([], at: 0) }
                 }
-            } else if core.hardState.term.rawValue < terms, place == 0 || state.hasBegun {
-                happen(to: place, in: state) { $0.tick(at: 0) }
+            } else if core.hardState.term.rawValue < terms, index == 0 || state.hasBegun {
+                happen(to: index, in: state) { $0.tick(at: 0) }
             }
-            if isLate != false, core.hardState.term > .zero { restart(place, in: state) }
+            if isLate != false, core.hardState.term > .zero { restart(index, in: state) }
         }
     }
 
-    private mutating func restart(_ place: Int, in state: State) {
+    private mutating func restart(_ index: Int, in state: State) {
         var stored = RaftStored(members: [RaftMembersRecord(RaftMembers(voters: members), since: .zero)])
-        (stored.hardState, stored.log) = (state.cores[place].hardState, state.cores[place].log)
-        stored.applied = state.cores[place].committed
+        (stored.hardState, stored.log) = (state.cores[index].hardState, state.cores[index].log)
+        stored.applied = state.cores[index].committed
         if forgetsVotes { stored.hardState.vote = nil }
         var next = state
-        next.cores[place] = core(place, stored)
-        next.keys[place] = key(of: next.cores[place])
+        next.cores[index] = core(index, stored)
+        next.keys[index] = key(of: next.cores[index])
         visit(next)
     }
 
-    private mutating func happen(to place: Int, in state: State, _ input: (inout RaftCore) -> Void) {
+    private mutating func happen(to index: Int, in state: State, _ input: (inout RaftCore) -> Void) {
         var next = state
-        input(&next.cores[place])
-        var letters = work(place, in: &next)
+        input(&next.cores[index])
+        var letters = work(index, in: &next)
         while let answer = letters.firstIndex(where: \.message.isAppended) {
             let letter = letters.remove(at: answer)
-            next.cores[letter.to].receive(letter.message, from: members[place], at: 0)
+            next.cores[letter.to].receive(letter.message, from: members[index], at: 0)
             letters += work(letter.to, in: &next)
             normalise(letter.to, in: &next)
         }
-        normalise(place, in: &next)
+        normalise(index, in: &next)
         if let letter = next.letter, !next.mayMatter(letter) { next.letter = nil }
         visit(next)
         for letter in letters where next.mayMatter(letter) {
@@ -164,34 +164,36 @@ package struct RaftSearch {
     }
 
     /// All of a leader's messages are lost, except for one letter, so tell it that its links were lost.
-    private mutating func normalise(_ place: Int, in state: inout State) {
-        if state.cores[place].role == .leader {
-            for member in members { state.cores[place].linkLost(to: member, isReset: false, at: 0) }
+    private mutating func normalise(_ index: Int, in state: inout State) {
+        if state.cores[index].role == .leader {
+            for member in members { state.cores[index].linkLost(to: member, isReset: false, at: 0) }
         }
-        state.keys[place] = key(of: state.cores[place])
-        check(place, in: &state)
+        state.keys[index] = key(of: state.cores[index])
+        check(index, in: &state)
     }
 
     /// Disks are quick here. Returns what is to be sent.
-    private mutating func work(_ place: Int, in state: inout State) -> [Letter] {
+    private mutating func work(_ index: Int, in state: inout State) -> [Letter] {
         var letters: [Letter] = []
         while true {
-            let work = state.cores[place].takeWork()
+            let work = state.cores[index].takeWork()
             for envelope in work.messages {
                 let to = members.firstIndex(of: envelope.to)!
-                letters.append(Letter(from: place, to: to, message: envelope.message))
+                letters.append(Letter(from: index, to: to, message: envelope.message))
             }
             if !work.faults.isEmpty { violation = "\(work.faults)" }
             guard let write = work.write else { return letters }
-            state.cores[place].written(write.number, at: 0)
+            state.cores[index].handleWriteSynced(write.number, at: 0)
         }
     }
 
     // MARK: Safety properties (Raft, figure 3)
 
-    private mutating func check(_ place: Int, in state: inout State) {
-        let core = state.cores[place]
-        if core.role == .leader, state.leaders.updateValue(place, forKey: core.hardState.term) ?? place != place {
+    private mutating func check(_ memberIndex: Int, in state: inout State) {
+        let core = state.cores[memberIndex]
+        if core.role == .leader,
+            state.leaders.updateValue(memberIndex, forKey: core.hardState.term) ?? memberIndex != memberIndex
+        {
             violation = "Election Safety: two leaders of term \(core.hardState.term)"
         }
         if let other = state.cores.first(where: { !isMatching(core.log, $0.log) }) {

@@ -43,7 +43,7 @@ package final class RaftWatch {
 
     // MARK: After each turn
 
-    func look(at machine: Machine<RaftProcess>, in world: RaftWorld) {
+    func check(at machine: Machine<RaftProcess>, in world: RaftWorld) {
         guard machine.process?.news.isEmpty == false, let news = machine.process?.news else { return }
         machine.process?.news.removeAll(keepingCapacity: true)
         let member = machine.process!.own

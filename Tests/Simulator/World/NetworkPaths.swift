@@ -33,8 +33,8 @@ struct NetworkPaths {
     }
 
     mutating func noteImpaired(_ first: Int, _ second: Int, until time: SimulatedTime) {
-        let place = min(first, second) * machineCount + max(first, second)
-        impairedUntil[place] = max(impairedUntil[place], time)
+        let index = min(first, second) * machineCount + max(first, second)
+        impairedUntil[index] = max(impairedUntil[index], time)
     }
 
     /// Since when all has been well between two machines. Nil: it is not.

@@ -52,12 +52,12 @@ extension World {
         machine.killedAt = nil
         machine.busyUntil = now
         trace.note(.start, machine: machine.index, UInt64(machine.boot), at: now, "start \(machine.boot)")
-        let place = machine.index << 16 | machine.boot
+        let serial = machine.index << 16 | machine.boot
         machine.process = Process(
             ProcessStart(
                 machine: machine.index, configuration: machine.configuration, files: machine.disk.files,
                 moment: machine.clock.moment(at: now),
-                random: SeededRandom(seed: seed, for: .process, index: place)))
+                random: SeededRandom(seed: seed, for: .process, index: serial)))
         noteHealth(of: machine)
         post(.started, to: machine)
     }

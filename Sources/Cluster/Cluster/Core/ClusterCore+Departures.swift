@@ -35,12 +35,12 @@ extension ClusterCore {
         defer { formerCompany = [] }
         guard departureTime > .zero, !formerCompany.isEmpty else { return }
         departures = departingNodes(under: roster).map { Departure(node: $0, endsAt: moment.monotonic + departureTime) }
-        if !departures.isEmpty { takeOver(roster, at: moment) }
+        if !departures.isEmpty { applyRoster(roster, at: moment) }
     }
 
     /// Must come first on a new link: a peer that thinks these nodes are gone would take over partitions whose data
     /// only they hold.
-    mutating func tellDepartures(to peer: NodeID, at moment: Moment) {
+    mutating func sendDepartures(to peer: NodeID, at moment: Moment) {
         for departure in departures where departure.node.id != peer && departure.endsAt > moment.monotonic {
             guard let claim = membership.claim(about: departure.node.id) else { continue }
             let timeLeft = departure.endsAt.since(moment.monotonic)
@@ -48,16 +48,16 @@ extension ClusterCore {
         }
     }
 
-    mutating func learn(_ told: MembershipMessage.Departure, from peer: PeerIdentity, at moment: Moment) {
+    mutating func handleDeparture(_ told: MembershipMessage.Departure, from peer: PeerIdentity, at moment: Moment) {
         let id = told.node.id
         guard id != own.id, roster.index(of: id) == nil, !departures.contains(where: { $0.node.id == id }),
             roster.nodes.count + departures.count < Roster.nodesMax
         else { return }
         let time = min(told.timeLeft, departureTime)
         departures.append(Departure(node: told.node, endsAt: moment.monotonic + time))
-        takeOver(keeper.current, at: moment)
+        applyRoster(keeper.current, at: moment)
         let state = MembershipMessage.state(.init(claims: [told.claim], wantsReturn: false))
-        perform(membership.received(state, from: peer, at: moment), at: moment)
+        perform(membership.handleMessage(state, from: peer, at: moment), at: moment)
     }
 
     mutating func endDepartures(at moment: Moment) {
@@ -65,7 +65,7 @@ extension ClusterCore {
         guard !ended.isEmpty else { return }
         departures.removeAll { departure in ended.contains { $0.node.id == departure.node.id } }
         if departures.isEmpty { outbox.append(.departuresEnded) }
-        takeOver(keeper.current, at: moment)
+        applyRoster(keeper.current, at: moment)
     }
 
     /// Ends this node's own departure, once no partition needs it.
@@ -76,7 +76,7 @@ extension ClusterCore {
         for member in membership.members where member.id != own.id {
             perform(links.closeLinks(to: member.id, saying: .leaving, at: moment), at: moment)
         }
-        takeOver(keeper.current, at: moment)
+        applyRoster(keeper.current, at: moment)
     }
 
     private func isPresent(_ id: NodeID) -> Bool {
@@ -85,7 +85,7 @@ extension ClusterCore {
     }
 
     /// The nodes that links and membership deal with: the roster plus the departing nodes.
-    func company(of roster: Roster) -> Roster {
+    func rosterWithDeparting(of roster: Roster) -> Roster {
         let staying = departures.prefix(Roster.nodesMax - roster.nodes.count)
         guard !staying.isEmpty else { return roster }
         return Roster(

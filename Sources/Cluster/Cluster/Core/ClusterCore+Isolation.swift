@@ -7,7 +7,7 @@ package import Reactor
 extension ClusterCore {
     /// The time from startup, or from the first roster with peers, to the first warning. Long enough for a dial to time
     /// out.
-    package static let isolationPatience = Interval.seconds(5)
+    package static let isolationWarningDelay = Interval.seconds(5)
     /// The time between updates of the warning, whose cause may change.
     private static let isolationInterval = Interval.minutes(1)
     /// The most nodes that the warning names.
@@ -21,15 +21,15 @@ extension ClusterCore {
         guard phase == .running, !wasLinked, !links.peers.isEmpty else {
             guard isolationDueAt != nil else { return }
             isolationDueAt = nil
-            return hold(.isolated, nil)
+            return setCondition(.isolated, nil)
         }
         guard let due = isolationDueAt else {
-            isolationDueAt = now + Self.isolationPatience
+            isolationDueAt = now + Self.isolationWarningDelay
             return
         }
         guard due <= now else { return }
         isolationDueAt = now + Self.isolationInterval
-        hold(.isolated, isolationText)
+        setCondition(.isolated, isolationText)
     }
 
     mutating func watchLinks(at now: MonotonicTime) {
@@ -43,7 +43,7 @@ extension ClusterCore {
             unlinkedSince[$0.node.id].map { now >= $0 + Self.unlinkedPatience } ?? false
         }
         let causes = Self.causes(at: overdue).joined(separator: "; ")
-        hold(.unlinked, overdue.isEmpty ? nil : "\(own.id) has no link to \(causes)")
+        setCondition(.unlinked, overdue.isEmpty ? nil : "\(own.id) has no link to \(causes)")
     }
 
     private static func causes(at peers: [LinkTable.Peer]) -> [String] {

@@ -4,16 +4,16 @@ import Reactor
 extension ClusterCore {
     /// Passes on the services' frames, which are nearly all inputs, without the rest of a step. Returns nil for any
     /// other input.
-    mutating func pass(_ input: ClusterInput, at moment: Moment) -> [ClusterDirective]? {
+    mutating func passServiceFrames(_ input: ClusterInput, at moment: Moment) -> [ClusterDirective]? {
         if case .link(.received(let connection, let frame)) = input, frame.type.isForService,
             let (peer, kind) = links.noteReceived(frame, on: connection, onlyIfUp: true)
         {
-            membership.heard(peer, at: moment)
+            membership.recordContact(peer, at: moment)
             return [.message(from: peer, over: kind, frame.type, frame.payload)]
         }
         guard case .send(let messages) = input else { return nil }
         send(messages, at: moment)
-        if links.nextDeadline < (wakeAsked ?? .never) { plan() }
+        if links.nextDeadline < (wakeAsked ?? .never) { scheduleWake() }
         return takeOutbox()
     }
 
@@ -23,7 +23,7 @@ extension ClusterCore {
         switch phase {
         case .running, .leaving:
             perform(links.step(input, at: moment, using: &random), at: moment)
-            if wasUnknownToMember { tellRefusal() }
+            if wasUnknownToMember { reportRefusalChange() }
         case .created, .starting:
             // This node is not ready for connections. The peer will dial again.
             guard case .accepted(let connection, _) = input else { return }
@@ -38,9 +38,9 @@ extension ClusterCore {
             case .up(let peer, .control):
                 wasLinked = true
                 // The frame that proved the link is delivered in this step, and its receiver must know the link.
-                tellLinks()
+                reportLinkChanges()
                 if conditionsHeld[.versionRefused] != nil { reviewRefusedVersions(at: moment) }
-                tellDepartures(to: peer.id, at: moment)
+                sendDepartures(to: peer.id, at: moment)
                 perform(membership.linkUp(peer, at: moment), at: moment)
             case .down(let peer, .control, let evidence): linkDown(peer, evidence, at: moment)
             case .up(_, .bulk): break
@@ -52,7 +52,7 @@ extension ClusterCore {
             case .rejected(let peer, let rejection):
                 outbox.append(.link(directive))
                 rejected(peer, rejection, at: moment)
-                tellRefusal()
+                reportRefusalChange()
             }
         }
     }
@@ -76,12 +76,12 @@ extension ClusterCore {
         switch frame.type {
         case .membership:
             guard let message = try? MembershipCodec.decode(frame.payload.span) else { return }
-            received(message, from: peer, at: moment)
+            handleMembership(message, from: peer, at: moment)
         case .request, .response, .cancel:
-            membership.heard(peer, at: moment)
-            perform(requests.received(frame, from: peer, at: moment), at: moment)
+            membership.recordContact(peer, at: moment)
+            perform(requests.handleFrame(frame, from: peer, at: moment), at: moment)
         case .replication, .records, .exchange, .state, .tags, .publish, .jobs:
-            membership.heard(peer, at: moment)
+            membership.recordContact(peer, at: moment)
             outbox.append(.message(from: peer, over: kind, frame.type, frame.payload))
         case .hello, .goodbye, .ping, .pong: preconditionFailure("\(frame.type) is the links' own")
         }
@@ -99,9 +99,9 @@ extension ClusterCore {
         switch rejection.reason {
         case .uidConflict, .bootSuperseded:
             let id = rejection.isByPeer ? own.id : peer ?? own.id
-            hold(.uidConflict, Self.conflictText(id), until: moment)
+            setCondition(.uidConflict, Self.conflictText(id), until: moment)
         case .notInRoster where rejection.isByPeer, .rosterOutdated where rejection.isByPeer && !wasLinked:
-            hold(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
+            setCondition(.rosterWithoutNode, "this node is not in the other nodes' roster", until: moment)
         case .version: reviewRefusedVersions(at: moment)
         case .notInRoster, .unknown, .leaving, .replaced, .wrongCluster, .wrongIdentity,
             .noControl, .closed, .malformed, .rosterOutdated:
@@ -109,7 +109,7 @@ extension ClusterCore {
         }
     }
 
-    private mutating func tellRefusal() {
+    private mutating func reportRefusalChange() {
         guard wasUnknownToMember != isUnknownToMember else { return }
         wasUnknownToMember.toggle()
         outbox.append(.links)
@@ -122,7 +122,7 @@ extension ClusterCore {
             else { return nil }
             return "\(peer.node.id) is refused: \(rejection.detail)"
         }
-        hold(.versionRefused, texts.isEmpty ? nil : texts.prefix(3).joined(separator: "; "), until: moment)
+        setCondition(.versionRefused, texts.isEmpty ? nil : texts.prefix(3).joined(separator: "; "), until: moment)
     }
 
     // MARK: Membership's frames

@@ -7,10 +7,10 @@ package import Reactor
 /// when no work is left, and all the wiring is in `perform`.
 ///
 /// To add a core (such as the cache's 1024 partitions or a Raft group), give it a stored property, a case in `route`
-/// for its frames, a `perform` for its directives, and a deadline in `plan`. Pass it the events that it needs (a lost
-/// member, a roster, a placement) where they are performed here. If its directives depend on a disk write, it must hold
-/// them back until its own `…Kept` input, as `RosterKeeper` does. That way this core releases nothing early and need
-/// not order the writes of different cores.
+/// for its frames, a `perform` for its directives, and a deadline in `scheduleWake`. Pass it the events that it needs
+/// (a lost member, a roster, a placement) where they are performed here. If its directives depend on a disk write, it
+/// must hold them back until its own `…Kept` input, as `RosterKeeper` does. That way this core releases nothing early
+/// and need not order the writes of different cores.
 ///
 /// A node sends nothing until its first roster is on disk.
 package struct ClusterCore: Sendable {
@@ -123,7 +123,7 @@ package struct ClusterCore: Sendable {
 
     /// Identifies the control link to a member. The number changes whenever a sent frame may have been lost or may be
     /// overtaken by later ones. Nil if there is no link to the member's current process.
-    package func linkNumber(of member: Member) -> UInt64? { member.identity.flatMap { links.number(of: $0) } }
+    package func linkNumber(of member: Member) -> UInt64? { member.identity.flatMap { links.connectionNumber(of: $0) } }
 
     /// The conditions that need attention now, sorted by name.
     package var conditions: [(condition: ClusterCondition, text: String)] {
@@ -135,8 +135,8 @@ package struct ClusterCore: Sendable {
     package mutating func step(
         _ input: ClusterInput, at moment: Moment, using random: inout some RandomNumberGenerator
     ) -> [ClusterDirective] {
-        if phase == .running, let directives = pass(input, at: moment) { return directives }
-        load(moment)
+        if phase == .running, let directives = passServiceFrames(input, at: moment) { return directives }
+        setHeartbeatPayload(moment)
         handle(input, at: moment, using: &random)
         if phase == .running || phase == .leaving { runWhatIsDue(at: moment, using: &random) }
         if let time = startAgainAt, time <= moment.monotonic {
@@ -144,12 +144,12 @@ package struct ClusterCore: Sendable {
             perform(keeper.retry(), at: moment)
         }
         if case .wake = input { wakeAsked = nil }
-        tellLinks()
-        plan()
+        reportLinkChanges()
+        scheduleWake()
         return takeOutbox()
     }
 
-    mutating func tellLinks() {
+    mutating func reportLinkChanges() {
         guard links.revision != linksTold else { return }
         linksTold = links.revision
         outbox.append(.links)
@@ -167,9 +167,9 @@ package struct ClusterCore: Sendable {
         case .start: start(at: moment)
         case .wake: break
         case .link(let link): linkInput(link, at: moment, using: &random)
-        case .file(let roster): read(roster, at: moment)
+        case .file(let roster): handleRosterFile(roster, at: moment)
         case .settings(let settings): perform(membership.settingsChanged(settings, at: moment), at: moment)
-        case .rosterKept(let version): kept(version, at: moment)
+        case .rosterKept(let version): handleRosterSaved(version, at: moment)
         case .rosterNotKept(let version, let reason):
             perform(keeper.notKept(version, reason: reason), at: moment)
             if phase == .starting { startAgainAt = moment.monotonic + Self.startAgainTime }
@@ -187,7 +187,7 @@ package struct ClusterCore: Sendable {
     }
 
     /// Sets the payload for heartbeats sent in this step.
-    private mutating func load(_ moment: Moment) {
+    private mutating func setHeartbeatPayload(_ moment: Moment) {
         membership.payload = HeartbeatPayload(
             clock: clock.reading(now: moment.wall), roster: keeper.current.version, epoch: placement.epoch,
             wall: moment.wall, ahead: Array(clocksAhead.prefix(HeartbeatPayload.aheadMax)))
@@ -203,11 +203,11 @@ package struct ClusterCore: Sendable {
         watchIsolation(at: moment.monotonic)
         watchLinks(at: moment.monotonic)
         endDepartures(at: moment)
-        if !gate.isOpen, gate.look(members, now: moment.monotonic) { outbox.append(.joined) }
+        if !gate.isOpen, gate.openIfDue(members, now: moment.monotonic) { outbox.append(.joined) }
         if let due = placementDueAt, due <= moment.monotonic { makePlacement(at: moment.monotonic) }
     }
 
-    mutating func plan() {
+    mutating func scheduleWake() {
         guard phase == .running || phase == .leaving else {
             if let startAgainAt { outbox.append(.wake(at: startAgainAt)) }
             return
@@ -231,10 +231,10 @@ package struct ClusterCore: Sendable {
         precondition(phase == .created, "started twice")
         phase = .starting
         perform(keeper.start(), at: moment)
-        if keeper.pending == nil { run(at: moment) }
+        if keeper.pending == nil { beginRunning(at: moment) }
     }
 
-    private mutating func run(at moment: Moment) {
+    private mutating func beginRunning(at moment: Moment) {
         phase = .running
         resumeDepartures(at: moment)
         outbox.append(.roster(keeper.current))
@@ -243,14 +243,14 @@ package struct ClusterCore: Sendable {
         perform(links.start(at: moment), at: moment)
     }
 
-    private mutating func kept(_ version: RosterVersion, at moment: Moment) {
-        let directives = keeper.kept(version)
+    private mutating func handleRosterSaved(_ version: RosterVersion, at moment: Moment) {
+        let directives = keeper.handleSaved(version)
         if phase == .starting, keeper.current.version == version {
             membership.payload.roster = version
             perform(directives.filter { if case .adopted = $0 { false } else { true } }, at: moment)
             // The operator's file may have been reloaded since the cores were created.
-            if membership.roster.version != version { takeOver(keeper.current, at: moment) }
-            run(at: moment)
+            if membership.roster.version != version { applyRoster(keeper.current, at: moment) }
+            beginRunning(at: moment)
         } else {
             perform(directives, at: moment)
         }
@@ -265,7 +265,7 @@ package struct ClusterCore: Sendable {
 
     // MARK: Roster
 
-    private mutating func read(_ roster: Roster, at moment: Moment) {
+    private mutating func handleRosterFile(_ roster: Roster, at moment: Moment) {
         let (ruling, directives) = keeper.read(roster)
         outbox.append(.ruling(ruling))
         perform(directives, at: moment)
@@ -277,7 +277,7 @@ package struct ClusterCore: Sendable {
             case .persist(let roster): outbox.append(.persist(roster))
             case .adopted(let roster): adopt(roster, at: moment)
             case .send(let message, let peer): send(.roster(message), to: peer, at: moment)
-            case .condition(let condition, let text): hold(condition, text)
+            case .condition(let condition, let text): setCondition(condition, text)
             }
         }
     }
@@ -288,18 +288,18 @@ package struct ClusterCore: Sendable {
         let removed = links.roster.nodes.map(\.id).filter { roster.index(of: $0) == nil }
         for id in removed { perform(keeper.offer(to: id), at: moment) }
         beginDepartures(to: roster, at: moment)
-        takeOver(roster, at: moment)
+        applyRoster(roster, at: moment)
     }
 
     /// Passes a roster to the cores. Placement comes last, because it depends on the new roster's members.
-    mutating func takeOver(_ roster: Roster, at moment: Moment) {
+    mutating func applyRoster(_ roster: Roster, at moment: Moment) {
         order = Self.order(of: roster)
-        hold(.rosterWithoutNode, roster.index(of: own.id) == nil ? "generation \(roster.generation)" : nil)
+        setCondition(.rosterWithoutNode, roster.index(of: own.id) == nil ? "generation \(roster.generation)" : nil)
         setClocksAhead(clocksAhead.filter { roster.index(of: $0) != nil })
-        let company = company(of: roster)
+        let company = rosterWithDeparting(of: roster)
         perform(links.rosterChanged(company, at: moment), at: moment)
         perform(membership.rosterChanged(company, at: moment), at: moment)
-        judgeClocks()
+        updateSkewedClocks()
         makePlacement(at: moment.monotonic)
     }
 
@@ -311,13 +311,13 @@ package struct ClusterCore: Sendable {
             case .send(let message, let peer): send(message, to: peer, at: moment)
             case .dialNow(let peer): perform(links.dialNow(peer, at: moment), at: moment)
             case .closeLinks(let peer): perform(links.closeLinks(to: peer, at: moment), at: moment)
-            case .event(let event): happened(event, at: moment)
-            case .conflict(let peer): hold(.uidConflict, Self.conflictText(peer.id), until: moment)
+            case .event(let event): handleMemberEvent(event, at: moment)
+            case .conflict(let peer): setCondition(.uidConflict, Self.conflictText(peer.id), until: moment)
             }
         }
     }
 
-    private mutating func happened(_ event: MemberEvent, at moment: Moment) {
+    private mutating func handleMemberEvent(_ event: MemberEvent, at moment: Moment) {
         outbox.append(.event(event))
         let isPresent = event.state == .alive || event.state == .suspect
         if !isPresent {
@@ -326,37 +326,38 @@ package struct ClusterCore: Sendable {
             clockOrigins[event.id] = nil
         }
         guard isPresent != (event.previous == .alive || event.previous == .suspect) else { return }
-        judgeClocks()
+        updateSkewedClocks()
         let due = max(moment.monotonic, placementMadeAt.map { $0 + Self.placementGap } ?? .zero)
         placementDueAt = min(placementDueAt ?? due, due)
     }
 
     /// Handles a `membership` frame.
-    mutating func received(
+    mutating func handleMembership(
         _ message: MembershipMessage, from peer: PeerIdentity, at moment: Moment
     ) {
         if case .roster(let roster) = message {
-            membership.heard(peer, at: moment)
-            return perform(keeper.received(roster, from: peer.id, at: moment.monotonic), at: moment)
+            membership.recordContact(peer, at: moment)
+            return perform(keeper.handleMessage(roster, from: peer.id, at: moment.monotonic), at: moment)
         }
-        if case .departing(let departure) = message { return learn(departure, from: peer, at: moment) }
+        if case .departing(let departure) = message { return handleDeparture(departure, from: peer, at: moment) }
         // Membership ignored a wiped node's link if it came up while the node's predecessor was still being heard.
         if !membership.isLinked(to: peer), links.peer(peer.id) == peer {
             perform(membership.linkUp(peer, at: moment), at: moment)
         }
         if case .heartbeat(let heartbeat) = message {
             _ = clock.merge(Version(time: heartbeat.payload.clock, node: 0), now: moment.wall)
-            compare(heartbeat.payload.wall, of: peer.id, at: moment)
+            compareClock(heartbeat.payload.wall, of: peer.id, at: moment)
             setAhead(heartbeat.payload.ahead, of: peer.id)
-            perform(keeper.heard(heartbeat.payload.roster, from: peer.id, at: moment.monotonic), at: moment)
+            perform(
+                keeper.handleAnnouncement(heartbeat.payload.roster, from: peer.id, at: moment.monotonic), at: moment)
         }
-        perform(membership.received(message, from: peer, at: moment), at: moment)
+        perform(membership.handleMessage(message, from: peer, at: moment), at: moment)
     }
 
     // MARK: Clock
 
     /// Cache rule 15.
-    private mutating func compare(_ wall: WallTime, of peer: NodeID, at moment: Moment) {
+    private mutating func compareClock(_ wall: WallTime, of peer: NodeID, at moment: Moment) {
         let origin = Int64(min(wall, .hybridEnd).milliseconds) - Int64(moment.monotonic.milliseconds)
         if clockOrigins[peer].map({ abs($0 - origin) > Self.clockOriginSlack }) ?? true {
             clockOrigins[peer] = origin
@@ -373,7 +374,7 @@ package struct ClusterCore: Sendable {
         clocksAhead = ids
         setAhead(ids, of: own.id)
         let names = ids.map(\.text).joined(separator: ", ")
-        hold(
+        setCondition(
             .clockAhead,
             ids.isEmpty
                 ? nil : "over \(HybridClock.aheadMax) ms ahead of this node's clock: \(names); their times are refused")
@@ -383,17 +384,17 @@ package struct ClusterCore: Sendable {
     private mutating func setAhead(_ ids: [NodeID], of id: NodeID) {
         guard ids != (ahead[id] ?? []) else { return }
         ahead[id] = ids.isEmpty ? nil : ids
-        judgeClocks()
+        updateSkewedClocks()
     }
 
     /// Called whenever a member's report on the clocks changes, or a member comes or goes.
-    private mutating func judgeClocks() {
+    private mutating func updateSkewedClocks() {
         guard !ahead.isEmpty || !clocksAstray.isEmpty else { return }
-        let astray = ClockVerdict.astray(among: members.filter(\.isPresent).map(\.id), ahead: ahead)
+        let astray = ClockVerdict.skewedNodes(among: members.filter(\.isPresent).map(\.id), ahead: ahead)
         guard astray != clocksAstray else { return }
         clocksAstray = astray
         let names = clocksAstray.map(\.text).joined(separator: ", ")
-        hold(
+        setCondition(
             .clockAstray,
             clocksAstray.isEmpty
                 ? nil : "over \(HybridClock.aheadMax) ms from the clocks of most others, and serving nothing: \(names)")
@@ -421,7 +422,7 @@ package struct ClusterCore: Sendable {
 
     /// Raises a condition, or clears it if `text` is nil. Given a `moment`, the condition expires `conditionTime` after
     /// it unless raised again.
-    mutating func hold(_ condition: ClusterCondition, _ text: String?, until moment: Moment? = nil) {
+    mutating func setCondition(_ condition: ClusterCondition, _ text: String?, until moment: Moment? = nil) {
         let before = conditionsHeld[condition]?.text
         conditionsHeld[condition] = text.map {
             Condition(text: $0, endsAt: moment.map { $0.monotonic + Self.conditionTime })
@@ -431,7 +432,7 @@ package struct ClusterCore: Sendable {
 
     private mutating func endConditions(at now: MonotonicTime) {
         for condition in ClusterCondition.allCases {
-            if let endsAt = conditionsHeld[condition]?.endsAt, endsAt <= now { hold(condition, nil) }
+            if let endsAt = conditionsHeld[condition]?.endsAt, endsAt <= now { setCondition(condition, nil) }
         }
     }
 

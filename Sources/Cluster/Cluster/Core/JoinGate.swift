@@ -13,7 +13,7 @@ package struct JoinGate: Sendable {
     }
 
     /// Checks the members. Returns true if this call opened the gate.
-    package mutating func look(_ members: [Member], now: MonotonicTime) -> Bool {
+    package mutating func openIfDue(_ members: [Member], now: MonotonicTime) -> Bool {
         guard !isOpen, now >= opensAt || members.allSatisfy({ $0.identity != nil }) else { return false }
         isOpen = true
         return true

@@ -38,7 +38,7 @@ package struct PeerOutbox: Sendable {
         closed.append(message)
     }
 
-    package mutating func take() -> [PeerMessage] {
+    package mutating func drainMessages() -> [PeerMessage] {
         for frame in open { closed.append(PeerMessage(type, frame.writer.bytes, to: frame.peer)) }
         open.removeAll(keepingCapacity: true)
         defer { closed = [] }

@@ -44,7 +44,7 @@ package struct DurableSwitch: Sendable {
     /// - Parameters:
     ///   - others: all other nodes that may have clients.
     ///   - hasAnySwitched: a source other than `peers` shows that some node has switched.
-    package mutating func review(others: [NodeID], hasAnySwitched: Bool, at now: MonotonicTime) {
+    package mutating func updateGoal(others: [NodeID], hasAnySwitched: Bool, at now: MonotonicTime) {
         let modes = others.map { peers[$0] ?? .off } + [reported(at: now)]
         if modes.contains(.complete) || modes.allSatisfy({ $0 == .switched }) {
             goal = .complete

@@ -173,8 +173,8 @@ package struct FrameDecoder: Sendable {
         }
     }
 
-    private static func number(_ bytes: Span<UInt8>, at place: Int) -> UInt32 {
-        UInt32(bytes[place]) | UInt32(bytes[place + 1]) << 8 | UInt32(bytes[place + 2]) << 16
-            | UInt32(bytes[place + 3]) << 24
+    private static func number(_ bytes: Span<UInt8>, at index: Int) -> UInt32 {
+        UInt32(bytes[index]) | UInt32(bytes[index + 1]) << 8 | UInt32(bytes[index + 2]) << 16
+            | UInt32(bytes[index + 3]) << 24
     }
 }

@@ -98,7 +98,7 @@ package enum LinkObstacle: Hashable, Sendable {
 
 /// Work that `LinkTable` gives its caller, to be performed in order. The first three cases go to the transport.
 package enum LinkDirective: Sendable {
-    /// Connect to `to.peerAddress` and authenticate. Report `connected` or `dialFailed` within `dialTime`.
+    /// Connect to `to.peerAddress` and authenticate. Report `connected` or `dialFailed` within `dialTimeout`.
     case dial(ConnectionID, to: RosterNode, kind: LinkKind)
     case write(ConnectionID, Frame, class: FrameClass)
     /// Close the connection or abort its dial, and report no more inputs for it. With `afterWriting`, first flush
@@ -130,9 +130,9 @@ package struct LinkSettings: Hashable, Sendable {
     /// Extra delay before the node that accepted the control link dials the bulk link.
     package var bulkYieldTime = Interval.seconds(1)
     /// The timeout for a dial, including its handshake.
-    package var dialTime = Interval.seconds(3)
+    package var dialTimeout = Interval.seconds(3)
     /// The timeout for receiving HELLO.
-    package var helloTime = Interval.seconds(3)
+    package var helloTimeout = Interval.seconds(3)
     /// An end that has written but received nothing since sends a ping after half this time, and closes the link after
     /// all of it. Well above the time that membership takes to declare a silent member unreachable.
     package var silenceMax = Interval.seconds(10)

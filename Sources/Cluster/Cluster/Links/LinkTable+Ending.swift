@@ -4,11 +4,11 @@ import Reactor
 extension LinkTable {
     // MARK: GOODBYE
 
-    mutating func heardGoodbye(
-        _ id: ConnectionID, _ reason: GoodbyeReason, _ session: Session, _ place: Int, _ kind: LinkKind,
+    mutating func handleGoodbye(
+        _ id: ConnectionID, _ reason: GoodbyeReason, _ session: Session, _ peerIndex: Int, _ kind: LinkKind,
         at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
-        guard peers[place][kind].current == id else {
+        guard peers[peerIndex][kind].current == id else {
             // Both ends have said GOODBYE, so all written frames have arrived.
             return drop(id, afterWriting: true)
         }
@@ -18,11 +18,11 @@ extension LinkTable {
             session.hasHeardGoodbye = true
             connections[id]?.phase = .open(session)
             connections[id]?.deadline = now + settings.retireTime
-            return remind(at: now + settings.retireTime)
+            return scheduleWake(at: now + settings.retireTime)
         }
-        let wasUp = peers[place][kind].isUp
+        let wasUp = peers[peerIndex][kind].isUp
         drop(id, afterWriting: true)
-        lost(place, kind, session.peer, reason == .leaving ? .goodbye : .closed, at: now, using: &random)
+        handleLinkLost(peerIndex, kind, session.peer, reason == .leaving ? .goodbye : .closed, at: now, using: &random)
         guard wasUp || reason != .closed else { return reportUnproven(session.peer.id) }
         guard reason == .leaving else {
             let detail = "closed by the peer: \(reason.explanation)"
@@ -31,12 +31,12 @@ extension LinkTable {
         }
         // A peer that is stopping will not be back right away.
         guard kind == .control, !isLeaving else { return }
-        peers[place].control.wait = settings.redialMax / 2
-        planRedial(to: place, .control, at: now, using: &random)
+        peers[peerIndex].control.wait = settings.redialMax / 2
+        planRedial(to: peerIndex, .control, at: now, using: &random)
     }
 
     /// Retires a replaced connection. Reading continues until the peer has said GOODBYE too.
-    mutating func retire(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: MonotonicTime) {
+    mutating func retire(_ id: ConnectionID, _ peerIndex: Int, _ kind: LinkKind, at now: MonotonicTime) {
         guard var session = session(id) else { return }
         writeOwn(GoodbyeReason.replaced.frame, on: id)
         guard !session.hasHeardGoodbye else { return drop(id, afterWriting: true) }
@@ -44,7 +44,7 @@ extension LinkTable {
         connections[id]?.phase = .open(session)
         connections[id]?.deadline = now + settings.retireTime
         connections[id]?.isOutdated = false
-        remind(at: now + settings.retireTime)
+        scheduleWake(at: now + settings.retireTime)
     }
 
     /// Dials a replacement for a connection whose secret was removed.
@@ -52,12 +52,12 @@ extension LinkTable {
         guard let connection = connections[id] else { return }
         connections[id]?.isOutdated = true
         guard let session = session(id), !session.hasSaidGoodbye, let kind = connection.kind,
-            let place = place(of: session.peer.id), peers[place][kind].current == id
+            let peerIndex = peerIndex(of: session.peer.id), peers[peerIndex][kind].current == id
         else { return }
         if connections[id]?.deadline == nil { connections[id]?.deadline = now + settings.outdatedTime }
-        remind(at: now + settings.outdatedTime)
-        peers[place][kind].dialAt = now
-        dialWhatIsDue(place, kind, at: now)
+        scheduleWake(at: now + settings.outdatedTime)
+        peers[peerIndex][kind].dialAt = now
+        dialWhatIsDue(peerIndex, kind, at: now)
     }
 
     // MARK: Closing
@@ -66,16 +66,17 @@ extension LinkTable {
         _ id: ConnectionID, _ cause: CloseCause, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let connection = connections[id] else { return }
-        guard let session = session(id), let kind = connection.kind, let place = place(of: session.peer.id) else {
-            if id.isDialled, connection.kind == .control, let place = connection.peer.flatMap(place) {
-                peers[place].obstacle = .closedUnheard
+        guard let session = session(id), let kind = connection.kind, let peerIndex = peerIndex(of: session.peer.id)
+        else {
+            if id.isDialled, connection.kind == .control, let peerIndex = connection.peer.flatMap(peerIndex) {
+                peers[peerIndex].obstacle = .closedUnheard
             }
             failGreeting(id, at: now, using: &random)
             connections[id] = nil
             return
         }
         connections[id] = nil
-        guard peers[place][kind].current == id else { return }
+        guard peers[peerIndex][kind].current == id else { return }
         let evidence: LinkEvidence =
             switch cause {
             case .reset: session.hasHeardGoodbye ? .replaced : .reset
@@ -83,7 +84,7 @@ extension LinkTable {
             case .fault: .fault
             case .overflow: .overflow
             }
-        lost(place, kind, session.peer, evidence, at: now, using: &random)
+        handleLinkLost(peerIndex, kind, session.peer, evidence, at: now, using: &random)
     }
 
     /// Closes an open connection on this node's initiative.
@@ -91,47 +92,52 @@ extension LinkTable {
         _ id: ConnectionID, _ reason: GoodbyeReason, evidence: LinkEvidence, at now: MonotonicTime,
         using random: inout some RandomNumberGenerator
     ) {
-        guard let session = session(id), let kind = connections[id]?.kind, let place = place(of: session.peer.id) else {
+        guard let session = session(id), let kind = connections[id]?.kind,
+            let peerIndex = peerIndex(of: session.peer.id)
+        else {
             return drop(id)
         }
         refuse(id, reason)
-        guard peers[place][kind].current == id else { return }
-        lost(place, kind, session.peer, evidence, at: now, using: &random)
+        guard peers[peerIndex][kind].current == id else { return }
+        handleLinkLost(peerIndex, kind, session.peer, evidence, at: now, using: &random)
     }
 
     /// Takes down a link that has lost its connection, and schedules a redial. Losing control also ends bulk.
-    private mutating func lost(
-        _ place: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence, at now: MonotonicTime,
+    private mutating func handleLinkLost(
+        _ peerIndex: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence, at now: MonotonicTime,
         using random: inout some RandomNumberGenerator
     ) {
-        down(place, kind, peer, evidence)
-        guard kind == .control || peers[place].control.current != nil, !isLeaving, peers[place][kind].dialled == nil
+        markLinkDown(peerIndex, kind, peer, evidence)
+        guard kind == .control || peers[peerIndex].control.current != nil, !isLeaving,
+            peers[peerIndex][kind].dialled == nil
         else { return }
-        planRedial(to: place, kind, at: now, using: &random)
+        planRedial(to: peerIndex, kind, at: now, using: &random)
     }
 
-    private mutating func down(_ place: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence) {
-        if kind == .control { end(place, .bulk, saying: .noControl, evidence: evidence) }
-        peers[place][kind].current = nil
+    private mutating func markLinkDown(
+        _ peerIndex: Int, _ kind: LinkKind, _ peer: PeerIdentity, _ evidence: LinkEvidence
+    ) {
+        if kind == .control { end(peerIndex, .bulk, saying: .noControl, evidence: evidence) }
+        peers[peerIndex][kind].current = nil
         if kind == .control { revision += 1 }
-        guard peers[place][kind].isUp else { return }
-        peers[place][kind].isUp = false
-        peers[place][kind].statistics.losses[evidence, default: 0] += 1
+        guard peers[peerIndex][kind].isUp else { return }
+        peers[peerIndex][kind].isUp = false
+        peers[peerIndex][kind].statistics.losses[evidence, default: 0] += 1
         outbox.append(.down(peer, kind, evidence: evidence))
     }
 
     /// Ends a link without scheduling a redial. Ending control also ends bulk.
-    mutating func end(_ place: Int, _ kind: LinkKind, saying reason: GoodbyeReason, evidence: LinkEvidence) {
+    mutating func end(_ peerIndex: Int, _ kind: LinkKind, saying reason: GoodbyeReason, evidence: LinkEvidence) {
         if kind == .bulk {
-            peers[place].bulk.dialAt = nil
-            if let dialled = peers[place].bulk.dialled {
-                peers[place].bulk.dialled = nil
+            peers[peerIndex].bulk.dialAt = nil
+            if let dialled = peers[peerIndex].bulk.dialled {
+                peers[peerIndex].bulk.dialled = nil
                 drop(dialled)
             }
         }
-        guard let current = peers[place][kind].current, let peer = session(current)?.peer else { return }
+        guard let current = peers[peerIndex][kind].current, let peer = session(current)?.peer else { return }
         refuse(current, reason)
-        down(place, kind, peer, evidence)
+        markLinkDown(peerIndex, kind, peer, evidence)
     }
 
     /// Says GOODBYE if the peer can still receive it, and forgets the connection.
@@ -158,22 +164,22 @@ extension LinkTable {
     mutating func tick(at now: MonotonicTime, using random: inout some RandomNumberGenerator) {
         guard nextDeadline <= now else { return }
         nextDeadline = .never
-        for id in connections.keys.sorted() { lookAt(id, at: now, using: &random) }
+        for id in connections.keys.sorted() { checkDeadlines(id, at: now, using: &random) }
         dialWhatIsDue(at: now)
         for peer in peers {
             for kind in LinkKind.allCases {
-                if let dialAt = peer[kind].dialAt, peer[kind].dialled == nil { remind(at: dialAt) }
+                if let dialAt = peer[kind].dialAt, peer[kind].dialled == nil { scheduleWake(at: dialAt) }
             }
         }
     }
 
-    private mutating func lookAt(
+    private mutating func checkDeadlines(
         _ id: ConnectionID, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
         guard let connection = connections[id] else { return }
         if let deadline = connection.deadline {
             guard deadline > now else { return expired(id, connection, at: now, using: &random) }
-            remind(at: deadline)
+            scheduleWake(at: deadline)
         }
         // No pings follow GOODBYE: the connection's own deadline ends it.
         guard let since = connection.unansweredSince, session(id)?.hasSaidGoodbye != true else { return }
@@ -184,7 +190,8 @@ extension LinkTable {
             connections[id]?.hasAsked = true
             writeOwn(Frame(type: .ping), on: id)
         }
-        remind(at: connections[id]?.hasAsked == true ? since + settings.silenceMax : since + settings.silenceMax / 2)
+        scheduleWake(
+            at: connections[id]?.hasAsked == true ? since + settings.silenceMax : since + settings.silenceMax / 2)
     }
 
     private mutating func expired(

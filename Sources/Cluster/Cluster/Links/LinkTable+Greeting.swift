@@ -9,8 +9,8 @@ extension LinkTable {
     mutating func accepted(_ id: ConnectionID, _ claimed: NodeID?, at now: MonotonicTime) {
         precondition(connections[id] == nil && !id.isDialled, "connection \(id.rawValue) was accepted")
         guard !isLeaving else { return outbox.append(.close(id, afterWriting: false)) }
-        connections[id] = Connection(phase: .accepted, peer: claimed, deadline: now + settings.helloTime)
-        remind(at: now + settings.helloTime)
+        connections[id] = Connection(phase: .accepted, peer: claimed, deadline: now + settings.helloTimeout)
+        scheduleWake(at: now + settings.helloTimeout)
     }
 
     mutating func greeted(
@@ -25,7 +25,7 @@ extension LinkTable {
             if reason == .uidConflict || reason == .bootSuperseded { connections[id]?.peer = hello.identity.id }
             return reject(id, reason, detail, at: now, using: &random)
         }
-        guard let place = place(of: hello.identity.id), let connection = connections[id] else { return }
+        guard let peerIndex = peerIndex(of: hello.identity.id), let connection = connections[id] else { return }
         guard let version = hello.version(with: versions) else { return }
         versionMin = max(versionMin, hello.versions.lowerBound)
         let greeted = Session(peer: hello.identity, version: version)
@@ -34,19 +34,19 @@ extension LinkTable {
         connections[id]?.kind = kind
         connections[id]?.peer = hello.identity.id
         connections[id]?.round = round
-        peers[place][kind].round = max(peers[place][kind].round, round)
-        if let before = session(peers[place].control.current)?.peer, before.boot < hello.identity.boot {
-            end(place, .control, saying: .replaced, evidence: .replaced)
+        peers[peerIndex][kind].round = max(peers[peerIndex][kind].round, round)
+        if let before = session(peers[peerIndex].control.current)?.peer, before.boot < hello.identity.boot {
+            end(peerIndex, .control, saying: .replaced, evidence: .replaced)
         }
-        guard let current = peers[place][kind].current else {
-            return open(id, greeted, place, kind, at: now)
+        guard let current = peers[peerIndex][kind].current else {
+            return open(id, greeted, peerIndex, kind, at: now)
         }
         if isAbove(id, current, peer: hello.identity) {
-            open(id, greeted, place, kind, at: now)
-            retire(current, place, kind, at: now)
-            if peers[place][kind].isUp { outbox.append(.replaced(hello.identity, kind)) }
+            open(id, greeted, peerIndex, kind, at: now)
+            retire(current, peerIndex, kind, at: now)
+            if peers[peerIndex][kind].isUp { outbox.append(.replaced(hello.identity, kind)) }
         } else {
-            lose(id, greeted, place, kind, at: now)
+            lose(id, greeted, peerIndex, kind, at: now)
         }
     }
 
@@ -62,7 +62,7 @@ extension LinkTable {
         }
         guard hello.version(with: versions) != nil else { return (.version, "it speaks versions \(hello.versions)") }
         guard peer.id != own.id else { return (.wrongIdentity, "\(peer.id) is this node's own id") }
-        guard let place = place(of: peer.id) else {
+        guard let peerIndex = peerIndex(of: peer.id) else {
             let isBehind = hello.roster.generation > roster.generation
             return (
                 isBehind ? .rosterOutdated : .notInRoster,
@@ -73,7 +73,7 @@ extension LinkTable {
         if let kind = connections[id]?.kind, kind != hello.kind {
             return (.malformed, "a \(kind) link was answered as \(hello.kind)")
         }
-        guard let before = session(peers[place].control.current)?.peer else {
+        guard let before = session(peers[peerIndex].control.current)?.peer else {
             return hello.kind == .bulk ? (.noControl, "there is no control link") : nil
         }
         guard before.uid == peer.uid else {
@@ -94,47 +94,52 @@ extension LinkTable {
     }
 
     private mutating func open(
-        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: MonotonicTime
+        _ id: ConnectionID, _ session: Session, _ peerIndex: Int, _ kind: LinkKind, at now: MonotonicTime
     ) {
         if !id.isDialled { answer(id, kind) }
         connections[id]?.phase = .open(session)
-        settleDials(id, place, kind)
-        if peers[place][kind].isUp { peers[place][kind].statistics.replacements += 1 }
-        peers[place][kind].current = id
+        settleDials(id, peerIndex, kind)
+        if peers[peerIndex][kind].isUp { peers[peerIndex][kind].statistics.replacements += 1 }
+        peers[peerIndex][kind].current = id
         if kind == .control {
             revision += 1
-            peers[place].lastVersion = session.version
+            peers[peerIndex].lastVersion = session.version
             writeOwn(Self.longPing, on: id)
         }
-        guard kind == .control, !peers[place].control.isUp else { return use(id, place, kind, at: now) }
-        connections[id]?.deadline = now + settings.helloTime
-        remind(at: now + settings.helloTime)
+        guard kind == .control, !peers[peerIndex].control.isUp else {
+            return activateConnection(id, peerIndex, kind, at: now)
+        }
+        connections[id]?.deadline = now + settings.helloTimeout
+        scheduleWake(at: now + settings.helloTimeout)
     }
 
     /// Takes a frame from `peer` as proof that long frames pass both ways.
-    mutating func prove(_ peer: PeerIdentity, _ place: Int, at now: MonotonicTime) {
-        guard !peers[place].control.isUp, let id = peers[place].control.current, session(id)?.peer == peer else {
+    mutating func prove(_ peer: PeerIdentity, _ peerIndex: Int, at now: MonotonicTime) {
+        guard !peers[peerIndex].control.isUp, let id = peers[peerIndex].control.current, session(id)?.peer == peer
+        else {
             return
         }
         revision += 1
-        use(id, place, .control, at: now)
+        activateConnection(id, peerIndex, .control, at: now)
     }
 
     /// Begins to write to the current connection of a link.
-    private mutating func use(_ id: ConnectionID, _ place: Int, _ kind: LinkKind, at now: MonotonicTime) {
+    private mutating func activateConnection(
+        _ id: ConnectionID, _ peerIndex: Int, _ kind: LinkKind, at now: MonotonicTime
+    ) {
         guard let session = session(id) else { return }
         if !session.hasHeardGoodbye { connections[id]?.deadline = nil }
-        peers[place][kind].wait = .zero
-        if kind == .control { peers[place].obstacle = nil }
-        if !peers[place][kind].isUp {
-            peers[place][kind].isUp = true
-            peers[place][kind].statistics.connects += 1
+        peers[peerIndex][kind].wait = .zero
+        if kind == .control { peers[peerIndex].obstacle = nil }
+        if !peers[peerIndex][kind].isUp {
+            peers[peerIndex][kind].isUp = true
+            peers[peerIndex][kind].statistics.connects += 1
             outbox.append(.up(session.peer, kind))
         }
         if connections[id]?.isOutdated == true { outdated(id, at: now) }
-        guard kind == .control, peers[place].bulk.current == nil else { return }
-        planDial(to: place, .bulk, in: .zero, at: now)
-        dialWhatIsDue(place, .bulk, at: now)
+        guard kind == .control, peers[peerIndex].bulk.current == nil else { return }
+        planDial(to: peerIndex, .bulk, in: .zero, at: now)
+        dialWhatIsDue(peerIndex, .bulk, at: now)
     }
 
     private mutating func answer(_ id: ConnectionID, _ kind: LinkKind) {
@@ -143,13 +148,13 @@ extension LinkTable {
 
     /// Cancels further dials. A dial that has already sent HELLO is left to the tie-break, since the peer may have
     /// opened it by now.
-    private mutating func settleDials(_ id: ConnectionID, _ place: Int, _ kind: LinkKind) {
-        peers[place][kind].dialAt = nil
-        guard let dialled = peers[place][kind].dialled else { return }
+    private mutating func settleDials(_ id: ConnectionID, _ peerIndex: Int, _ kind: LinkKind) {
+        peers[peerIndex][kind].dialAt = nil
+        guard let dialled = peers[peerIndex][kind].dialled else { return }
         if dialled == id {
-            peers[place][kind].dialled = nil
+            peers[peerIndex][kind].dialled = nil
         } else if case .dialling = connections[dialled]?.phase {
-            peers[place][kind].dialled = nil
+            peers[peerIndex][kind].dialled = nil
             drop(dialled)
         }
     }
@@ -157,13 +162,13 @@ extension LinkTable {
     /// Ends the connection that lost the tie-break. If this node dialled it, the peer has opened it and may have
     /// written to it.
     private mutating func lose(
-        _ id: ConnectionID, _ session: Session, _ place: Int, _ kind: LinkKind, at now: MonotonicTime
+        _ id: ConnectionID, _ session: Session, _ peerIndex: Int, _ kind: LinkKind, at now: MonotonicTime
     ) {
         guard id.isDialled else { return refuse(id, .replaced) }
-        peers[place][kind].dialled = nil
+        peers[peerIndex][kind].dialled = nil
         connections[id]?.phase = .open(session)
-        retire(id, place, kind, at: now)
-        if let dialAt = peers[place][kind].dialAt { remind(at: dialAt) }
+        retire(id, peerIndex, kind, at: now)
+        if let dialAt = peers[peerIndex][kind].dialAt { scheduleWake(at: dialAt) }
     }
 
     /// Refuses a connection and reports the reason.
@@ -179,7 +184,7 @@ extension LinkTable {
 
     /// `peer` is nil if the other end has not identified itself.
     mutating func report(_ peer: NodeID?, _ rejection: LinkRejection) {
-        if let peer, let place = place(of: peer) { peers[place].obstacle = .rejection(rejection) }
+        if let peer, let peerIndex = peerIndex(of: peer) { peers[peerIndex].obstacle = .rejection(rejection) }
         outbox.append(.rejected(peer, rejection))
     }
 
@@ -187,11 +192,11 @@ extension LinkTable {
     mutating func failGreeting(
         _ id: ConnectionID, at now: MonotonicTime, using random: inout some RandomNumberGenerator
     ) {
-        guard let kind = connections[id]?.kind, let peer = connections[id]?.peer, let place = place(of: peer),
-            peers[place][kind].dialled == id
+        guard let kind = connections[id]?.kind, let peer = connections[id]?.peer, let peerIndex = peerIndex(of: peer),
+            peers[peerIndex][kind].dialled == id
         else { return }
-        peers[place][kind].dialled = nil
-        guard isWanted(peers[place][kind]) else { return }
-        planRedial(to: place, kind, at: now, using: &random)
+        peers[peerIndex][kind].dialled = nil
+        guard isWanted(peers[peerIndex][kind]) else { return }
+        planRedial(to: peerIndex, kind, at: now, using: &random)
     }
 }

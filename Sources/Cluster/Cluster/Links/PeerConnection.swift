@@ -42,7 +42,7 @@ final class PeerConnection: ConnectionHandler {
 
     // MARK: Input
 
-    func received(_ bytes: Span<UInt8>) {
+    func handleInput(_ bytes: Span<UInt8>) {
         switch stage {
         case .stranger, .open: break
         case .dialling, .ending, .closed: return
@@ -52,26 +52,26 @@ final class PeerConnection: ConnectionHandler {
             while let frame = try decoder.next() {
                 if case .stranger = stage { links.introduced(self) }
                 guard case .open = stage else { return }
-                links.received(frame, on: self)
+                links.handleFrame(frame, on: self)
                 guard case .open = stage else { return }
             }
         } catch {
-            links.ended(self, .fault(error))
+            links.handleConnectionEnd(self, .fault(error))
         }
     }
 
-    func secured() {
+    func handleSecured() {
         if case .dialling = stage { links.connected(self) }
     }
 
-    func receivedEnd() { links.ended(self, .ended) }
+    func handleInputEnd() { links.handleConnectionEnd(self, .ended) }
 
     /// The sender is a stranger on the wrong port, or a node without a secret.
-    func receivedPlainText() { connection.close() }
+    func handlePlainText() { connection.close() }
 
     func checkDeadlines(now: MonotonicTime) {}
 
-    func closed() { links.ended(self, .reset) }
+    func handleClosed() { links.handleConnectionEnd(self, .reset) }
 
     // MARK: Output
 
@@ -94,7 +94,7 @@ final class PeerConnection: ConnectionHandler {
         if queue.isEmpty { connection.flushAtEndOfTurn() } else { connection.resumeAtEndOfTurn() }
     }
 
-    func drained() {
+    func handleWritable() {
         pump()
         if case .ending = stage, queue.isEmpty { connection.finish() }
     }

@@ -8,7 +8,7 @@ final class PeerDial {
     /// The deadline for all steps together.
     let deadline: MonotonicTime
     /// The index of the secret being offered.
-    var place = 0
+    var secretIndex = 0
     var addresses: [SocketAddress] = []
     var step = Step.resolving
 
@@ -35,7 +35,7 @@ final class PeerDial {
 
 extension PeerLinks {
     func dial(_ id: ConnectionID, _ node: RosterNode) {
-        let dial = PeerDial(id, node, deadline: loop.monotonicNow + settings.dialTime)
+        let dial = PeerDial(id, node, deadline: loop.monotonicNow + settings.dialTimeout)
         dials[id] = dial
         setTimer()
         if let address = try? SocketAddress(parsing: node.peerAddress) {
@@ -90,7 +90,7 @@ extension PeerLinks {
         dial.step = .securing(end)
         connection.startReading()
         guard let keys else { return connected(end) }
-        connection.secure(keys.client, time: settings.dialTime, secret: dial.place)
+        connection.secure(keys.client, time: settings.dialTimeout, secret: dial.secretIndex)
     }
 
     /// Completes a dial. If a secret is configured, the peer has proved that it knows it.
@@ -105,8 +105,8 @@ extension PeerLinks {
     /// The peer may not know the newest secret yet, so try the next one on a new connection.
     func handshakeFailed(_ connection: PeerConnection) {
         guard let dial = dials[connection.id] else { return }
-        dial.place += 1
-        guard let keys, dial.place < keys.secrets.count else { return fail(dial.id, .handshake) }
+        dial.secretIndex += 1
+        guard let keys, dial.secretIndex < keys.secrets.count else { return fail(dial.id, .handshake) }
         connect(dial, to: dial.addresses)
     }
 

@@ -89,17 +89,17 @@ package final class PeerLinks: @unchecked Sendable {
         guard let connection = open[id] else { return }
         switch connection.write(frame, frameClass) {
         case .taken: break
-        case .dropped(let frames): for frame in frames { tell(.undelivered(id, frame)) }
+        case .dropped(let frames): for frame in frames { reportLater(.undelivered(id, frame)) }
         case .full where frameClass == .replication:
             open[id] = nil
             connection.close()
-            tell(.closed(id, .overflow))
-        case .full: tell(.undelivered(id, frame))
+            reportLater(.closed(id, .overflow))
+        case .full: reportLater(.undelivered(id, frame))
         }
     }
 
     /// Reports an input after the current call has returned.
-    func tell(_ input: LinkInput) {
+    func reportLater(_ input: LinkInput) {
         loop.execute { [self] in
             if !isClosed { step(input) }
         }
@@ -137,14 +137,14 @@ package final class PeerLinks: @unchecked Sendable {
         lastAccepted += 2
         let stranger = PeerConnection(
             ConnectionID(rawValue: lastAccepted), connection, of: self, stage: .stranger,
-            deadline: loop.monotonicNow + settings.helloTime)
+            deadline: loop.monotonicNow + settings.helloTimeout)
         if strangers.count == Self.strangersMax {
             statistics.crowdedOut += 1
             strangers.removeFirst().close()
         }
         strangers.append(stranger)
         connection.handler = stranger
-        if let keys { connection.secure(keys.server, time: settings.helloTime) }
+        if let keys { connection.secure(keys.server, time: settings.helloTimeout) }
         connection.startReading()
         setTimer()
     }
@@ -169,12 +169,12 @@ package final class PeerLinks: @unchecked Sendable {
         if open[connection.id] != nil, isOutdated(connection) { step(.outdated(connection.id)) }
     }
 
-    func received(_ frame: Frame, on connection: PeerConnection) {
+    func handleFrame(_ frame: Frame, on connection: PeerConnection) {
         step(.received(connection.id, frame))
     }
 
     /// Handles the end of a connection that this node did not close.
-    func ended(_ connection: PeerConnection, _ cause: CloseCause) {
+    func handleConnectionEnd(_ connection: PeerConnection, _ cause: CloseCause) {
         let stage = connection.stage
         connection.close()
         switch stage {

@@ -168,7 +168,8 @@ extension RequestTable {
 
 extension RequestTable {
     /// Handles a `request`, `response` or `cancel` frame.
-    package mutating func received(_ frame: Frame, from peer: PeerIdentity, at moment: Moment) -> [RequestDirective] {
+    package mutating func handleFrame(_ frame: Frame, from peer: PeerIdentity, at moment: Moment) -> [RequestDirective]
+    {
         let stream = Stream(peer: peer.id, number: frame.stream)
         switch frame.type {
         case .request: serve(frame, from: peer, at: moment.monotonic)

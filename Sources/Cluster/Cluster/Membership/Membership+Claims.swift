@@ -3,44 +3,47 @@ import Reactor
 /// Handles incoming messages and the claims that they carry.
 extension Membership {
     /// Handles a membership message from `peer`.
-    package mutating func received(
+    package mutating func handleMessage(
         _ message: MembershipMessage, from peer: PeerIdentity, at moment: Moment
     ) -> [MembershipDirective] {
         advance(to: moment)
-        guard let index = admit(peer) else { return take() }
-        if records[index].identity == peer { heardDirectly(index) }
+        guard let index = admit(peer) else { return drainDirectives() }
+        if records[index].identity == peer { recordDirectContact(index) }
         switch message {
-        case .heartbeat(let heartbeat): received(heartbeat, from: peer, index)
-        case .relay(let relay): received(relay, from: index)
+        case .heartbeat(let heartbeat): handleHeartbeat(heartbeat, from: peer, index)
+        case .relay(let relay): handleRelayedProbe(relay, from: index)
         case .exchange(let hash):
             if hash != viewHash { sendState(to: peer.id, wantsReturn: true) }
         case .state(let state):
-            for claim in state.claims { learn(claim, from: index) }
+            for claim in state.claims { handleGossip(claim, from: index) }
             if state.wantsReturn { sendState(to: peer.id, wantsReturn: false) }
         case .roster, .departing: break
         }
-        return take()
+        return drainDirectives()
     }
 
     /// Counts any other frame from `peer` as a sign of life.
-    package mutating func heard(_ peer: PeerIdentity, at moment: Moment) {
+    package mutating func recordContact(_ peer: PeerIdentity, at moment: Moment) {
         advance(to: moment)
-        guard let index = places[peer.id], records[index].identity == peer else { return }
-        heardDirectly(index)
+        guard let index = indexes[peer.id], records[index].identity == peer else { return }
+        recordDirectContact(index)
     }
 
-    private mutating func received(_ heartbeat: MembershipMessage.Heartbeat, from peer: PeerIdentity, _ index: Int) {
-        learn(MemberClaim(identity: peer, incarnation: heartbeat.incarnation, state: heartbeat.state), cause: .heard)
+    private mutating func handleHeartbeat(
+        _ heartbeat: MembershipMessage.Heartbeat, from peer: PeerIdentity, _ index: Int
+    ) {
+        mergeClaim(
+            MemberClaim(identity: peer, incarnation: heartbeat.incarnation, state: heartbeat.state), cause: .heard)
         if records[index].identity == peer {
-            heardDirectly(index)
+            recordDirectContact(index)
             records[index].lag = heartbeat.lag
         }
-        for claim in heartbeat.claims { learn(claim, from: index) }
-        let isRefuted = learnHeld(heartbeat.held)
+        for claim in heartbeat.claims { handleGossip(claim, from: index) }
+        let isRefuted = handlePeerView(heartbeat.held)
         if heartbeat.wantsAnswer || isRefuted {
             sendHeartbeat(to: index)
         } else if records[index].state != heartbeat.state || records[index].incarnation > heartbeat.incarnation {
-            tell(index)
+            sendExtraHeartbeat(index)
         }
     }
 
@@ -52,7 +55,7 @@ extension Membership {
     /// An older process is the original of a clone that has gone. It must wait while the clone is merely suspect, or
     /// the two would take turns.
     mutating func admit(_ peer: PeerIdentity) -> Int? {
-        guard let index = places[peer.id] else { return nil }
+        guard let index = indexes[peer.id] else { return nil }
         guard let known = records[index].identity, known != peer else { return index }
         if known.uid == peer.uid { return peer.boot > known.boot || !records[index].isPresent ? index : nil }
         guard !isStillHeard(index) else {
@@ -91,21 +94,21 @@ extension Membership {
     // MARK: Claims
 
     /// Handles a claim gossiped by `teller`.
-    private mutating func learn(_ claim: MemberClaim, from teller: Int) {
+    private mutating func handleGossip(_ claim: MemberClaim, from teller: Int) {
         guard claim.id == own.id || claim.state == .alive || claim.incarnation < .highest else { return }
         guard claim.id != own.id, claim.state == .suspect || claim.state == .unreachable,
-            let index = places[claim.id], let held = records[index].claim, claim.identity == held.identity,
+            let index = indexes[claim.id], let held = records[index].claim, claim.identity == held.identity,
             claim.supersedes(held), isFresh(index) || (mayBeBehind(teller) && !isAccusedAlready(index))
-        else { return learn(claim, cause: .rumour) }
+        else { return mergeClaim(claim, cause: .rumour) }
         // Instead of accepting the claim, ask the member to refute it. If it is gone, its silence will show that.
         if claim.incarnation > held.incarnation { records[index].incarnation = claim.incarnation }
         expectSign(of: index)
-        tell(index, held: .init(state: claim.state, incarnation: claim.incarnation))
+        sendExtraHeartbeat(index, held: .init(state: claim.state, incarnation: claim.incarnation))
     }
 
-    mutating func learn(_ claim: MemberClaim, cause: MemberEvent.Cause) {
-        if claim.id == own.id { return learnOfSelf(claim) }
-        guard let index = places[claim.id] else { return }
+    mutating func mergeClaim(_ claim: MemberClaim, cause: MemberEvent.Cause) {
+        if claim.id == own.id { return handleClaimAboutSelf(claim) }
+        guard let index = indexes[claim.id] else { return }
         guard let held = records[index].claim else { return apply(claim, to: index, cause: cause) }
         if held.identity.uid != claim.identity.uid, isStillHeard(index) { return }
         guard claim.supersedes(held) || (cause == .heard && isLastWord(claim, over: held)) else {
@@ -172,19 +175,19 @@ extension Membership {
     }
 
     mutating func spread(_ id: NodeID) {
-        rumours.add(id, tellings: Rumours.tellings(nodes: roster.nodes.count))
+        rumours.add(id, tellings: Rumours.retransmitLimit(nodes: roster.nodes.count))
     }
 
     // MARK: Claims about this node
 
-    private mutating func learnOfSelf(_ claim: MemberClaim) {
+    private mutating func handleClaimAboutSelf(_ claim: MemberClaim) {
         guard claim.supersedes(ownClaim) else { return }
         refute(above: claim.incarnation)
     }
 
     /// Handles a peer's view of this node. Returns true if this node had to refute it.
     @discardableResult
-    mutating func learnHeld(_ held: MembershipMessage.HeldView) -> Bool {
+    mutating func handlePeerView(_ held: MembershipMessage.HeldView) -> Bool {
         let isAccused = held.incarnation == incarnation && held.state.rawValue > ownClaim.state.rawValue
         guard isAccused || held.incarnation > incarnation else { return false }
         refute(above: held.incarnation)
@@ -195,6 +198,6 @@ extension Membership {
     mutating func refute(above other: Incarnation) {
         incarnation = max(incarnation, other).next
         spread(own.id)
-        hurry()
+        expediteRound()
     }
 }

@@ -99,15 +99,15 @@ extension Membership {
         records[index].relayedAt = now
         var relays = records.indices.filter { $0 != index && records[$0].linked != nil && records[$0].state == .alive }
         let count = min(settings.indirectProbes, relays.count)
-        for place in 0..<count {
-            relays.swapAt(place, Int.random(in: place..<relays.count, using: &random))
+        for drawn in 0..<count {
+            relays.swapAt(drawn, Int.random(in: drawn..<relays.count, using: &random))
             let ask = MembershipMessage.RelayedProbe(
                 step: .ask, origin: own.id, target: records[index].id, askedAt: now, held: records[index].held)
-            outbox.append(.send(.relay(ask), to: records[relays[place]].id))
+            outbox.append(.send(.relay(ask), to: records[relays[drawn]].id))
         }
     }
 
-    mutating func received(_ relay: MembershipMessage.RelayedProbe, from index: Int) {
+    mutating func handleRelayedProbe(_ relay: MembershipMessage.RelayedProbe, from index: Int) {
         var next = relay
         switch relay.step {
         case .ask:
@@ -116,29 +116,29 @@ extension Membership {
             outbox.append(.send(.relay(next), to: relay.target))
         case .probe:
             guard relay.target == own.id, !isLeaving else { return }
-            learnHeld(relay.held)
+            handlePeerView(relay.held)
             next.step = .answer
             next.claim = ownClaim
             outbox.append(.send(.relay(next), to: records[index].id))
         case .answer:
             guard relay.target == records[index].id, let claim = relay.claim else { return }
-            learn(claim, cause: .heard)
+            mergeClaim(claim, cause: .heard)
             guard relay.origin != own.id, isLinked(relay.origin) else { return }
             next.step = .result
             outbox.append(.send(.relay(next), to: relay.origin))
         case .result:
             guard relay.origin == own.id, let claim = relay.claim, claim.id == relay.target else { return }
-            learn(claim, cause: .heard)
-            heardOverRelay(claim.identity, at: relay.askedAt)
+            mergeClaim(claim, cause: .heard)
+            recordRelayedContact(claim.identity, at: relay.askedAt)
         }
     }
 
-    private func isLinked(_ id: NodeID) -> Bool { places[id].map { records[$0].linked != nil } ?? false }
+    private func isLinked(_ id: NodeID) -> Bool { indexes[id].map { records[$0].linked != nil } ?? false }
 
     // MARK: Signs of life
 
     /// Records a frame that arrived on the member's own link.
-    mutating func heardDirectly(_ index: Int) {
+    mutating func recordDirectContact(_ index: Int) {
         records[index].directAt = now
         records[index].muteSince = nil
         records[index].heardAt = now
@@ -147,8 +147,8 @@ extension Membership {
     }
 
     /// Dates the sign of life to when the probe was sent, because the answer may have waited in a stalled relay.
-    private mutating func heardOverRelay(_ identity: PeerIdentity, at askedAt: MonotonicTime) {
-        guard let index = places[identity.id], records[index].identity == identity, askedAt <= now else { return }
+    private mutating func recordRelayedContact(_ identity: PeerIdentity, at askedAt: MonotonicTime) {
+        guard let index = indexes[identity.id], records[index].identity == identity, askedAt <= now else { return }
         records[index].heardAt = max(records[index].heardAt ?? .zero, askedAt)
         records[index].answeredAt = max(records[index].answeredAt ?? .zero, askedAt)
         if isAllPairs, records[index].muteSince == nil, let directAt = records[index].directAt, directAt < askedAt {

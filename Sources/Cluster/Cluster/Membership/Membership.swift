@@ -31,7 +31,7 @@ package struct Membership: Sendable {
     /// The other nodes of the roster in ascending order of their ids.
     var records: [MemberRecord] = []
     /// Each node's index in `records`.
-    var places: [NodeID: Int] = [:]
+    var indexes: [NodeID: Int] = [:]
     var rumours = Rumours()
 
     /// The time of the current input.
@@ -86,12 +86,12 @@ package struct Membership: Sendable {
                 lag: record.lag, heardAgo: record.heardAt.map { now.since($0) })
         }
         guard isMember else { return members }
-        let place = members.firstIndex { $0.id > own.id } ?? members.endIndex
+        let index = members.firstIndex { $0.id > own.id } ?? members.endIndex
         members.insert(
             Member(
                 id: own.id, identity: own, incarnation: incarnation, state: isLeaving ? .left : .alive,
                 lag: health.lag, heardAgo: .zero),
-            at: place)
+            at: index)
         return members
     }
 
@@ -101,7 +101,7 @@ package struct Membership: Sendable {
     /// A node's state as seen from here, or nil if it is not in the roster.
     package func state(of id: NodeID) -> MemberState? {
         if id == own.id { return isMember ? (isLeaving ? .left : .alive) : nil }
-        return places[id].map { records[$0].state }
+        return indexes[id].map { records[$0].state }
     }
 
     /// Whether all pairs exchange heartbeats, so that any member's silence is meaningful.
@@ -112,7 +112,7 @@ package struct Membership: Sendable {
     }
 
     func claim(about id: NodeID) -> MemberClaim? {
-        id == own.id ? ownClaim : places[id].flatMap { records[$0].claim }
+        id == own.id ? ownClaim : indexes[id].flatMap { records[$0].claim }
     }
 
     // MARK: Time
@@ -122,7 +122,7 @@ package struct Membership: Sendable {
         now = max(now, moment.monotonic)
         nextRoundAt = now
         nextDeadline = now
-        return take()
+        return drainDirectives()
     }
 
     /// Does the work that is due. Call at `nextDeadline`; extra calls are harmless.
@@ -134,7 +134,7 @@ package struct Membership: Sendable {
         if now >= nextRoundAt { beginRound(using: &random) }
         if now >= nextExchangeAt { beginExchange(using: &random) }
         planDeadline()
-        return take()
+        return drainDirectives()
     }
 
     /// The worst lag of this node's loops since the last call.
@@ -142,7 +142,7 @@ package struct Membership: Sendable {
         advance(to: moment)
         health.observe(lag: lag)
         if lag > settings.stallMax { recoverFromStall() }
-        return take()
+        return drainDirectives()
     }
 
     /// Every entry point starts here. Any input that arrives long after `nextDeadline` means that the loop stalled, and
@@ -181,7 +181,7 @@ package struct Membership: Sendable {
         roster = new
         let old = records
         records = new.nodes.filter { $0.id != own.id }.map { node in
-            places[node.id].map { old[$0] } ?? MemberRecord(id: node.id)
+            indexes[node.id].map { old[$0] } ?? MemberRecord(id: node.id)
         }
         for record in old where new.index(of: record.id) == nil {
             rumours.remove(record.id)
@@ -196,8 +196,8 @@ package struct Membership: Sendable {
             outbox.append(.event(event(own.id, own, incarnation, states.0, states.1, .roster)))
         }
         if wasAllPairs != isAllPairs { restartSilence() }
-        hurry()
-        return take()
+        expediteRound()
+        return drainDirectives()
     }
 
     package mutating func settingsChanged(_ new: MembershipSettings, at moment: Moment) -> [MembershipDirective] {
@@ -205,24 +205,24 @@ package struct Membership: Sendable {
         let wasAllPairs = isAllPairs
         settings = new
         if wasAllPairs != isAllPairs { restartSilence() }
-        hurry()
-        return take()
+        expediteRound()
+        return drainDirectives()
     }
 
     /// Tells every linked member that this node is leaving.
     package mutating func leave(at moment: Moment) -> [MembershipDirective] {
         advance(to: moment)
-        guard !isLeaving else { return take() }
+        guard !isLeaving else { return drainDirectives() }
         isLeaving = true
         for index in records.indices { sendHeartbeat(to: index) }
-        return take()
+        return drainDirectives()
     }
 
     // MARK: Helpers
 
     private mutating func indexRecords() {
-        places.removeAll(keepingCapacity: true)
-        for index in records.indices { places[records[index].id] = index }
+        indexes.removeAll(keepingCapacity: true)
+        for index in records.indices { indexes[records[index].id] = index }
         probeOrder.removeAll()
         nextProbe = 0
     }
@@ -235,7 +235,7 @@ package struct Membership: Sendable {
             id: id, identity: identity, incarnation: incarnation, previous: previous, state: state, cause: cause)
     }
 
-    mutating func take() -> [MembershipDirective] {
+    mutating func drainDirectives() -> [MembershipDirective] {
         defer { outbox.removeAll() }
         return outbox
     }

@@ -7,7 +7,7 @@ struct Rumours: Sendable {
     private var tellingsLeft: [NodeID: Int] = [:]
 
     /// How often each node sends a rumour in a cluster of `nodes`: three times the bit length of that number.
-    static func tellings(nodes: Int) -> Int { 3 * (Int.bitWidth - nodes.leadingZeroBitCount) }
+    static func retransmitLimit(nodes: Int) -> Int { 3 * (Int.bitWidth - nodes.leadingZeroBitCount) }
 
     var isEmpty: Bool { queue.isEmpty }
 
@@ -22,7 +22,7 @@ struct Rumours: Sendable {
     }
 
     /// Takes the claims for one message, up to `bytesMax` in total. `claim` looks up a member's current claim.
-    mutating func take(bytesMax: Int, claim: (NodeID) -> MemberClaim?) -> [MemberClaim] {
+    mutating func selectClaims(bytesMax: Int, claim: (NodeID) -> MemberClaim?) -> [MemberClaim] {
         var claims: [MemberClaim] = []
         var taken = 0
         var bytes = 0

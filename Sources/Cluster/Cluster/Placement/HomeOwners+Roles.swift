@@ -11,17 +11,17 @@ extension HomeOwners {
             primaries[Int(owners[0])] += 1
             for owner in owners { primariesMin[Int(owner)] += 1 }
         }
-        for place in nodes.indices {
-            while primaries[place] > primariesMax[place],
-                let taker = pass(from: UInt16(place), until: { primaries[$0] < primariesMax[$0] })
+        for index in nodes.indices {
+            while primaries[index] > primariesMax[index],
+                let taker = transferRole(from: UInt16(index), until: { primaries[$0] < primariesMax[$0] })
             {
-                primaries[place] -= 1
+                primaries[index] -= 1
                 primaries[taker] += 1
             }
-            while primaries[place] < primariesMin[place],
-                let giver = fetch(to: UInt16(place), until: { primaries[$0] > primariesMin[$0] })
+            while primaries[index] < primariesMin[index],
+                let giver = fetch(to: UInt16(index), until: { primaries[$0] > primariesMin[$0] })
             {
-                primaries[place] += 1
+                primaries[index] += 1
                 primaries[giver] -= 1
             }
         }
@@ -35,7 +35,7 @@ extension HomeOwners {
     }
 
     /// Gives away one of `node`'s primary roles, preferably its weakest claim. Returns the node that gains a role.
-    private mutating func pass(from node: UInt16, until canTake: (Int) -> Bool) -> Int? {
+    private mutating func transferRole(from node: UInt16, until canTake: (Int) -> Bool) -> Int? {
         let chain = chain(from: node, until: canTake) { giver in
             table.indices.filter { table[$0][0] == giver }
                 .sorted { claim(of: giver, on: $0) > claim(of: giver, on: $1) }

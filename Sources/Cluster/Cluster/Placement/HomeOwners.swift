@@ -88,7 +88,7 @@ struct HomeOwners {
         let score: Double
         let partition: Int
         /// The index in the partition's `claims`.
-        let place: Int
+        let index: Int
 
         static func < (left: Claim, right: Claim) -> Bool {
             (left.score, left.partition) < (right.score, right.partition)
@@ -97,15 +97,15 @@ struct HomeOwners {
 
     /// Each partition works down its list of claims. The heap picks the strongest claim overall to settle next.
     private mutating func giveByClaim() {
-        func claim(_ place: Int, on partition: Int) -> Claim {
-            Claim(score: scores[Int(claims[partition][place])][partition], partition: partition, place: place)
+        func claim(_ index: Int, on partition: Int) -> Claim {
+            Claim(score: scores[Int(claims[partition][index])][partition], partition: partition, index: index)
         }
         var heap = Heap(claims.indices.map { claim(0, on: $0) })
         while let next = heap.popMin() {
-            let node = claims[next.partition][next.place]
+            let node = claims[next.partition][next.index]
             if hasRoom(node) && fits(node, in: next.partition, keepingZones: true) { give(next.partition, to: node) }
-            if table[next.partition].count < owners && next.place + 1 < nodes.count {
-                heap.insert(claim(next.place + 1, on: next.partition))
+            if table[next.partition].count < owners && next.index + 1 < nodes.count {
+                heap.insert(claim(next.index + 1, on: next.partition))
             }
         }
     }
@@ -158,7 +158,7 @@ struct HomeOwners {
             let node = queue[next]
             next += 1
             if hasRoom(node) {
-                handOn(to: node, by: steps)
+                shiftPartitions(to: node, by: steps)
                 return true
             }
             for handed in weakestFirst(of: node) { reach(from: node, handing: handed) }
@@ -172,7 +172,7 @@ struct HomeOwners {
             .sorted { claim(of: node, on: $0) > claim(of: node, on: $1) }
     }
 
-    private mutating func handOn(to last: UInt16, by steps: [Step?]) {
+    private mutating func shiftPartitions(to last: UInt16, by steps: [Step?]) {
         var taker: UInt16? = last
         while let node = taker, let step = steps[Int(node)] {
             if let giver = step.from {

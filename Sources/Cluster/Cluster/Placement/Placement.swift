@@ -22,7 +22,7 @@ package struct Placement: Sendable {
         var owners: [UInt16] = []
         owners.reserveCapacity(PartitionID.count * ownerCount)
         for partition in PartitionID.all {
-            owners += order.places(of: partition).lazy.filter { !isAbsent[Int($0)] }.prefix(ownerCount)
+            owners += order.nodeIndexes(of: partition).lazy.filter { !isAbsent[Int($0)] }.prefix(ownerCount)
         }
         self.owners = owners
         epoch = Self.epoch(order: order, ownerCount: ownerCount, owners: owners)
@@ -39,26 +39,26 @@ package struct Placement: Sendable {
         }
         bytes.append(UInt8(truncatingIfNeeded: order.homeCount))
         bytes.append(UInt8(truncatingIfNeeded: ownerCount))
-        func append(_ place: UInt16) {
-            bytes.append(UInt8(truncatingIfNeeded: place))
-            bytes.append(UInt8(truncatingIfNeeded: place >> 8))
+        func append(_ index: UInt16) {
+            bytes.append(UInt8(truncatingIfNeeded: index))
+            bytes.append(UInt8(truncatingIfNeeded: index >> 8))
         }
         for partition in PartitionID.all {
-            for place in order.homePlaces(of: partition) { append(place) }
+            for index in order.homeIndexes(of: partition) { append(index) }
             let start = Int(partition.rawValue) * ownerCount
-            for place in owners[start..<start + ownerCount] { append(place) }
+            for index in owners[start..<start + ownerCount] { append(index) }
         }
         return max(1, XXH3.hash(bytes.span, seed: 0) & (1 << 53 - 1))
     }
 
-    private func places(of partition: PartitionID) -> ArraySlice<UInt16> {
+    private func nodeIndexes(of partition: PartitionID) -> ArraySlice<UInt16> {
         let start = Int(partition.rawValue) * ownerCount
         return owners[start..<start + ownerCount]
     }
 
     /// The partition's owners, primary first.
     package func owners(of partition: PartitionID) -> [NodeID] {
-        places(of: partition).map { order.nodes[Int($0)].id }
+        nodeIndexes(of: partition).map { order.nodes[Int($0)].id }
     }
 }
 

@@ -23,17 +23,17 @@ struct PlacementCaps {
             // Use the sums from the start of the round, so that the order of nodes does not matter.
             let roundHeld = held
             let roundRest = rest
-            for place in nodes.indices where !isFull[place] && roundHeld * weights[place] >= count * roundRest {
-                isFull[place] = true
+            for index in nodes.indices where !isFull[index] && roundHeld * weights[index] >= count * roundRest {
+                isFull[index] = true
                 held -= count
-                rest -= weights[place]
+                rest -= weights[index]
                 settled = false
             }
         }
         primaries = weights.map { Self.cap(count * $0, whole) }
-        copies = nodes.indices.map { place in
-            let weight = weights[place]
-            return isFull[place]
+        copies = nodes.indices.map { index in
+            let weight = weights[index]
+            return isFull[index]
                 ? Self.cap(count * (whole - weight), whole)
                 : Self.cap(weight * (held * whole - count * rest), rest * whole)
         }

@@ -8,7 +8,7 @@ package struct PlacementOrder: Equatable, Sendable {
     /// The number of home owners per partition: `replicas`, or the number of nodes if that is lower.
     package let homeCount: Int
     /// `nodes.count` places for each partition, one after the other.
-    private let places: [UInt16]
+    private let nodeIndexes: [UInt16]
 
     package static let nodesMax = 1_000
 
@@ -26,28 +26,30 @@ package struct PlacementOrder: Equatable, Sendable {
         let claims = RendezvousScores.claims(by: scores)
         var home = HomeOwners(nodes: sorted, owners: homeCount, scores: scores, claims: claims)
         home.assignRoles()
-        var places: [UInt16] = []
-        places.reserveCapacity(PartitionID.count * sorted.count)
+        var indexes: [UInt16] = []
+        indexes.reserveCapacity(PartitionID.count * sorted.count)
         for (owners, claims) in zip(home.table, claims) {
-            places += owners
-            places += claims.lazy.filter { !owners.contains($0) }
+            indexes += owners
+            indexes += claims.lazy.filter { !owners.contains($0) }
         }
-        self.places = places
+        self.nodeIndexes = indexes
     }
 
     /// The places of all nodes: the primary, then the other home owners, then the rest.
-    package func places(of partition: PartitionID) -> ArraySlice<UInt16> {
+    package func nodeIndexes(of partition: PartitionID) -> ArraySlice<UInt16> {
         let start = Int(partition.rawValue) * nodes.count
-        return places[start..<start + nodes.count]
+        return nodeIndexes[start..<start + nodes.count]
     }
 
-    package func homePlaces(of partition: PartitionID) -> ArraySlice<UInt16> { places(of: partition).prefix(homeCount) }
+    package func homeIndexes(of partition: PartitionID) -> ArraySlice<UInt16> {
+        nodeIndexes(of: partition).prefix(homeCount)
+    }
 
     /// The owners of `partition` when all nodes are present, primary first.
     package func homeOwners(of partition: PartitionID) -> [NodeID] {
-        homePlaces(of: partition).map { nodes[Int($0)].id }
+        homeIndexes(of: partition).map { nodes[Int($0)].id }
     }
 
     /// All nodes, the home owners first.
-    package func nodes(of partition: PartitionID) -> [NodeID] { places(of: partition).map { nodes[Int($0)].id } }
+    package func nodes(of partition: PartitionID) -> [NodeID] { nodeIndexes(of: partition).map { nodes[Int($0)].id } }
 }

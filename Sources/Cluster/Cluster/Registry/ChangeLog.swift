@@ -42,7 +42,8 @@ package struct ChangeLog: Sendable {
     }
 
     /// Logs a change to something outside the registry. A key that is too long for a record is cut.
-    package mutating func note(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: WallTime) {
+    package mutating func logChange(_ key: String, _ value: [UInt8]?, by author: String, at node: NodeID, now: WallTime)
+    {
         var key = key
         while key.utf8.count > RegistryLimits.keyBytes { key.unicodeScalars.removeLast() }
         // Changes within one millisecond keep their order.

@@ -29,7 +29,7 @@ extension Registry {
     }
 
     /// The records that the sender of `range` lacks.
-    package func news(for range: RegistryRange) -> RegistryNews {
+    package func missingRecords(for range: RegistryRange) -> RegistryNews {
         var known: [String: RegistryVersion] = [:]
         for item in range.items { known[item.key] = item.version }
         var news: [RegistryRecord] = []
@@ -48,8 +48,8 @@ extension Registry {
 
     private func records(after key: String?) -> ArraySlice<RegistryRecord> {
         guard let key else { return all[...] }
-        let place = all.registryPlace(of: key)
-        return all[place...].drop { $0.key == key }
+        let index = all.registryIndex(of: key)
+        return all[index...].drop { $0.key == key }
     }
 }
 

@@ -35,14 +35,14 @@ package struct Registry: Sendable {
         at node: NodeID,
         now: WallTime
     ) throws(Refusal) -> RegistryRecord {
-        let place = records.registryPlace(of: key)
-        let replaced = place < records.count && records[place].key == key ? records[place] : nil
+        let index = records.registryIndex(of: key)
+        let replaced = index < records.count && records[index].key == key ? records[index] : nil
         let time = max(now.hybrid, (replaced?.version.time ?? 0) + 1)
         let record = RegistryRecord(
             key: key, value: value, version: RegistryVersion(time: time, node: node), author: author, reason: reason,
             until: value == nil ? nil : until)
         try check(record, replacing: replaced, now: now)
-        put(record, at: place)
+        put(record, at: index)
         return record
     }
 
@@ -69,7 +69,7 @@ package struct Registry: Sendable {
             guard !Self.isForgotten(record, now: now) else { continue }
             let known = self[record.key]
             if let known, known.version >= record.version { continue }
-            put(record, at: records.registryPlace(of: record.key))
+            put(record, at: records.registryIndex(of: record.key))
             news.append((record, known?.value != nil))
         }
         if news.contains(where: { $0.record.isOldTombstone(at: now) }) { dropOldTombstones(now: now) }
@@ -78,12 +78,12 @@ package struct Registry: Sendable {
     }
 
     /// Removes expired values and drops old tombstones. Returns true if a value was removed.
-    package mutating func tidy(now: WallTime) -> Bool {
+    package mutating func removeExpired(now: WallTime) -> Bool {
         let before = values
-        for place in records.indices where records[place].value != nil && records[place].hasEnded(at: now) {
-            var record = records[place]
+        for index in records.indices where records[index].value != nil && records[index].hasEnded(at: now) {
+            var record = records[index]
             record.value = nil
-            put(record, at: place)
+            put(record, at: index)
         }
         dropOldTombstones(now: now)
         return values != before
@@ -109,14 +109,14 @@ package struct Registry: Sendable {
         if !dropped.isEmpty { records.removeAll { dropped.contains($0.key) } }
     }
 
-    private mutating func put(_ record: RegistryRecord, at place: Int) {
-        if place < records.count, records[place].key == record.key {
-            let old = records[place]
+    private mutating func put(_ record: RegistryRecord, at index: Int) {
+        if index < records.count, records[index].key == record.key {
+            let old = records[index]
             bytes -= old.size
             values -= old.value == nil ? 0 : 1
-            records[place] = record
+            records[index] = record
         } else {
-            records.insert(record, at: place)
+            records.insert(record, at: index)
         }
         bytes += record.size
         values += record.value == nil ? 0 : 1
@@ -125,8 +125,8 @@ package struct Registry: Sendable {
     // MARK: Reading
 
     package subscript(key: String) -> RegistryRecord? {
-        let place = records.registryPlace(of: key)
-        return place < records.count && records[place].key == key ? records[place] : nil
+        let index = records.registryIndex(of: key)
+        return index < records.count && records[index].key == key ? records[index] : nil
     }
 
     package var view: RegistryView { RegistryView(records.filter { $0.value != nil }) }

@@ -10,20 +10,20 @@ package struct RegistryView: Sendable {
     }
 
     package subscript(key: String) -> RegistryRecord? {
-        let place = records.registryPlace(of: key)
-        return place < records.count && records[place].key == key ? records[place] : nil
+        let index = records.registryIndex(of: key)
+        return index < records.count && records[index].key == key ? records[index] : nil
     }
 
     /// The records whose keys begin with `prefix`, sorted by key.
     package func entries(prefix: String) -> ArraySlice<RegistryRecord> {
-        let rest = records[records.registryPlace(of: prefix)...]
+        let rest = records[records.registryIndex(of: prefix)...]
         return rest.prefix { $0.key.utf8.starts(with: prefix.utf8) }
     }
 }
 
 extension [RegistryRecord] {
     /// The index of the first record whose key is not below `key`.
-    func registryPlace(of key: String) -> Int {
+    func registryIndex(of key: String) -> Int {
         partitioningIndex { !$0.key.utf8.lexicographicallyPrecedes(key.utf8) }
     }
 }

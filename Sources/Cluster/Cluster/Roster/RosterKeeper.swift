@@ -95,7 +95,7 @@ package struct RosterKeeper: Sendable {
     package mutating func start() -> [Directive] {
         keepPending()
         if file.conflicts(with: current.version) { warnOfStaleFile() }
-        return take()
+        return drainDirectives()
     }
 
     /// The operator's file was read again.
@@ -115,7 +115,7 @@ package struct RosterKeeper: Sendable {
             }
         case .refused: warnOfStaleFile()
         }
-        return (ruling, take())
+        return (ruling, drainDirectives())
     }
 
     /// The ruling that `read` would give for this roster now.
@@ -127,12 +127,12 @@ package struct RosterKeeper: Sendable {
     }
 
     /// `persist` is done.
-    package mutating func kept(_ version: RosterVersion) -> [Directive] {
+    package mutating func handleSaved(_ version: RosterVersion) -> [Directive] {
         isKeeping = false
         if version == current.version { isKept = true }
         guard let pending, pending.version == version else {
             keepPending()
-            return take()
+            return drainDirectives()
         }
         isKept = true
         if pending.generation > current.generation { outbox.append(.condition(.rosterConflict, text: nil)) }
@@ -143,7 +143,7 @@ package struct RosterKeeper: Sendable {
         self.pending = nil
         outbox.append(.condition(.rosterNotKept, text: nil))
         outbox.append(.adopted(current))
-        return take()
+        return drainDirectives()
     }
 
     /// `persist` has failed. The pending roster is dropped, because peers announce it again with each heartbeat. The
@@ -152,23 +152,25 @@ package struct RosterKeeper: Sendable {
         isKeeping = false
         guard let pending, pending.version == version else {
             keepPending()
-            return take()
+            return drainDirectives()
         }
         self.pending = isKept ? nil : current
         // Let the operator reload the same file.
         if file == version { file = current.version }
         outbox.append(
             .condition(.rosterNotKept, text: "generation \(version.generation) is not in force: \(reason)"))
-        return take()
+        return drainDirectives()
     }
 
     package mutating func retry() -> [Directive] {
         keepPending()
-        return take()
+        return drainDirectives()
     }
 
     /// Handles a peer's announcement of its roster.
-    package mutating func heard(_ version: RosterVersion, from peer: NodeID, at now: MonotonicTime) -> [Directive] {
+    package mutating func handleAnnouncement(_ version: RosterVersion, from peer: NodeID, at now: MonotonicTime)
+        -> [Directive]
+    {
         if version.generation <= newest.generation + Self.generationLeap {
             generationSeen = max(generationSeen, version.generation)
             if named.map(version.supersedes) ?? true { named = version }
@@ -186,10 +188,10 @@ package struct RosterKeeper: Sendable {
         if now >= (doubted[peer] ?? .zero), beginFetch(of: version, from: peer, at: now) {
             outbox.append(.send(.want(version, part: 0), to: peer))
         }
-        return take()
+        return drainDirectives()
     }
 
-    package mutating func received(
+    package mutating func handleMessage(
         _ message: MembershipMessage.RosterMessage, from peer: NodeID, at now: MonotonicTime
     ) -> [Directive] {
         switch message {
@@ -197,7 +199,7 @@ package struct RosterKeeper: Sendable {
         case .part(let version, let part, let count, let bytes):
             collect(bytes, of: version, part: part, of: count, from: peer, at: now)
         }
-        return take()
+        return drainDirectives()
     }
 
     // MARK: Parts
@@ -205,7 +207,7 @@ package struct RosterKeeper: Sendable {
     /// Pushes all parts to a removed node before its link is closed. It would not learn of the new roster otherwise.
     package mutating func offer(to peer: NodeID) -> [Directive] {
         for part in 0..<partCount { send(current.version, part: part, to: peer) }
-        return take()
+        return drainDirectives()
     }
 
     private var partCount: Int {
@@ -302,7 +304,7 @@ package struct RosterKeeper: Sendable {
                 text: "cluster.json has changed without a higher generation; write \(generationToWrite)"))
     }
 
-    private mutating func take() -> [Directive] {
+    private mutating func drainDirectives() -> [Directive] {
         defer { outbox.removeAll() }
         return outbox
     }

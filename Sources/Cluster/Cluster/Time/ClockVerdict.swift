@@ -8,7 +8,7 @@ package enum ClockVerdict {
     /// - Parameters:
     ///   - present: the members, by id.
     ///   - ahead: for each member, the members that it finds ahead.
-    package static func astray(among present: [NodeID], ahead: [NodeID: [NodeID]]) -> [NodeID] {
+    package static func skewedNodes(among present: [NodeID], ahead: [NodeID: [NodeID]]) -> [NodeID] {
         guard !ahead.isEmpty else { return [] }
         return present.filter { id in
             isAstray(

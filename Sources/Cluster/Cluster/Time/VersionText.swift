@@ -111,7 +111,7 @@ extension EntityTags {
     /// §5.6.1.2).
     private struct Reader: ~Escapable {
         let text: Span<UInt8>
-        var place = 0
+        var offset = 0
         /// Whether a tag was just read, so that a comma must come before the next.
         var needsComma = false
 
@@ -123,50 +123,50 @@ extension EntityTags {
         /// Whether the text is a star and nothing else; a star next to something else is malformed.
         mutating func takeStar() throws(Fault) -> Bool {
             skipBlanks()
-            guard place < text.count, text[place] == UInt8(ascii: "*") else { return false }
-            place += 1
+            guard offset < text.count, text[offset] == UInt8(ascii: "*") else { return false }
+            offset += 1
             skipBlanks()
-            guard place == text.count else { throw .malformed }
+            guard offset == text.count else { throw .malformed }
             return true
         }
 
         /// The next tag; its version is nil if it is not ours. Nil at the end of the list.
         mutating func next() throws(Fault) -> (version: Version?, isWeak: Bool)? {
             skipSeparators()
-            guard place < text.count else { return nil }
+            guard offset < text.count else { return nil }
             guard !needsComma else { throw .malformed }
-            let isWeak = text[place] == UInt8(ascii: "W")
+            let isWeak = text[offset] == UInt8(ascii: "W")
             if isWeak {
-                guard place + 1 < text.count, text[place + 1] == UInt8(ascii: "/") else { throw .malformed }
-                place += 2
+                guard offset + 1 < text.count, text[offset + 1] == UInt8(ascii: "/") else { throw .malformed }
+                offset += 2
             }
-            let start = place
+            let start = offset
             try skipTag()
             needsComma = true
-            return (Version(entityTag: text.extracting(start..<place)), isWeak)
+            return (Version(entityTag: text.extracting(start..<offset)), isWeak)
         }
 
         private mutating func skipBlanks() {
-            while place < text.count, text[place] == UInt8(ascii: " ") || text[place] == UInt8(ascii: "\t") {
-                place += 1
+            while offset < text.count, text[offset] == UInt8(ascii: " ") || text[offset] == UInt8(ascii: "\t") {
+                offset += 1
             }
         }
 
         private mutating func skipSeparators() {
             skipBlanks()
-            while place < text.count, text[place] == UInt8(ascii: ",") {
+            while offset < text.count, text[offset] == UInt8(ascii: ",") {
                 needsComma = false
-                place += 1
+                offset += 1
                 skipBlanks()
             }
         }
 
         private mutating func skipTag() throws(Fault) {
-            guard place < text.count, text[place] == UInt8(ascii: "\"") else { throw .malformed }
-            place += 1
-            while place < text.count, Self.isTagCharacter(text[place]) { place += 1 }
-            guard place < text.count, text[place] == UInt8(ascii: "\"") else { throw .malformed }
-            place += 1
+            guard offset < text.count, text[offset] == UInt8(ascii: "\"") else { throw .malformed }
+            offset += 1
+            while offset < text.count, Self.isTagCharacter(text[offset]) { offset += 1 }
+            guard offset < text.count, text[offset] == UInt8(ascii: "\"") else { throw .malformed }
+            offset += 1
         }
 
         /// `etagc`: visible characters except the double quote, and bytes above ASCII.

@@ -82,7 +82,7 @@ package struct WireWriter: Sendable {
     package mutating func setLength(before start: Int) {
         let length = UInt32(bytes.count - start)
         var field = bytes.mutableSpan
-        for place in 0..<4 { field[start - 4 + place] = UInt8(truncatingIfNeeded: length &>> UInt32(8 &* place)) }
+        for index in 0..<4 { field[start - 4 + index] = UInt8(truncatingIfNeeded: length &>> UInt32(8 &* index)) }
     }
 
     package mutating func removeFirst(_ count: Int) { bytes.removeFirst(count) }

@@ -4,8 +4,8 @@ import Reactor
 // Takes back requests whose link or route has changed.
 extension Forwarder {
     /// A link to `peer` has broken, so requests sent there, or their answers, may be lost.
-    package func lost(_ peer: NodeID) {
-        call {
+    package func handleLinkLost(_ peer: NodeID) {
+        withInput {
             for request in slots.all(where: { $0.origin?.peer == peer }) where request.state != .finished {
                 request.work.withdraw()
             }
@@ -13,7 +13,7 @@ extension Forwarder {
                 if isLongUnderWay(request) {
                     finish(request, .unanswered(mayStand: request.mayStand))
                 } else {
-                    settle(request, .reroute)
+                    handleResult(request, .reroute)
                 }
             }
         }
@@ -21,21 +21,21 @@ extension Forwarder {
 
     /// A link to `peer` has a new connection, so requests sent there may be lost. Heavy ones that were sent
     /// long ago are left to their deadline, because they may as well be running.
-    package func relinked(_ peer: NodeID) {
-        call {
+    package func handleReconnect(_ peer: NodeID) {
+        withInput {
             for request in slots.all(where: { $0.state == .sent(to: peer) }) {
-                if !isLongUnderWay(request) { settle(request, .reroute) }
+                if !isLongUnderWay(request) { handleResult(request, .reroute) }
             }
         }
     }
 
     /// Reroutes requests that could not be sent to `peer`. The failed send does not count as a try.
-    package func unsent(_ numbers: [ForwardNumber], to peer: NodeID) {
-        call {
+    package func handleUnsent(_ numbers: [ForwardNumber], to peer: NodeID) {
+        withInput {
             for number in numbers {
                 guard let request = slots[number], request.state == .sent(to: peer) else { continue }
                 request.tries -= 1
-                settle(request, .reroute)
+                handleResult(request, .reroute)
             }
         }
     }
@@ -44,7 +44,7 @@ extension Forwarder {
     /// stay where they are (Cache rule 39).
     package func routesChanged(_ partitions: [PartitionID]) {
         guard slots.count > 0 else { return }
-        call {
+        withInput {
             let changed = Set(partitions)
             for request in slots.all(where: { $0.isOwn && changed.contains($0.head.partition) }) {
                 guard case .sent(let peer) = request.state else { continue }

@@ -26,13 +26,13 @@ extension Forwarder {
             if parked[partition]?.requests.isEmpty == true { parked[partition] = nil }
         }
         if !request.traits.isChange, let key = request.cacheKey {
-            let place = Int(partition.rawValue)
-            if request.state.isAway, let index = readsAway[place].firstIndex(of: key) {
-                readsAway[place].swapAt(index, readsAway[place].count - 1)
-                readsAway[place].removeLast()
+            let slot = Int(partition.rawValue)
+            if request.state.isAway, let index = readsAway[slot].firstIndex(of: key) {
+                readsAway[slot].swapAt(index, readsAway[slot].count - 1)
+                readsAway[slot].removeLast()
                 if state == .finished, !isIdle(partition) { retry(partition, at: now) }
             }
-            if state.isAway { readsAway[place].append(key) }
+            if state.isAway { readsAway[slot].append(key) }
         }
         if request.isInLine {
             if request.state.isAway { line.noteBack(request) }

@@ -57,8 +57,8 @@ package protocol Work: AnyObject {
 
     func write(to writer: inout WireWriter)
 
-    /// Runs on the local shard and reports to `Forwarder.ran`. A change must report within this call, so that the
-    /// shard's pending changes belong to it alone.
+    /// Runs on the local shard and reports to `Forwarder.handleOutcome`. A change must report within this call, so that
+    /// the shard's pending changes belong to it alone.
     func run(as number: ForwardNumber)
 
     /// Whether its result would do harm if this node lacked the newest contents: a counter that starts again, a lock
@@ -164,7 +164,7 @@ package protocol ReplicaService: AnyObject {
 
 /// Receives events from the replicas, never from within a call to them.
 package protocol ReplicaObserver: AnyObject {
-    func ended(_ token: WriteToken, _ end: WriteEnd)
+    func writeEnded(_ token: WriteToken, _ end: WriteEnd)
     func routesChanged(_ partitions: [PartitionID])
 }
 

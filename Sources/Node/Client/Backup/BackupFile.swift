@@ -77,7 +77,7 @@ struct BackupFile {
         let reader = try check { block in
             guard case .jobs(let piece) = block else { return }
             let partition = JobPartitionID(rawValue: piece.partition)
-            inspection.take(piece.bytes, of: partition, at: piece.offset, size: piece.size)
+            inspection.appendPiece(piece.bytes, of: partition, at: piece.offset, size: piece.size)
         }
         return BackupSummary(path, reader, inspection)
     }

@@ -128,7 +128,8 @@ final class ImportRun {
         let replies = try server.read(reads.map(\.command)).map(\.reply)
         let now = HostProcess.monotonicMilliseconds
         progress.show(progressText)
-        return zip(reads, replies).map { read, reply in (read.index, walks[read.index].take(reply, now: now)) }
+        return zip(reads, replies).map { read, reply in (read.index, walks[read.index].handleReadReply(reply, now: now))
+        }
     }
 
     private var progressText: String {

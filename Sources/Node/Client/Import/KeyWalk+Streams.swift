@@ -8,7 +8,7 @@ extension KeyWalk {
         var writes: [Words] = []
         for entry in entries {
             guard let id = entry.items?.first?.word, let fields = entry.items?.last?.allWords else { return nil }
-            note([id] + fields, salt: 1)
+            addToDigest([id] + fields, salt: 1)
             writes.append(words("XADD", key, id) + fields)
         }
         if let next = idAfter(entries) { steps.append(.entries(from: next)) }
@@ -17,7 +17,7 @@ extension KeyWalk {
 
     mutating func counters(_ reply: RedisReply) -> [Words]? {
         guard let last = reply["last-generated-id"]?.word else { return nil }
-        note([last], salt: 2)
+        addToDigest([last], salt: 2)
         var write = words("XSETID", key, last)
         if let added = reply["entries-added"]?.word, let deleted = reply["max-deleted-entry-id"]?.word {
             write += words("ENTRIESADDED", added, "MAXDELETEDID", deleted)
@@ -32,7 +32,7 @@ extension KeyWalk {
         var writes: [Words] = []
         for group in groups {
             guard let name = group["name"]?.word, let last = group["last-delivered-id"]?.word else { return nil }
-            note([name, last], salt: 3)
+            addToDigest([name, last], salt: 3)
             let read = group["entries-read"]?.word.map { words("ENTRIESREAD", $0) } ?? []
             writes.append(words("XGROUP CREATE", key, name, last) + read)
             steps += [.pending(group: name, from: "-"), .consumers(group: name)]
@@ -42,7 +42,7 @@ extension KeyWalk {
 
     mutating func consumers(_ reply: RedisReply, of group: [UInt8]) -> [Words]? {
         guard let names = reply.items?.compactMap({ $0["name"]?.word }) else { return nil }
-        for name in names { note([group, name], salt: 4) }
+        for name in names { addToDigest([group, name], salt: 4) }
         return names.map { words("XGROUP CREATECONSUMER", key, group, $0) }
     }
 
@@ -55,7 +55,7 @@ extension KeyWalk {
             let consumer = parts[1]
             let idle = parts[2]
             let deliveries = parts[3]
-            note([group, id, consumer, deliveries], salt: 5)
+            addToDigest([group, id, consumer, deliveries], salt: 5)
             writes.append(
                 words("XCLAIM", key, group, consumer, 0, id, "IDLE", idle, "RETRYCOUNT", deliveries, "FORCE", "JUSTID"))
         }

@@ -75,7 +75,7 @@ struct KeyWalk {
     }
 
     /// Takes the reply to `nextRead`, and returns the commands that write this page. `now` is the clock of `deadline`.
-    mutating func take(_ reply: RedisReply, now: Int) -> [Words] {
+    mutating func handleReadReply(_ reply: RedisReply, now: Int) -> [Words] {
         let step = steps.removeLast()
         guard let writes = page(of: step, reply) else {
             fail("reading it failed: \(reply.errorText ?? "the reply was unexpected")")
@@ -95,7 +95,7 @@ struct KeyWalk {
     }
 
     /// Adds one element to the digest. `salt` tells positions and sections apart.
-    mutating func note(_ parts: Words, salt: Int = 0) {
+    mutating func addToDigest(_ parts: Words, salt: Int = 0) {
         digest &+= parts.reduce(UInt64(truncatingIfNeeded: salt)) { XXH3.hash($1.span, seed: $0) }
     }
 
@@ -116,14 +116,14 @@ struct KeyWalk {
     private mutating func value(_ reply: RedisReply) -> [Words]? {
         guard let value = reply.word else { return reply == .null ? [words("DEL", key)] : nil }
         guard kind == .document else {
-            note([value], salt: 1)
+            addToDigest([value], salt: 1)
             return [words("SET", key, value)]
         }
         let limits = JSONLimits(depthMax: 128, nodesMax: JSONNode.indexMax - 1, bytesMax: Int(UInt32.max))
         if let document = try? JSONDocument(value, limits: limits) {
             digest = Self.digest(of: document.root)
         } else {
-            note([value])
+            addToDigest([value])
         }
         return [words("JSON.SET", key, "$", value)]
     }
@@ -148,7 +148,7 @@ struct KeyWalk {
 
     private mutating func listPage(_ reply: RedisReply, at start: Int) -> [Words]? {
         guard let elements = reply.allWords else { return nil }
-        for (offset, element) in elements.enumerated() { note([element], salt: start + offset) }
+        for (offset, element) in elements.enumerated() { addToDigest([element], salt: start + offset) }
         if elements.count == pageCount { steps.append(.range(start + pageCount)) }
         return elements.isEmpty ? [] : [words("RPUSH", key) + elements]
     }
@@ -159,7 +159,7 @@ struct KeyWalk {
         for index in stride(from: 0, to: pairs.count, by: 2) {
             // Versions of Redis spell the same score differently, and some turn -0 into 0.
             guard let score = Double(String(decoding: pairs[index + 1], as: UTF8.self)) else { return nil }
-            note([pairs[index]], salt: Int(truncatingIfNeeded: (score + 0).bitPattern))
+            addToDigest([pairs[index]], salt: Int(truncatingIfNeeded: (score + 0).bitPattern))
             write += [pairs[index + 1], pairs[index]]
         }
         if pairs.count == 2 * pageCount { steps.append(.range(start + pageCount)) }
@@ -174,7 +174,7 @@ struct KeyWalk {
             if !found.isEmpty { steps.append(.fieldTimes(pairs: found)) }
             return []
         }
-        for member in found { note([member]) }
+        for member in found { addToDigest([member]) }
         return found.isEmpty ? [] : [words("SADD", key) + found]
     }
 
@@ -189,7 +189,7 @@ struct KeyWalk {
             let pair = Array(pairs[2 * index...2 * index + 1])
             live += pair
             if time < 0 {
-                note(pair)
+                addToDigest(pair)
             } else {
                 deadlines.append(words("HPEXPIRE", key, max(1, time), "FIELDS", 1, pair[0]))
             }

@@ -59,7 +59,7 @@ final class JobWorker: @unchecked Sendable {
             case .success(let answer):
                 wasHeldBack = !holdWatch.passing(answer.holds, at: loop.monotonicNow).isEmpty
                 if !wasHeldBack, !wasBusy { warn(of: answer.holds) }
-                take(answer.jobs)
+                startJobs(answer.jobs)
             case .failure(let failure): leaseFailed(failure)
             }
         }
@@ -67,16 +67,17 @@ final class JobWorker: @unchecked Sendable {
 
     private func warn(of holds: [JobHold]) {
         for case .blocked(let queue, let id, let type, _) in holds {
-            say("jobs are left in the ordered queue '\(queue)': they wait for job \(id), and no worker takes '\(type)'")
+            printMessage(
+                "jobs are left in the ordered queue '\(queue)': they wait for job \(id), and no worker takes '\(type)'")
         }
     }
 
-    private func take(_ jobs: [WorkerJob]) {
+    private func startJobs(_ jobs: [WorkerJob]) {
         loop.assertInLoop()
         pause = Self.pauseMin
         guard !isStopping else {
             // It was told to stop while the node answered.
-            return giveBack(jobs)
+            return releaseJobs(jobs)
         }
         for job in jobs { start(job) }
         if jobs.isEmpty, plan.endsWhenEmpty, !wasHeldBack {
@@ -88,7 +89,7 @@ final class JobWorker: @unchecked Sendable {
         lease()
     }
 
-    private func giveBack(_ jobs: [WorkerJob]) {
+    private func releaseJobs(_ jobs: [WorkerJob]) {
         let plan = plan
         loop.offload {
             for job in jobs { _ = plan.report("release", job) }
@@ -105,7 +106,7 @@ final class JobWorker: @unchecked Sendable {
             isStopping = true
             return endIfDone()
         }
-        say("\(failure.message); trying again")
+        printMessage("\(failure.message); trying again")
         after(pause) { [self] in lease() }
         pause = min(pause * 2, Self.pauseMax)
     }
@@ -122,11 +123,11 @@ final class JobWorker: @unchecked Sendable {
                 HostProcess.writeToStandardError(line + "\n")
                 if source == .errors { run.errors.add(line) }
             } onEnd: { [self] how in
-                ended(run, how)
+                handleExit(run, how)
             }
         } catch {
             run.errors.add("\(error)")
-            return ended(run, .exited(code: 127))
+            return handleExit(run, .exited(code: 127))
         }
         run.heartbeat = LoopTimer(loop: loop) { [self] in extend(run) }
         run.heartbeat?.start(after: plan.lease / 3, every: plan.lease / 3)
@@ -153,13 +154,13 @@ final class JobWorker: @unchecked Sendable {
             }
             let reason =
                 isRefused ? "was cancelled or given to another worker" : "has lost its lease, as no node extends it"
-            say("job \(job.id) \(reason): stopping its command")
+            printMessage("job \(job.id) \(reason): stopping its command")
             run.isLost = true
             command.stop()
         }
     }
 
-    private func ended(_ run: JobRun, _ how: ChildProcess.End) {
+    private func handleExit(_ run: JobRun, _ how: ChildProcess.End) {
         loop.assertInLoop()
         run.heartbeat?.close()
         run.timeout?.close()
@@ -199,7 +200,7 @@ final class JobWorker: @unchecked Sendable {
                 json.member("attempt", job.attempt)
             }
         } else {
-            say("job \(job.id) (\(job.type), attempt \(job.attempt)): \(outcome)")
+            printMessage("job \(job.id) (\(job.type), attempt \(job.attempt)): \(outcome)")
         }
         endIfDone()
         lease()
@@ -230,7 +231,9 @@ final class JobWorker: @unchecked Sendable {
         timer?.start(after: delay)
     }
 
-    private func say(_ text: String) { HostProcess.writeToStandardError("tribe: \(Terminal.printable(text))\n") }
+    private func printMessage(_ text: String) {
+        HostProcess.writeToStandardError("tribe: \(Terminal.printable(text))\n")
+    }
 }
 
 /// A job and the command that does it.

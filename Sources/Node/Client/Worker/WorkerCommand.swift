@@ -168,7 +168,8 @@ struct WorkerJob: Sendable {
     let token: String
     let attempt: Int
     let payload: [UInt8]
-    /// The trace context as JSON. If it is empty, `ShellCommand` unsets the variable, which the worker may have inherited.
+    /// The trace context as JSON. If it is empty, `ShellCommand` unsets the variable, which the worker may have
+    /// inherited.
     var trace = ""
 
     /// The environment variables passed to the command.

@@ -24,13 +24,17 @@ extension BackupService {
     private var registry: NodeRegistry { LoopParts.of(loop).nodeCluster.registry }
 
     func adopt(_ settings: NodeSettings) {
-        if interval != nil, settings.alerts.backupInterval == nil { note(RegistryView.backupsExpectedKey, nil) }
+        if interval != nil, settings.alerts.backupInterval == nil {
+            setRegistryValue(RegistryView.backupsExpectedKey, nil)
+        }
         interval = settings.alerts.backupInterval
     }
 
-    func noteBackup() { note(RegistryView.backupKey, Self.mark) }
+    func noteBackup() { setRegistryValue(RegistryView.backupKey, Self.mark) }
 
-    private func note(_ key: String, _ value: [UInt8]?) { registry.change(key, to: value, by: "backup") { _ in } }
+    private func setRegistryValue(_ key: String, _ value: [UInt8]?) {
+        registry.change(key, to: value, by: "backup") { _ in }
+    }
 
     func gatherMetrics() -> [MetricFamily] {
         var time = MetricFamily(
@@ -42,7 +46,7 @@ extension BackupService {
         // A node that was away would miss the latest backup, or restart the count.
         if let interval, registry.peers?.isCaughtUp == true {
             let expected = registry.view[RegistryView.backupsExpectedKey]?.version.wall
-            if expected == nil { note(RegistryView.backupsExpectedKey, Self.mark) }
+            if expected == nil { setRegistryValue(RegistryView.backupsExpectedKey, Self.mark) }
             let since = max(expected ?? loop.now, registry.view.lastBackup ?? .zero)
             overdue.add(loop.now > since + interval * 3 / 2 ? 1 : 0)
         }

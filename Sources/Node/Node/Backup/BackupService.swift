@@ -58,7 +58,7 @@ actor BackupService: NodeService {
         let node = service.node
         let bytes = [UInt8](span: body)
         of(node).tellLater { backups in
-            backups.take(bytes, at: offset, isPaused: isPaused, from: caller, node) { result in
+            backups.receiveRestorePiece(bytes, at: offset, isPaused: isPaused, from: caller, node) { result in
                 exchange.loop.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     switch result {
@@ -70,7 +70,7 @@ actor BackupService: NodeService {
         }
     }
 
-    private func take(
+    private func receiveRestorePiece(
         _ bytes: [UInt8], at offset: Int, isPaused: Bool, from caller: Token?, _ node: NodeContext,
         completion: @escaping (Result<[UInt8], Problem>) -> Void
     ) {
@@ -83,11 +83,13 @@ actor BackupService: NodeService {
                 let detail = "No restore on this node expects this offset: start again at offset 0."
                 return completion(.failure(Problem(.conflict, detail)))
             }
-            return restore.take(bytes, completion: completion)
+            return restore.restorePiece(bytes, completion: completion)
         }
         guard let former = restore.take() else { return begin(bytes, isPaused: isPaused, node, completion) }
         // Its client may have been interrupted.
-        former.cancel { [self] in take(bytes, at: 0, isPaused: isPaused, from: caller, node, completion: completion) }
+        former.cancel { [self] in
+            receiveRestorePiece(bytes, at: 0, isPaused: isPaused, from: caller, node, completion: completion)
+        }
     }
 
     private func begin(
@@ -98,7 +100,7 @@ actor BackupService: NodeService {
             let jobs = try JobRestore(node, pausesQueues: isPaused)
             restore = RestoreSession(
                 first: jobs, others: [RegistryRestore(node), CacheRestore(node), ChannelRestore(node)], node)
-            restore?.take(bytes, completion: completion)
+            restore?.restorePiece(bytes, completion: completion)
         } catch {
             completion(.failure(error))
         }

@@ -29,7 +29,7 @@ struct BackupStream {
             var block: BackupBlock = exchange.head.method == .head ? .end : .header(header)
             while true {
                 let bytes = writer.bytes(of: block)
-                stream.pass(bytes.span)
+                stream.sendUnlimited(bytes.span)
                 if block == .end, isNoted, stream.isOpen { BackupService.of(node).tellLater { $0.noteBackup() } }
                 switch block {
                 case .end, .failure: return stream.finish()

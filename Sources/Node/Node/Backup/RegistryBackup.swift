@@ -31,7 +31,7 @@ final class RegistryRestore: RestoreSink {
 
     init(_ node: NodeContext) { registry = node.registry }
 
-    func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
+    func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         // Older releases do not leave these keys out of their backups.
         if case .settings(let all) = block { settings = all.filter { !isLeftOut($0.key) }[...] }
         if block == .end { setNext(completion) } else { completion(nil) }

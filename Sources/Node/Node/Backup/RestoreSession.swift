@@ -31,7 +31,7 @@ final class RestoreSession {
     func expects(_ offset: Int) -> Bool { timer != nil && !isBusy && offset == reader.count }
 
     /// `completion` gets the JSON of the answer.
-    func take(_ bytes: [UInt8], completion: @escaping (Result<[UInt8], Problem>) -> Void) {
+    func restorePiece(_ bytes: [UInt8], completion: @escaping (Result<[UInt8], Problem>) -> Void) {
         let blocks: [BackupBlock]
         do throws(BackupFault) {
             blocks = try reader.read(bytes.span)
@@ -44,7 +44,7 @@ final class RestoreSession {
         var steps: [Step] = []
         for block in blocks {
             for sink in block == .end ? others + [first] : [first] + others {
-                steps.append { sink.take(block, completion: $0) }
+                steps.append { sink.restoreBlock(block, completion: $0) }
             }
             if block == .end { steps += others.map { $0.finish } }
         }

@@ -39,7 +39,7 @@ struct DoctorCommand: ParsableCommand {
         try reading.exitIfWrong()
         let settings = reading.settings
         var facts = try HostFacts(lookingFor: settings)
-        for folder in dataDirectories(settings) { facts.lookAtJobFiles(in: folder, partitions: settings.jobPartitions) }
+        for folder in dataDirectories(settings) { facts.checkJobFiles(in: folder, partitions: settings.jobPartitions) }
         let doctor = Doctor(settings, on: facts)
         if json {
             Terminal.print(doctor.write)
@@ -93,7 +93,7 @@ extension HostFacts {
     }
 
     /// Goes by names alone, because a running node has its files locked.
-    fileprivate mutating func lookAtJobFiles(in folder: String, partitions: Int) {
+    fileprivate mutating func checkJobFiles(in folder: String, partitions: Int) {
         for file in JobPartitionID.first(partitions).map({ JobFile(of: $0, in: folder) }) {
             if let damaged = file.damaged {
                 damagedJobFiles.append((damaged, file.exists))

@@ -59,7 +59,7 @@ enum NodeProcess {
             let files = try NamedFiles(of: reading, reader.sources)
             let runtime = try NodeRuntime(settings: reading.settings, files: files, logger: logger)
             if reader.sources.file != nil || files.tokens != nil || files.tls != nil {
-                runtime.keepSettings(reading, reader)
+                runtime.watchSettings(reading, reader)
             }
             return runtime
         } catch let faults as SettingFaults {

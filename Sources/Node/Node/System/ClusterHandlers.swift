@@ -65,13 +65,13 @@ enum ClusterHandlers {
                 if answer == .done { node.audit("nodes/\(id)", by: author) { $0.member("draining", isLeaving) } }
                 home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
-                    tell(exchange, id, isLeaving, answer)
+                    answerDrain(exchange, id, isLeaving, answer)
                 }
             }
         }
     }
 
-    private static func tell(
+    private static func answerDrain(
         _ exchange: HTTPExchange, _ id: NodeID, _ isLeaving: Bool, _ answer: NodeCluster.DrainAnswer?
     ) {
         switch answer {

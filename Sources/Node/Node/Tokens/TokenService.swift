@@ -38,13 +38,13 @@ actor TokenService: NodeService {
     func awaitPeers() {
         guard let cluster, records.isEmpty else { return }
         // Each loop gets the new tokens before it gets the end of the wait.
-        func tellLoops(_ mayLackTokens: Bool) {
+        func setMayLackTokens(_ mayLackTokens: Bool) {
             for loop in cluster.node.group.loops {
                 loop.executeHereOrThere { LoopParts.of(loop).access.mayLackTokens = mayLackTokens }
             }
         }
-        tellLoops(true)
-        cluster.registry.peers?.whenInformed = { tellLoops(false) }
+        setMayLackTokens(true)
+        cluster.registry.peers?.whenInformed = { setMayLackTokens(false) }
     }
 
     func adopt(file: [TokenEntry]?) {
@@ -110,19 +110,22 @@ actor TokenService: NodeService {
 
 extension TokenService {
     private static let list: APIRoute.Handler = { service, exchange, _ in
-        answer(service, exchange) { tokens, _ in try await tokens.listing() }
+        answer(service, exchange) { tokens, _ in try await tokens.tokenListJSON() }
     }
 
     private static let add: APIRoute.Handler = { service, exchange, body in
         guard let entry = exchange.readJSON(body, TokenEntry.read) else { return }
-        answer(service, exchange) { tokens, caller in try await tokens.change(by: caller) { try $0.adding(entry) } }
+        answer(service, exchange) { tokens, caller in try await tokens.changeTokens(by: caller) { try $0.adding(entry) }
+        }
     }
 
     private static let revoke: APIRoute.Handler = { service, exchange, _ in
         guard let match = exchange.match else { preconditionFailure("a token's route without a match") }
         let head = exchange.head
         let name = String(copying: head.path.extracting(match.parameters[0]))
-        answer(service, exchange) { tokens, caller in try await tokens.change(by: caller) { try $0.revoking(name) } }
+        answer(service, exchange) { tokens, caller in
+            try await tokens.changeTokens(by: caller) { try $0.revoking(name) }
+        }
     }
 
     private static func answer(
@@ -146,7 +149,7 @@ extension TokenService {
             .conflict, "This node asks for no tokens: first set tokensFile, with an entry of `tribe token new`.")
     }
 
-    private func listing() throws -> [UInt8] {
+    private func tokenListJSON() throws -> [UInt8] {
         let book = try requireBook()
         var json = JSONWriter()
         json.object { json in
@@ -163,7 +166,7 @@ extension TokenService {
         return json.bytes
     }
 
-    private func change(by caller: Token?, _ plan: @Sendable (TokenBook) throws -> TokenBook.Change) async throws
+    private func changeTokens(by caller: Token?, _ plan: @Sendable (TokenBook) throws -> TokenBook.Change) async throws
         -> [UInt8]
     {
         guard let cluster else { preconditionFailure("a request before the start") }

@@ -91,7 +91,7 @@ package struct Breaker: Sendable {
         reporter.lead = Int64(now.milliseconds) - Int64(moment.monotonic.milliseconds)
         for second in seconds {
             reporter.window.replace(second)
-            streak.take(second, of: peer.id, lead: reporter.lead)
+            streak.addSecond(second, of: peer.id, lead: reporter.lead)
         }
         reporters[peer.id] = reporter.window.seconds.isEmpty ? nil : reporter
         return true
@@ -190,17 +190,17 @@ package struct Breaker: Sendable {
     ///
     /// A fixed number of probes can refuse for ever: they get stranded, are too few for new settings, or follow the
     /// last refusal while callers take the nodes in turn. So a shortage lasts for `shortageMax` at most.
-    mutating func giveProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool, now: MonotonicTime)
+    mutating func grantProbes(to peer: PeerIdentity, having probes: [UInt32], isUrgent: Bool, now: MonotonicTime)
         -> [UInt32]
     {
         guard verdict.state == .halfOpen else { return [] }
-        self.probes.takeBack(from: peer, except: probes)
+        self.probes.reclaim(from: peer, except: probes)
         if let since = self.probes.shortSince, now >= since + Self.shortageMax {
             verdict.lacksProbes = false
-            return self.probes.giveExtra(to: peer)
+            return self.probes.grantExtra(to: peer)
         }
 
-        let given = self.probes.give(to: peer)
+        let given = self.probes.grantAll(to: peer)
         if given.isEmpty, isUrgent, self.probes.shortSince == nil { self.probes.shortSince = now }
         if given.isEmpty { verdict.lacksProbes = verdict.lacksProbes || isUrgent } else { verdict.lacksProbes = false }
         return given
@@ -211,7 +211,7 @@ package struct Breaker: Sendable {
     }
 
     /// Opens again if a node is gone that had probes: whether they were used is not known.
-    mutating func keep(
+    mutating func reopenIfProbesLost(
         _ peers: Set<PeerIdentity>, _ settings: BreakerSettings, at moment: Moment,
         using random: inout some RandomNumberGenerator
     ) {

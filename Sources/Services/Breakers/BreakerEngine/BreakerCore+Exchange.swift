@@ -36,7 +36,7 @@ extension BreakerCore {
         if entry.hasNews {
             let change = entry.change
             let answer = serve(entry.report(), of: own, now: moment.monotonic, in: &entry, at: moment, using: &random)
-            take(answer, change: change, in: &entry, at: moment.monotonic)
+            handleAnswer(answer, change: change, in: &entry, at: moment.monotonic)
         }
         update(&entry, at: moment, using: &random)
 
@@ -51,7 +51,7 @@ extension BreakerCore {
         _ entry: inout BreakerEntry, at moment: Moment, using random: inout some RandomNumberGenerator
     ) {
         entry.owned?.decide(entry.settings, mode: entry.override?.state, at: moment, using: &random)
-        if let verdict = entry.owned?.verdict { hold(verdict, in: &entry, at: moment.monotonic) }
+        if let verdict = entry.owned?.verdict { adoptVerdict(verdict, in: &entry, at: moment.monotonic) }
     }
 
     // MARK: Asking
@@ -99,7 +99,7 @@ extension BreakerCore {
     }
 
     /// Handles the answer to a question. `payload` is nil if the question timed out.
-    package mutating func answered(_ token: UInt64, _ payload: [UInt8]?, at moment: Moment) -> [Directive] {
+    package mutating func handleResponse(_ token: UInt64, _ payload: [UInt8]?, at moment: Moment) -> [Directive] {
         switch questions.removeValue(forKey: token) {
         case .reports(let reports):
             let answers = payload.flatMap { try? BreakerMessage.answers($0, now: moment.monotonic) } ?? []
@@ -107,7 +107,7 @@ extension BreakerCore {
             for (name, _) in reports { entries[name]?.isAsking = false }
             for answer in answers {
                 guard let change = changes[answer.name] else { continue }
-                withEntry(answer.name) { $0.take(answer, change: change, in: &$1, at: moment.monotonic) }
+                withEntry(answer.name) { $0.handleAnswer(answer, change: change, in: &$1, at: moment.monotonic) }
             }
         case .verdicts(let names, let member):
             guard payload != BreakerMessage.received, members[member] != nil else { break }
@@ -120,11 +120,11 @@ extension BreakerCore {
         return takeDirectives()
     }
 
-    private mutating func take(
+    private mutating func handleAnswer(
         _ answer: BreakerAnswer, change: UInt64, in entry: inout BreakerEntry, at now: MonotonicTime
     ) {
-        if answer.needsWhole { entry.tellAnew() } else { entry.confirm(change) }
-        hold(answer.verdict, in: &entry, at: now)
+        if answer.needsWhole { entry.markUnreported() } else { entry.confirm(change) }
+        adoptVerdict(answer.verdict, in: &entry, at: now)
         guard entry.held.epoch == answer.verdict.epoch else { return }
         // Callers who wait need one, whenever it comes.
         if !answer.probes.isEmpty || entry.need == .ifFree { entry.need = .none }
@@ -145,7 +145,7 @@ extension BreakerCore {
             var writer = WireWriter()
             // Reports that are not answered come again.
             for report in reports where writer.bytes.count + BreakerMessage.answerMax <= BreakerMessage.pageMax {
-                _ = find(report.name, at: moment.monotonic)
+                _ = ensureEntry(report.name, at: moment.monotonic)
                 let answer = withEntry(report.name) { core, entry in
                     core.serve(report, of: peer, now: theirs, in: &entry, at: moment, using: &random)
                 }
@@ -154,12 +154,12 @@ extension BreakerCore {
             }
             return (writer.bytes, takeDirectives())
         case .verdicts(let verdicts):
-            for (name, verdict) in verdicts where find(name, at: moment.monotonic) {
+            for (name, verdict) in verdicts where ensureEntry(name, at: moment.monotonic) {
                 withEntry(name) { core, entry in
                     entry.usedAt = moment.monotonic
                     // An owner that has missed a newer verdict has to hear of it.
-                    if verdict.epoch < entry.held.epoch { entry.tellAnew() }
-                    core.hold(verdict, in: &entry, at: moment.monotonic)
+                    if verdict.epoch < entry.held.epoch { entry.markUnreported() }
+                    core.adoptVerdict(verdict, in: &entry, at: moment.monotonic)
                 }
                 busy.insert(name)
             }
@@ -194,10 +194,10 @@ extension BreakerCore {
 
         guard var decided = entry.owned else { return answer }
         if report.need != .none {
-            answer.probes = decided.giveProbes(
+            answer.probes = decided.grantProbes(
                 to: peer, having: report.probes, isUrgent: report.need == .urgent, now: moment.monotonic)
             entry.owned = decided
-            hold(decided.verdict, in: &entry, at: moment.monotonic)
+            adoptVerdict(decided.verdict, in: &entry, at: moment.monotonic)
         }
         answer.verdict = decided.verdict
         return answer

@@ -11,7 +11,7 @@ package import Reactor
 /// while `isBusy`.
 package struct BreakerCore: Sendable {
     package enum Directive: Sendable {
-        /// Asks a member; `answered` takes what comes of it.
+        /// Asks a member; `handleResponse` gets the outcome.
         case ask(UInt64, of: NodeID, [UInt8])
         /// All loops hold this from now on.
         case publish([BreakerStatus])
@@ -19,7 +19,7 @@ package struct BreakerCore: Sendable {
         case changed(BreakerStatus, from: BreakerState)
         /// Callers of this node may take these probes of a half-open epoch.
         case grant(String, epoch: UInt64, [UInt32])
-        /// Other nodes lack probes: those that no caller has taken come back by `giveBack`.
+        /// Other nodes lack probes: those that no caller has taken come back by `returnProbes`.
         case withdraw(String)
         /// There is no room for these breakers.
         case forget([String])
@@ -87,7 +87,7 @@ package struct BreakerCore: Sendable {
             withEntry(name) { core, entry in
                 let owner = core.owner(of: entry)
                 let hasNewOwner = owner != before[Int(entry.partition.rawValue)] || newcomers.contains(owner)
-                core.settle(&entry, hasNewOwner: hasNewOwner, newcomers: newcomers, at: moment, using: &random)
+                core.applyOwnership(&entry, hasNewOwner: hasNewOwner, newcomers: newcomers, at: moment, using: &random)
             }
         }
         return takeDirectives()
@@ -95,28 +95,28 @@ package struct BreakerCore: Sendable {
 
     private mutating func setOwners() {
         owners = PartitionID.all.map { partition in
-            for place in order.places(of: partition) {
-                let node = order.nodes[Int(place)].id
+            for index in order.nodeIndexes(of: partition) {
+                let node = order.nodes[Int(index)].id
                 if members[node] != nil { return node }
             }
             return own.id
         }
     }
 
-    private mutating func settle(
+    private mutating func applyOwnership(
         _ entry: inout BreakerEntry, hasNewOwner: Bool, newcomers: [NodeID], at moment: Moment,
         using random: inout some RandomNumberGenerator
     ) {
         if owner(of: entry) == own.id {
             if entry.owned == nil { entry.owned = Breaker() }
             entry.owned?.adopt(entry.held, entry.settings, at: moment, using: &random)
-            entry.owned?.keep(Set(members.values), entry.settings, at: moment, using: &random)
+            entry.owned?.reopenIfProbesLost(Set(members.values), entry.settings, at: moment, using: &random)
             entry.untold = entry.untold.union(newcomers).intersection(members.keys).subtracting([own.id])
         } else {
             entry.owned = nil
             entry.untold = []
         }
-        if hasNewOwner { entry.tellAnew() }
+        if hasNewOwner { entry.markUnreported() }
         busy.insert(entry.name)
     }
 
@@ -134,7 +134,7 @@ package struct BreakerCore: Sendable {
     ) -> [Directive] {
         self.rules = rules
         let named = Set(rules.overrides.keys).union(rules.settings.keys.filter { !$0.hasSuffix("*") })
-        for name in named.sorted() { _ = find(name, at: moment.monotonic) }
+        for name in named.sorted() { _ = ensureEntry(name, at: moment.monotonic) }
         for name in entries.keys.sorted() {
             withEntry(name) { core, entry in core.applyRules(to: &entry, at: moment, using: &random) }
         }
@@ -159,7 +159,7 @@ package struct BreakerCore: Sendable {
         // Every node has the same word of the operator, so that all begin the same epoch without asking the owner.
         var verdict = BreakerVerdict()
         verdict.epoch = closedAt
-        hold(verdict, in: &entry, at: moment.monotonic)
+        adoptVerdict(verdict, in: &entry, at: moment.monotonic)
         entry.owned?.adopt(verdict, settings, at: moment, using: &random)
     }
 
@@ -171,20 +171,20 @@ package struct BreakerCore: Sendable {
 
     // MARK: News from the loops
 
-    package mutating func take(_ news: [(name: String, news: BreakerNews)], at moment: Moment) -> [Directive] {
+    package mutating func handleNews(_ news: [(name: String, news: BreakerNews)], at moment: Moment) -> [Directive] {
         for (name, news) in news {
-            guard find(name, at: moment.monotonic) else {
+            guard ensureEntry(name, at: moment.monotonic) else {
                 directives.append(.forget([name]))
                 continue
             }
-            entries[name]?.take(news, at: moment.monotonic)
+            entries[name]?.handleNews(news, at: moment.monotonic)
             busy.insert(name)
         }
         return takeDirectives()
     }
 
     /// Probes that no caller has taken.
-    package mutating func giveBack(_ probes: [UInt32], of name: String, epoch: UInt64) {
+    package mutating func returnProbes(_ probes: [UInt32], of name: String, epoch: UInt64) {
         guard entries[name]?.held.epoch == epoch else { return }
         for probe in probes { entries[name]?.settle(probe, .ignored) }
         busy.insert(name)
@@ -202,7 +202,7 @@ package struct BreakerCore: Sendable {
     }
 
     /// Makes sure that there is an entry. False: there is no room for it.
-    mutating func find(_ name: String, at now: MonotonicTime) -> Bool {
+    mutating func ensureEntry(_ name: String, at now: MonotonicTime) -> Bool {
         guard entries[name] == nil else { return true }
         guard entries.count < countMax || makeRoom() else { return false }
         let partition = PartitionID(of: name.utf8.span, seed: seed)
@@ -233,9 +233,9 @@ package struct BreakerCore: Sendable {
     // MARK: Verdicts
 
     /// Takes a verdict if it is newer than the one that is held.
-    mutating func hold(_ verdict: BreakerVerdict, in entry: inout BreakerEntry, at now: MonotonicTime) {
+    mutating func adoptVerdict(_ verdict: BreakerVerdict, in entry: inout BreakerEntry, at now: MonotonicTime) {
         let before = entry.held
-        guard entry.hold(verdict) else { return }
+        guard entry.adoptVerdict(verdict) else { return }
         unpublished.insert(entry.name)
         busy.insert(entry.name)
 

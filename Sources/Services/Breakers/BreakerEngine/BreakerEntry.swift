@@ -89,7 +89,7 @@ struct BreakerEntry: Sendable {
         return owned.isIdle && untold.isEmpty && told == held
     }
 
-    mutating func take(_ news: BreakerNews, at now: MonotonicTime) {
+    mutating func handleNews(_ news: BreakerNews, at now: MonotonicTime) {
         usedAt = now
         calledAt = now
         guard news.epoch == held.epoch else { return }
@@ -124,7 +124,7 @@ struct BreakerEntry: Sendable {
     }
 
     /// Takes a newer verdict; false: it is none, or says the same. A new epoch begins with nothing.
-    mutating func hold(_ verdict: BreakerVerdict) -> Bool {
+    mutating func adoptVerdict(_ verdict: BreakerVerdict) -> Bool {
         guard verdict.epoch >= held.epoch, verdict != held else { return false }
         if verdict.epoch != held.epoch {
             window = CallWindow()
@@ -156,7 +156,7 @@ struct BreakerEntry: Sendable {
     }
 
     /// Another node decides, or this one has forgotten: it has to hear everything.
-    mutating func tellAnew() {
+    mutating func markUnreported() {
         change += 1
         confirmed = 0
     }

@@ -65,11 +65,11 @@ package struct CallWindow: Hashable, Sendable {
 
     /// Takes what another node has counted in a second, in place of what it said before.
     package mutating func replace(_ second: Second) {
-        let place = seconds.firstIndex { $0.number >= second.number } ?? seconds.count
-        if place < seconds.count, seconds[place].number == second.number {
-            seconds[place] = second
+        let index = seconds.firstIndex { $0.number >= second.number } ?? seconds.count
+        if index < seconds.count, seconds[index].number == second.number {
+            seconds[index] = second
         } else {
-            seconds.insert(second, at: place)
+            seconds.insert(second, at: index)
         }
     }
 

@@ -28,7 +28,7 @@ struct FailureStreak: Sendable {
     var span: Interval { steps.first.map { .milliseconds(UInt64(steps[steps.count - 1].time - $0.time)) } ?? .zero }
 
     /// `lead`: by how many milliseconds the clock of `node` is ahead of the owner's.
-    mutating func take(_ second: CallWindow.Second, of node: NodeID, lead: Int64) {
+    mutating func addSecond(_ second: CallWindow.Second, of node: NodeID, lead: Int64) {
         let counts = second.total
         let time = Int64(min(second.number, 1 << 40)) * 1_000 - lead
         let known = steps.firstIndex { $0.node == node && $0.second == second.number }

@@ -12,11 +12,11 @@ package final class ProbeAllowance: Sendable {
     }
 
     /// The next probe; nil: there is none left.
-    package func take() -> UInt32? {
+    package func acquireProbe() -> UInt32? {
         // Read first: callers that are refused must not count up for ever.
         guard takenCount.load(ordering: .relaxed) < probes.count else { return nil }
-        let place = takenCount.add(1, ordering: .relaxed).oldValue
-        return place < probes.count ? probes[place] : nil
+        let index = takenCount.add(1, ordering: .relaxed).oldValue
+        return index < probes.count ? probes[index] : nil
     }
 
     /// Lets nobody take any more. Returns those that are left.

@@ -25,7 +25,7 @@ struct ProbeBook: Hashable, Sendable {
     init(count: Int) { free = count }
 
     /// All that are left.
-    mutating func give(to peer: PeerIdentity) -> [UInt32] {
+    mutating func grantAll(to peer: PeerIdentity) -> [UInt32] {
         let numbers = (0..<UInt32(free)).map { latest + 1 + $0 }
         for number in numbers { out[number] = peer }
         latest += UInt32(free)
@@ -34,7 +34,7 @@ struct ProbeBook: Hashable, Sendable {
     }
 
     /// A new probe beyond the free ones, unless `peer` has one.
-    mutating func giveExtra(to peer: PeerIdentity) -> [UInt32] {
+    mutating func grantExtra(to peer: PeerIdentity) -> [UInt32] {
         guard !out.values.contains(peer) else { return [] }
         latest += 1
         out[latest] = peer
@@ -42,7 +42,7 @@ struct ProbeBook: Hashable, Sendable {
     }
 
     /// Takes back those of `peer` that it does not have: the answer that gave them was lost.
-    mutating func takeBack(from peer: PeerIdentity, except probes: [UInt32]) {
+    mutating func reclaim(from peer: PeerIdentity, except probes: [UInt32]) {
         for (number, holder) in out where holder == peer && !probes.contains(number) { settle(number, .ignored) }
     }
 

@@ -32,7 +32,7 @@ enum BreakerHandlers {
             return exchange.respond(invalid: [Problem.Fault(header: "X-Tribe-Refused", "Expected a number of calls.")])
         }
 
-        let breaker = LoopBreakers.of(service.loop).take(
+        let breaker = LoopBreakers.of(service.loop).recordCalls(
             reports, of: name, by: caller(of: exchange, service))
         breaker?.count(refused: refused)
         let loop = service.loop

@@ -20,8 +20,9 @@ enum BreakerRecords {
     }
 
     /// The value and expiry of an override's record.
-    static func change(to state: BreakerState, for time: Interval?, now: WallTime) -> (value: [UInt8], until: WallTime?)
-    {
+    static func overrideRecord(to state: BreakerState, for time: Interval?, now: WallTime) -> (
+        value: [UInt8], until: WallTime?
+    ) {
         let until = state == .closed ? now + resetTime : time.map { now + $0 }
         return (Array(#"{"state":"\#(state.word)"}"#.utf8), until)
     }

@@ -77,8 +77,8 @@ package actor BreakerRegistry: NodeService {
 
     // MARK: Inputs
 
-    func take(_ news: [(name: String, news: BreakerNews)]) {
-        perform { core, moment, _ in core.take(news, at: moment) }
+    func handleNews(_ news: [(name: String, news: BreakerNews)]) {
+        perform { core, moment, _ in core.handleNews(news, at: moment) }
     }
 
     private func tick() {
@@ -116,12 +116,12 @@ package actor BreakerRegistry: NodeService {
         switch directive {
         case .ask(let token, let member, let payload):
             cluster?.ask(member, .breakers, payload) { [self] answer in
-                perform { core, moment, _ in core.answered(token, answer, at: moment) }
+                perform { core, moment, _ in core.handleResponse(token, answer, at: moment) }
             }
         case .publish(let statuses): forEachLoop { $0.adopt(statuses) }
         case .changed(let status, let before):
             log(status, before)
-            tellStreams(status)
+            sendToStreams(status)
             let isOwner = core.map { $0.owner(of: status.name) == $0.own.id } ?? false
             if status.state == .open, isOwner { openings[status.name, default: 0] += 1 }
         case .grant(let name, let epoch, let granted):
@@ -131,7 +131,7 @@ package actor BreakerRegistry: NodeService {
             forEachLoop { $0.adopt(allowance, of: name) }
         case .withdraw(let name):
             guard let allowance = probes.removeValue(forKey: name) else { return }
-            core?.giveBack(allowance.withdraw(), of: name, epoch: allowance.epoch)
+            core?.returnProbes(allowance.withdraw(), of: name, epoch: allowance.epoch)
         case .forget(let names):
             for name in names {
                 probes[name] = nil
@@ -145,7 +145,7 @@ package actor BreakerRegistry: NodeService {
         for loop in group.loops { loop.executeHereOrThere { body(.of(loop)) } }
     }
 
-    private func tellStreams(_ status: BreakerStatus) {
+    private func sendToStreams(_ status: BreakerStatus) {
         changeCount += 1
         var json = JSONWriter()
         status.writeState(to: &json, on: loop)

@@ -58,7 +58,7 @@ final class LoopBreaker {
         switch status.state {
         case .closed, .disabled, .observe: return permission
         case .halfOpen:
-            if let probe = probes?.take() {
+            if let probe = probes?.acquireProbe() {
                 news.taken.append(probe)
                 return Self.permission(status, CallToken(epoch: status.verdict.epoch, probe: probe))
             }
@@ -96,7 +96,7 @@ final class LoopBreaker {
     /// Counts calls that a client has refused by itself.
     func count(refused: UInt64) { figures.refused += refused }
 
-    func take(_ report: CallReport, of caller: CallerID, now: MonotonicTime) {
+    func recordCall(_ report: CallReport, of caller: CallerID, now: MonotonicTime) {
         // The error is the caller's own, but it shows that the service answers.
         let isCallerError = report.outcome != .success && report.status.map(status.settings.ignores) ?? false
         let isSlow = report.isRunning || report.duration >= status.settings.slowCallDuration

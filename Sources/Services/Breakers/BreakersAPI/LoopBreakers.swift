@@ -58,40 +58,40 @@ final class LoopBreakers: LoopPart {
     private static let untracked = Array(#"{"allow":true,"state":"closed"}"#.utf8)
 
     /// Nil: there is no room for it.
-    func take(_ reports: [CallReport], of name: String, by caller: CallerID) -> LoopBreaker? {
+    func recordCalls(_ reports: [CallReport], of name: String, by caller: CallerID) -> LoopBreaker? {
         guard let breaker = find(name) else { return nil }
-        for report in reports { breaker.take(report, of: caller, now: loop.monotonicNow) }
+        for report in reports { breaker.recordCall(report, of: caller, now: loop.monotonicNow) }
         return breaker
     }
 
     /// The breaker of that name, which the first loop will hear was used.
     private func find(_ name: String) -> LoopBreaker? {
         if let breaker = breakers[name] {
-            note(breaker, within: Self.tellTime)
+            markChanged(breaker, within: Self.tellTime)
             return breaker
         }
         guard breakers.count < countMax + Self.surplusMax else { return nil }
         let breaker = LoopBreaker(BreakerStatus(name: name), now: loop.monotonicNow)
         breakers[name] = breaker
         // Other loops are asked about a new breaker at once.
-        note(breaker, within: .zero)
+        markChanged(breaker, within: .zero)
         return breaker
     }
 
-    private func note(_ breaker: LoopBreaker, within time: Interval) {
+    private func markChanged(_ breaker: LoopBreaker, within time: Interval) {
         guard !breaker.isChanged else { return }
         breaker.isChanged = true
         changed.append(breaker.status.name)
         guard changed.count == 1 || time == .zero else { return }
-        let timer = timer ?? LoopTimer(loop: loop) { [unowned self] in tellChanges() }
+        let timer = timer ?? LoopTimer(loop: loop) { [unowned self] in reportChanges() }
         timer.start(after: time)
         self.timer = timer
     }
 
-    private func tellChanges() {
+    private func reportChanges() {
         let news = changed.compactMap { name in breakers[name].map { (name: name, news: $0.takeNews()) } }
         changed.removeAll(keepingCapacity: true)
-        registry.tell { $0.take(news) }
+        registry.tell { $0.handleNews(news) }
     }
 
     // MARK: The registry

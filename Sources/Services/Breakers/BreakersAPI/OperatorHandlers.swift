@@ -39,16 +39,16 @@ enum OperatorHandlers {
         BreakerRecords.rules(of: BreakerRecords.records(in: LoopParts.of(loop).registry.view)).settings(of: name)
     }
 
-    static let reset = change(to: .closed)
-    static let close = change(to: .closed)
-    static let open = change(to: .forcedOpen)
-    static let disable = change(to: .disabled)
-    static let observe = change(to: .observe)
+    static let reset = overrideHandler(to: .closed)
+    static let close = overrideHandler(to: .closed)
+    static let open = overrideHandler(to: .forcedOpen)
+    static let disable = overrideHandler(to: .disabled)
+    static let observe = overrideHandler(to: .observe)
 
     private static let timeMax = Interval.days(365)
 
     /// `POST /v1/breakers/{name}/open` and its like.
-    private static func change(to state: BreakerState) -> Handler {
+    private static func overrideHandler(to state: BreakerState) -> Handler {
         { service, exchange, body in
             guard let name = BreakerName.read(exchange) else { return }
             let read = exchange.readJSON(body, isOptional: true) { fields in
@@ -59,7 +59,7 @@ enum OperatorHandlers {
             guard let (reason, time) = read else { return }
             let loop = service.loop
             let isNew = LoopBreakers.of(loop)[name] == nil
-            change(name, to: state, for: time, reason, service, exchange) {
+            setOverride(name, to: state, for: time, reason, service, exchange) {
                 var json = JSONWriter(capacity: 1_024)
                 guard let breaker = LoopBreakers.of(loop)[name] else {
                     return exchange.respond(
@@ -71,11 +71,11 @@ enum OperatorHandlers {
         }
     }
 
-    private static func change(
+    private static func setOverride(
         _ name: String, to state: BreakerState, for time: Interval? = nil, _ reason: String, _ service: APIService,
         _ exchange: HTTPExchange, completion: @escaping @Sendable () -> Void
     ) {
-        let (value, until) = BreakerRecords.change(to: state, for: time, now: service.loop.now)
+        let (value, until) = BreakerRecords.overrideRecord(to: state, for: time, now: service.loop.now)
         service.changeRegistry(
             BreakerRecords.stateKey(name), to: value, reason: reason, until: until, for: exchange
         ) { _ in completion() }
@@ -97,7 +97,7 @@ enum OperatorHandlers {
         guard let (name, reason) = read else { return }
         let node = service.node
         let loop = service.loop
-        change(name ?? BreakerRecords.all, to: .closed, reason, service, exchange) {
+        setOverride(name ?? BreakerRecords.all, to: .closed, reason, service, exchange) {
             answerStates(node, loop, exchange)
         }
     }

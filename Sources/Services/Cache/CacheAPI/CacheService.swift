@@ -89,7 +89,7 @@ package actor CacheService: NodeService {
 
     package func clusterChanged(_ view: ClusterView) {
         if view.partitions.isFilled { snapshots?.noteFilled() }
-        durableSwitch?.review()
+        durableSwitch?.advanceSwitch()
     }
 
     package func registryChanged(_ view: RegistryView) {
@@ -131,22 +131,22 @@ package actor CacheService: NodeService {
         }
     }
 
-    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        replication.received(type, payload, from: peer)
+    package nonisolated func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        replication.handlePeerMessage(type, payload, from: peer)
     }
 
-    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
-        replication.unsent(payload, to: peer)
+    package func handleUnsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
+        replication.handleUnsent(payload, to: peer)
     }
 
-    package func lost(_ peer: NodeID) {
-        replication.lost(peer)
-        durableSwitch?.lost(peer)
+    package func handleLinkLost(_ peer: NodeID) {
+        replication.handleLinkLost(peer)
+        durableSwitch?.handleLinkLost(peer)
     }
 
-    package func relinked(_ peer: NodeID) {
-        replication.relinked(peer)
-        durableSwitch?.relinked(peer)
+    package func handleReconnect(_ peer: NodeID) {
+        replication.handleReconnect(peer)
+        durableSwitch?.handleReconnect(peer)
     }
 
     package func stop() async {

@@ -41,7 +41,7 @@ package enum JobAnswer: Hashable, Sendable {
         }
         if case .many(let answers) = self { return .many(answers.map { $0.with(copies: copies) }) }
         guard copies != self.copies, case .enqueued(var jobs) = self else { return self }
-        for place in jobs.indices { jobs[place].copies = copies }
+        for index in jobs.indices { jobs[index].copies = copies }
         return .enqueued(jobs)
     }
 }

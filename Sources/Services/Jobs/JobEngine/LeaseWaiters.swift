@@ -17,19 +17,20 @@ package struct LeaseWaiters: Sendable {
         package var max: Int
         /// When it began to wait.
         package var since: MonotonicTime
-        /// The number of nodes that the worker waits on. `place` is this node's index among them.
+        /// The number of nodes that the worker waits on. `nodeIndex` is this node's index among them.
         package var nodes: Int
-        package var place: Int
+        package var nodeIndex: Int
 
         package init(
-            queues: [String], types: [String] = [], max: Int = 1, since: MonotonicTime, nodes: Int = 1, place: Int = 0
+            queues: [String], types: [String] = [], max: Int = 1, since: MonotonicTime, nodes: Int = 1,
+            nodeIndex: Int = 0
         ) {
             self.queues = queues
             self.types = types
             self.max = max
             self.since = since
             self.nodes = nodes
-            self.place = place
+            self.nodeIndex = nodeIndex
         }
     }
 
@@ -76,8 +77,8 @@ extension LeaseWaiters {
         seats[id] = Seat(waiter: waiter)
         let ticket = Ticket(since: waiter.since, id: id)
         for queue in Set(waiter.queues) {
-            let place = Self.place(of: ticket, in: lines[queue] ?? [])
-            lines[queue, default: []].insert(ticket, at: place)
+            let nodeIndex = Self.insertionIndex(of: ticket, in: lines[queue] ?? [])
+            lines[queue, default: []].insert(ticket, at: nodeIndex)
         }
     }
 
@@ -105,8 +106,8 @@ extension LeaseWaiters {
         for queue in Set(seat.waiter.queues) {
             guard var line = lines[queue] else { continue }
             lines[queue] = nil
-            let place = Self.place(of: ticket, in: line)
-            if place < line.count, line[place] == ticket { line.remove(at: place) }
+            let nodeIndex = Self.insertionIndex(of: ticket, in: line)
+            if nodeIndex < line.count, line[nodeIndex] == ticket { line.remove(at: nodeIndex) }
             if !line.isEmpty { lines[queue] = line }
         }
 
@@ -150,7 +151,7 @@ extension LeaseWaiters {
     /// Returns the next idle worker that accepts these jobs. Busy ones on the way are told to look again.
     private mutating func next(for jobs: ReadyJobs) -> UInt64? {
         guard let line = lines[jobs.queue], let first = seats[line[0].id]?.waiter else { return nil }
-        let start = first.nodes > 1 ? first.place * line.count / first.nodes : 0
+        let start = first.nodes > 1 ? first.nodeIndex * line.count / first.nodes : 0
         for offset in line.indices {
             let id = line[(start + offset) % line.count].id
             guard let seat = seats[id], seat.waiter.types.isEmpty || seat.waiter.types.contains(jobs.type) else {
@@ -162,7 +163,7 @@ extension LeaseWaiters {
         return nil
     }
 
-    private static func place(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
+    private static func insertionIndex(of ticket: Ticket, in line: Deque<Ticket>) -> Int {
         line.partitioningIndex { $0 >= ticket }
     }
 }

@@ -18,10 +18,10 @@ enum EnqueueHandlers {
 
     static let one: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        guard let repetition = call.repetition(of: body) else { return }
+        guard let repetition = call.readIdempotency(of: body) else { return }
         let limits = JSONLimits(bytesMax: bodyMax(service.node))
         guard var job = exchange.readJSON(body, limits: limits, JobBody.read), call.admits([job.queue]),
-            call.fits([job])
+            call.checkPayloadSizes([job])
         else { return }
         JobTrace(of: exchange.head)?.attach(to: &job.job, as: .enqueued)
         let request = EnqueueRequest(queue: job.queue, jobs: [job.job], idempotency: repetition.key)
@@ -34,27 +34,27 @@ enum EnqueueHandlers {
     /// The jobs for one queue are enqueued atomically. Different queues succeed or fail independently.
     static let many: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
-        guard let repetition = call.repetition(of: body) else { return }
+        guard let repetition = call.readIdempotency(of: body) else { return }
         let limits = JSONLimits(bytesMax: batchBodyMax(service.node))
         let jobs = exchange.readJSON(body, limits: limits) { fields in
             let jobs = fields.required("jobs", JobBody.jobs)
-            if jobs?.isEmpty ?? false { fields.fault("jobs", "expected at least one job") }
+            if jobs?.isEmpty ?? false { fields.addFault("jobs", "expected at least one job") }
             return jobs
         }
-        guard var jobs, call.admits(jobs.map(\.queue)), call.fits(jobs) else { return }
+        guard var jobs, call.admits(jobs.map(\.queue)), call.checkPayloadSizes(jobs) else { return }
         JobTrace(of: exchange.head)?.attach(to: &jobs, as: .enqueued)
         enqueue(jobs, repetition.key, call)
     }
 
     private static func enqueue(_ jobs: [JobBody], _ key: IdempotencyKey?, _ call: JobExchange) {
-        let shares = Share.deal(jobs)
+        let shares = Share.groupByQueue(jobs)
         let outcomes = Collected<Outcome>(from: shares.count) { answer(call, $0) }
         for share in shares {
             let request = EnqueueRequest(queue: share.queue, jobs: share.jobs, idempotency: key)
             call.jobs.run(
                 .enqueue(request), in: call.jobs.partition(of: share.queue), on: call.exchange.loop, time: call.time
             ) { reply in
-                outcomes.add([Outcome(places: share.places, reply: reply)])
+                outcomes.add([Outcome(positions: share.positions, reply: reply)])
             }
         }
     }
@@ -64,27 +64,27 @@ enum EnqueueHandlers {
         let queue: String
         var jobs: [NewJob] = []
         /// The jobs' indexes in the batch.
-        var places: [Int] = []
+        var positions: [Int] = []
 
         /// Groups the jobs by queue, in the order in which the queues first appear.
-        static func deal(_ bodies: [JobBody]) -> [Share] {
+        static func groupByQueue(_ bodies: [JobBody]) -> [Share] {
             var shares: [Share] = []
             var known: [String: Int] = [:]
-            for (place, body) in bodies.enumerated() {
+            for (position, body) in bodies.enumerated() {
                 let index = known[body.queue] ?? shares.count
                 if index == shares.count {
                     known[body.queue] = index
                     shares.append(Share(queue: body.queue))
                 }
                 shares[index].jobs.append(body.job)
-                shares[index].places.append(place)
+                shares[index].positions.append(position)
             }
             return shares
         }
     }
 
     private struct Outcome: Sendable {
-        let places: [Int]
+        let positions: [Int]
         let reply: JobReply
     }
 
@@ -94,11 +94,11 @@ enum EnqueueHandlers {
         let problems = outcomes.compactMap { Problem($0.reply) }
         if problems.count == outcomes.count, let problem = problems.first { return call.exchange.respond(problem) }
 
-        var results = [[UInt8]](repeating: [], count: outcomes.reduce(0) { $0 + $1.places.count })
+        var results = [[UInt8]](repeating: [], count: outcomes.reduce(0) { $0 + $1.positions.count })
         let requestID = call.exchange.requestID.text
         for outcome in outcomes {
             let problem = Problem(outcome.reply)
-            for (index, place) in outcome.places.enumerated() {
+            for (index, position) in outcome.positions.enumerated() {
                 var json = JSONWriter()
                 json.object { json in
                     if let problem { return problem.writeResult(to: &json, requestID) }
@@ -106,7 +106,7 @@ enum EnqueueHandlers {
                     json.member("status", Int(jobs[index].status.code))
                     jobs[index].write(to: &json, hasDisk: call.hasDisk)
                 }
-                results[place] = json.bytes
+                results[position] = json.bytes
             }
         }
 
@@ -132,11 +132,11 @@ extension Problem {
 
 extension JobExchange {
     /// Checks the payloads' sizes. If one is too large, responds with an error and returns false.
-    func fits(_ bodies: [JobBody]) -> Bool {
+    func checkPayloadSizes(_ bodies: [JobBody]) -> Bool {
         let max = node.live.jobPayloadMax
-        guard let place = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
-        let which = bodies.count == 1 ? "The payload" : "The payload of job \(place)"
-        let length = bodies[place].job.payload.count
+        guard let position = bodies.firstIndex(where: { $0.job.payload.count > max }) else { return true }
+        let which = bodies.count == 1 ? "The payload" : "The payload of job \(position)"
+        let length = bodies[position].job.payload.count
         exchange.respond(
             .payloadTooLarge, "\(which) has \(length) bytes; the limit is \(ByteSize.render(max)) (jobs.payloadMax).")
         return false
@@ -149,7 +149,7 @@ extension JobExchange {
     }
 
     /// Reads `Idempotency-Key` and `?keyFor=`. If either is invalid, responds with an error and returns nil.
-    fileprivate func repetition(of body: Span<UInt8>) -> Repetition? {
+    fileprivate func readIdempotency(of body: Span<UInt8>) -> Repetition? {
         let head = exchange.head
         var query = QueryFields(head.query)
         let keptFor = query.duration("keyFor", in: JobRanges.keyKept)

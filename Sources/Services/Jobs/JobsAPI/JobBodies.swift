@@ -42,20 +42,24 @@ struct JobBody: Sendable {
         job.tags = fields.optional("tags", .array(of: .jobName, countMax: place.tagsMax)) ?? []
         job.plan = JobPlan.read(&fields, mayFollow: place != .followUp)
 
-        if place == .child, job.unique != nil { fields.fault("unique", "a child is added once anyway: leave it out") }
+        if place == .child, job.unique != nil {
+            fields.addFault("unique", "a child is added once anyway: leave it out")
+        }
         if let debounce = fields.optional("debounce", debounce) {
             if place != .enqueued {
-                fields.fault("debounce", "a child, a follow-up or the job of a schedule cannot be debounced")
+                fields.addFault("debounce", "a child, a follow-up or the job of a schedule cannot be debounced")
             } else if start != nil || job.unique != nil {
-                fields.fault("debounce", "give it without unique, delay and runAt")
+                fields.addFault("debounce", "give it without unique, delay and runAt")
             }
             job.start = .after(debounce.delay)
             job.unique = debounce.key
         }
         if place == .followUp || place == .scheduled, fields.optional("queue", .source) != nil {
-            fields.fault("queue", "this job joins the queue of its parent or its schedule: leave it out")
+            fields.addFault("queue", "this job joins the queue of its parent or its schedule: leave it out")
         }
-        if place == .scheduled, case .at = job.start { fields.fault("runAt", "cron says when it runs: leave it out") }
+        if place == .scheduled, case .at = job.start {
+            fields.addFault("runAt", "cron says when it runs: leave it out")
+        }
         return type == nil ? nil : job
     }
 
@@ -64,9 +68,10 @@ struct JobBody: Sendable {
         let delay = fields.optional("delay", .duration(in: JobRanges.delay))
         let time = fields.optional("runAt", .time)
         if delay != nil, time != nil {
-            fields.fault("runAt", "give delay or runAt, not both")
+            fields.addFault("runAt", "give delay or runAt, not both")
         } else if let time, time > WallClock.now + JobLimits.waitMax {
-            fields.fault("runAt", "expected a time within \(JobLimits.waitMax.milliseconds / 86_400_000) days from now")
+            fields.addFault(
+                "runAt", "expected a time within \(JobLimits.waitMax.milliseconds / 86_400_000) days from now")
         }
         if let time { return .at(time) }
         return delay.map { $0 > .zero ? .after($0) : .now }
@@ -79,7 +84,7 @@ struct JobBody: Sendable {
         let max = fields.optional("max", .duration(in: JobRanges.backoff))
         backoff.base = base ?? min(backoff.base, max ?? backoff.base)
         backoff.max = max ?? Swift.max(backoff.max, backoff.base)
-        if backoff.max < backoff.base { fields.fault("max", "expected at least base") }
+        if backoff.max < backoff.base { fields.addFault("max", "expected at least base") }
         if let jitter = fields.optional("jitter", .number(in: 0...1)) { backoff.jitter = UInt16(jitter * 1_000) }
         return backoff
     }
@@ -104,7 +109,7 @@ struct JobBody: Sendable {
         let delay = fields.required("for", .duration(in: JobRanges.window))
         let max = fields.optional("max", .duration(in: JobRanges.delay))
         guard let key, let delay else { return nil }
-        if let max, max < delay { fields.fault("max", "expected at least as long as \"for\"") }
+        if let max, max < delay { fields.addFault("max", "expected at least as long as \"for\"") }
         return (UniqueKey(key: key, until: .debounced(max: max ?? debounceFactor * delay)), delay)
     }
 
@@ -119,7 +124,7 @@ struct JobBody: Sendable {
         guard let key else { return nil }
         switch until {
         case .started, .finished:
-            if window != nil { fields.fault("window", "only with \"until\": \"window\"") }
+            if window != nil { fields.addFault("window", "only with \"until\": \"window\"") }
             return UniqueKey(key: key, until: until == .started ? .started : .finished)
         case .window:
             if window == nil { _ = fields.required("window", .duration(in: JobRanges.window)) }
@@ -139,7 +144,7 @@ struct LeaseBody: Sendable {
         var queues = queue.map { [$0] }
         if queue == nil {
             queues = fields.required("queues", .array(of: .queueName, countMax: JobLimits.queuesPerLeaseMax))
-            if queues?.isEmpty ?? false { fields.fault("queues", "expected at least one queue") }
+            if queues?.isEmpty ?? false { fields.addFault("queues", "expected at least one queue") }
         }
         var request = LeaseRequest(queues: queues ?? [])
         request.worker = fields.optional("worker", .jobName) ?? ""

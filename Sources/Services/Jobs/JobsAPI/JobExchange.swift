@@ -71,15 +71,15 @@ struct JobExchange: Sendable {
 
     /// Runs a command and calls `body` with the answer. Refusals and failures go straight to the client instead.
     func run(_ command: JobCommand, in partition: JobPartitionID, _ body: @escaping @Sendable (JobAnswer) -> Void) {
-        jobs.run(command, in: partition, on: exchange.loop, time: time) { take($0, body) }
+        jobs.run(command, in: partition, on: exchange.loop, time: time) { unwrapReply($0, body) }
     }
 
     /// Like `run`, but for a query.
     func ask(_ query: JobQuery, in partition: JobPartitionID, _ body: @escaping @Sendable (JobAnswer) -> Void) {
-        jobs.ask(query, in: partition, on: exchange.loop, time: time) { take($0, body) }
+        jobs.ask(query, in: partition, on: exchange.loop, time: time) { unwrapReply($0, body) }
     }
 
-    func take(_ reply: JobReply, _ body: (JobAnswer) -> Void) {
+    func unwrapReply(_ reply: JobReply, _ body: (JobAnswer) -> Void) {
         guard exchange.isAnswerable else { return }
         if let problem = Problem(reply) { return exchange.respond(problem) }
         if case .answer(let answer) = reply { body(answer) }

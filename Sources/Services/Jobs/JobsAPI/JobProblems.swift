@@ -18,13 +18,13 @@ extension Problem {
                 : "The queue resumes when they are back; see tribe status."
             self.init(
                 outage.unreachable.isEmpty ? .storageFailed : .noQuorum,
-                "Too few copies of this queue are available: \(outage.text).\(Self.standing(mayStand)) "
+                "Too few copies of this queue are available: \(outage.text).\(Self.mayStandText(mayStand)) "
                     + outage.rosterAdvice + advice
             )
         case .outranked(let nodes):
             self.init(.noQuorum, "This node takes no jobs: \(JobNotices.outranked(by: nodes)).")
         case .late(let mayStand):
-            self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.standing(mayStand))")
+            self.init(.deadline, "The nodes that keep these jobs did not answer in time.\(Self.mayStandText(mayStand))")
         case .full:
             self.init(.overloaded, "Too many requests are waiting for nodes that do not answer.")
         case .notBegun(let missing):
@@ -39,7 +39,7 @@ extension Problem {
         }
     }
 
-    private static func standing(_ mayStand: Bool) -> String {
+    private static func mayStandText(_ mayStand: Bool) -> String {
         mayStand ? " The change may still have been made." : ""
     }
 

@@ -23,7 +23,7 @@ extension JobService {
             let replies = Collected<(Int, JobReply)>(from: all.count) { replies in
                 waiter.resume(returning: replies.sorted { $0.0 < $1.0 }.map(\.1))
             }
-            for (place, (work, partition)) in all.enumerated() { send(work, partition) { replies.add([(place, $0)]) } }
+            for (index, (work, partition)) in all.enumerated() { send(work, partition) { replies.add([(index, $0)]) } }
         }
     }
 

@@ -6,7 +6,7 @@ import Raft
 // The job partitions in `tribe status`.
 extension JobService {
     package var findings: [Finding] {
-        guard let held = parts?.held else { return [] }
+        guard let held = parts?.partitions else { return [] }
         var findings = Self.findings(in: held.views)
         let unlisted = held.views.flatMap { view -> [NodeID] in
             if case .blocked(let outage) = view.route { held.unlisted(in: outage) } else { [] }

@@ -30,7 +30,7 @@ extension JobService {
     /// Collects queue figures from the partitions that this node leads. Skips any that is still catching up, because
     /// its figures would go back in time.
     private func collectFigures(completion: @escaping ([QueueFigures], _ from: [JobPartitionID]) -> Void) {
-        let led = parts?.held.all.map(\.status).filter(\.isLeader) ?? []
+        let led = parts?.partitions.all.map(\.status).filter(\.isLeader) ?? []
         let current = led.filter { $0.copy?.hasCaughtUp == true }
         var queues: [QueueFigures] = []
         var missing: Int = current.count
@@ -39,7 +39,7 @@ extension JobService {
         guard missing > 0 else { return completion([], answered) }
 
         for partition in current {
-            parts?.held[partition.id]?.peek(.queues) { answer in
+            parts?.partitions[partition.id]?.peek(.queues) { answer in
                 if case .queues(let more) = answer {
                     queues += more
                     answered.append(partition.id)
@@ -99,7 +99,7 @@ extension JobService {
     }
 
     private var ledCopies: [QueuePartition.OpenCopy] {
-        parts?.held.all.map(\.status).filter(\.isLeader).compactMap(\.copy) ?? []
+        parts?.partitions.all.map(\.status).filter(\.isLeader).compactMap(\.copy) ?? []
     }
 
     private func totals(_ rows: [Row], _ merging: MetricFamily.Merging) -> [MetricFamily] {
@@ -156,8 +156,8 @@ extension JobService {
     }
 
     private var storage: [MetricFamily] {
-        let partitions = parts?.held.all ?? []
-        let isOutranked = parts?.held.outrankedBy.isEmpty == false
+        let partitions = parts?.partitions.all ?? []
+        let isOutranked = parts?.partitions.outrankedBy.isEmpty == false
         let statuses = partitions.map(\.status)
         let statistics = statuses.compactMap(\.copy?.statistics)
         let isTroubled = partitions.map { $0.assumeIsolated { $0.report?.trouble != nil || $0.divergedFile != nil } }
@@ -191,10 +191,12 @@ extension JobService {
         guard begin.dataDirectory != nil else { return family }
         let node = LoopParts.of(loop).node
         let bytes = node.durableBytes.load(ordering: .relaxed)
-        let reserve = parts?.held.settings.jobs.diskReserve ?? 0
+        let reserve = parts?.partitions.settings.jobs.diskReserve ?? 0
         let hasRoom = statistics.allSatisfy { $0.hasRoom(forDatabasesOf: bytes, reserve: reserve) }
         // A disk that is quite full has no open files to measure.
-        let hasFullCopy = parts?.held.reports[node.identity.peer.id]?.copies.values.contains { $0.room?.headroom == 0 }
+        let hasFullCopy = parts?.partitions.reports[node.identity.peer.id]?.copies.values.contains {
+            $0.room?.headroom == 0
+        }
         family.add(hasRoom && hasFullCopy != true ? 0 : 1, ("member", node.identity.peer.id.text))
         return family
     }
@@ -226,7 +228,7 @@ extension JobService {
 
     private func gauge(of state: JobPartitionView.State, _ name: String, _ help: String) -> MetricFamily {
         var family = MetricFamily(name, .gauge, help, merging: .highest)
-        family.add(parts?.held.views.count { $0.state == state } ?? 0)
+        family.add(parts?.partitions.views.count { $0.state == state } ?? 0)
         return family
     }
 
@@ -247,7 +249,7 @@ extension JobService {
     private var partitionsJSON: [UInt8] {
         var json = JSONWriter()
         json.array { json in
-            for partitionView in parts?.held.views ?? [] {
+            for partitionView in parts?.partitions.views ?? [] {
                 json.object { json in
                     partitionView.write(to: &json)
                     json.array("databases") { json in

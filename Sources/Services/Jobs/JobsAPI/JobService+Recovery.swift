@@ -37,7 +37,8 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
 
-        found([:], without: nodes, JobRecovery(partitions: held.all.count, empty: held.all.count), time) { result in
+        found([:], without: nodes, JobRecovery(partitions: partitions.all.count, empty: partitions.all.count), time) {
+            result in
             guard case .success = result else { return completion(result) }
             cluster.openGates(without: nodes) { completion(result) }
         }
@@ -51,7 +52,7 @@ extension JobService.Parts {
         }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
 
-        let blocked = held.views.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
+        let blocked = partitions.views.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }
         let others = Set(blocked.flatMap { $0.outage?.nodes ?? [] }).subtracting(nodes).sorted()
         guard !blocked.isEmpty, others.isEmpty else {
             let detail =
@@ -61,7 +62,7 @@ extension JobService.Parts {
             return completion(.failure(Problem(.conflict, detail)))
         }
 
-        let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? held.own.id) }
+        let founders = blocked.map { ($0.id, $0.bestCopy ?? $0.homes.first(where: isLinked) ?? partitions.own.id) }
         var recovery = JobRecovery(partitions: blocked.count, empty: blocked.count { $0.bestCopy == nil })
         recovery.lostDatabases = databases(in: blocked.filter { $0.bestCopy == nil })
         recovery.rewoundDatabases = databases(in: blocked.filter { $0.bestCopy != nil })
@@ -73,30 +74,31 @@ extension JobService.Parts {
     }
 
     /// The durable databases whose logs lie in these partitions.
-    private func databases(in partitions: [JobPartitionView]) -> [UInt8] {
+    private func databases(in views: [JobPartitionView]) -> [UInt8] {
         guard cluster.node.live.hasDurableDatabases else { return [] }
         return DatabaseID.allDurable.map(\.shown.number).filter { number in
-            partitions.contains { $0.id == DurableLogCall(database: number, .figures).partition(of: held.all.count) }
+            views.contains { $0.id == DurableLogCall(database: number, .figures).partition(of: partitions.all.count) }
         }
     }
 
     /// Restarts the partitions that have no intact copy, using the readable parts of this node's damaged files.
     func salvage(time: Interval, completion: @escaping RecoveryCompletion) {
         if let problem = objection(toGivingUp: []) { return completion(.failure(problem)) }
-        let damaged = zip(held.all, held.views).filter { partition, partitionView in
+        let damaged = zip(partitions.all, partitions.views).filter { partition, partitionView in
             guard partition.assumeIsolated({ $0.isVacant }) else { return false }
             return partitionView.outage != nil && partitionView.bestCopy == nil && partition.file?.damaged != nil
         }.map(\.0)
         guard !damaged.isEmpty else {
             let detail =
-                "\(held.own) has no damaged file that is the last copy of its jobs. Send this to the node that has; "
-                + "if a sound copy is left and queues still wait, use tribe jobs recover."
+                "\(partitions.own) has no damaged file that is the last copy of its jobs. "
+                + "Send this to the node that has; if a sound copy is left and queues still wait, "
+                + "use tribe jobs recover."
             return completion(.failure(Problem(.conflict, detail)))
         }
 
         let files = damaged.compactMap { partition in partition.file.map { ($0, partition.id) } }
         for partition in damaged { partition.assumeIsolated { $0.state = .busy } }
-        held.loop.offload { [count = held.all.count] in
+        partitions.loop.offload { [count = partitions.all.count] in
             files.map { file, id in Result { () throws(JobStoreFault) in try JobSalvage(file, id, of: count) } }
         } completion: { results in
             for partition in damaged { partition.assumeIsolated { $0.state = .absent } }
@@ -113,17 +115,17 @@ extension JobService.Parts {
 
             let behind = salvaged.filter(\.lacksLatest).map(\.partition)
             let lost = salvaged.flatMap(\.lostDatabases)
-            recovery.rewoundDatabases = databases(in: held.views.filter { behind.contains($0.id) }).filter {
+            recovery.rewoundDatabases = databases(in: partitions.views.filter { behind.contains($0.id) }).filter {
                 !lost.contains($0)
             }
-            let founders = Dictionary(uniqueKeysWithValues: salvaged.map { ($0.partition, held.own.id) })
+            let founders = Dictionary(uniqueKeysWithValues: salvaged.map { ($0.partition, partitions.own.id) })
             found(founders, without: [], recovery, time, completion)
         }
     }
 
     private func objection(toGivingUp nodes: [NodeID]) -> Problem? {
         let roster = cluster.view.snapshot.roster
-        let voters = Set(held.views.flatMap(\.members.voters).map(\.id))
+        let voters = Set(partitions.views.flatMap(\.members.voters).map(\.id))
         let unknown = nodes.filter { roster[$0] == nil && !voters.contains($0) }
         guard unknown.isEmpty else { return Problem(.notFound, "The roster has no node \(unknown.phrase).") }
         if let hidden = nodes.first(where: { isThere($0) && !isLinked($0) }) {
@@ -140,7 +142,7 @@ extension JobService.Parts {
         _ completion: @escaping RecoveryCompletion
     ) {
         let before = keeper.manifest
-        held.logger.warning(
+        partitions.logger.warning(
             "an operator is restarting job partitions",
             metadata: [
                 "partitions": "\(recovery.partitions)", "empty": "\(recovery.empty)", "without": "\(nodes.phrase)",
@@ -161,7 +163,7 @@ extension JobService.Parts {
     }
 
     /// Whether `id` is this node or has a link to it.
-    private func isLinked(_ id: NodeID) -> Bool { id == held.own.id || keeper.linked.contains(id) }
+    private func isLinked(_ id: NodeID) -> Bool { id == partitions.own.id || keeper.linked.contains(id) }
 
     /// Whether the node is linked to this one, or other nodes see it.
     private func isThere(_ id: NodeID) -> Bool { isLinked(id) || cluster.view.snapshot[id]?.isPresent == true }

@@ -32,9 +32,9 @@ package actor JobService: NodeService {
     private var isRenamed: Bool
 
     struct Parts {
-        let held: HeldPartitions
+        let partitions: HeldPartitions
         let leases: WaitingLeases
-        let calls: JobForwarder
+        let forwarder: JobForwarder
         let keeper: JobManifestKeeper
         let cluster: NodeCluster
         let pusher: Pusher
@@ -63,11 +63,11 @@ package actor JobService: NodeService {
 
         held.onReady = { [unowned leases] in leases.wake($0) }
         held.onReview = { [unowned self] in
-            parts?.reviewed()
+            parts?.applyPartitionViews()
             forgetRenameOnceConfirmed()
         }
         held.moreNotices = { [unowned self] in parts?.notices ?? [] }
-        peers.onDetour = { [unowned self] in parts?.lost($0, isReset: false) }
+        peers.onDetour = { [unowned self] in parts?.handleLinkLost($0, isReset: false) }
 
         let core = JobBootstrap(
             own: node.identity.peer, partitions: begin.settings.jobPartitions, seed: begin.settings.placementSeed,
@@ -80,7 +80,7 @@ package actor JobService: NodeService {
         }
 
         parts = Parts(
-            held: held, leases: leases, calls: calls, keeper: keeper, cluster: cluster,
+            partitions: held, leases: leases, forwarder: calls, keeper: keeper, cluster: cluster,
             pusher: Pusher(held, leases, calls, descriptors: node.descriptors.limit), schedules: ScheduleRunner(held))
         if begin.dataDirectory == nil {
             begin.logger.info("jobs are kept in memory: they are gone when this node stops")
@@ -96,17 +96,19 @@ package actor JobService: NodeService {
 
     package func adopt(_ settings: NodeSettings) {
         guard let parts else { return }
-        parts.held.settings = settings
-        updateGuard(parts.held.peers.view.snapshot.roster)
+        parts.partitions.settings = settings
+        updateGuard(parts.partitions.peers.view.snapshot.roster)
     }
 
     /// The retention of queues that have none of their own, as last reloaded.
-    var defaultRetention: JobRetention { JobRetention((parts?.held.settings ?? LoopParts.of(loop).node.settings).jobs) }
+    var defaultRetention: JobRetention {
+        JobRetention((parts?.partitions.settings ?? LoopParts.of(loop).node.settings).jobs)
+    }
 
     package func registryChanged(_ view: RegistryView) {
         guard let parts else { return }
-        parts.held.wasRestored = view.lastRestore != nil
-        parts.held.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
+        parts.partitions.wasRestored = view.lastRestore != nil
+        parts.partitions.copyMark = view.copyMark(under: parts.cluster.view.snapshot.roster)
     }
 
     package var comparedTexts: [NodeFigures.Compared: String] { [.pushKeys: pushKeys?.texts.joined() ?? ""] }
@@ -115,23 +117,23 @@ package actor JobService: NodeService {
     /// happen, but a node that an operator drains must wait for them.
     package var needing: Int {
         // An outranked node has nothing to hand over: the other nodes would not accept its jobs.
-        guard let parts, parts.held.outrankedBy.isEmpty else { return 0 }
-        let own = parts.held.own
+        guard let parts, parts.partitions.outrankedBy.isEmpty else { return 0 }
+        let own = parts.partitions.own
         let isStopping = parts.cluster.node.isDraining
-        return parts.held.views.count {
+        return parts.partitions.views.count {
             $0.needs(own) || (!isStopping && $0.dependsOn(own)) || !parts.drainObstacles(in: $0).isEmpty
         }
     }
 
     package var drainObstacles: [String] {
         guard let parts else { return [] }
-        return Set(parts.held.views.flatMap(parts.drainObstacles)).map(\.description).sorted()
+        return Set(parts.partitions.views.flatMap(parts.drainObstacles)).map(\.description).sorted()
     }
 
-    package var holders: Set<NodeID> { Set(parts?.held.views.flatMap(\.members.voters).map(\.id) ?? []) }
+    package var holders: Set<NodeID> { Set(parts?.partitions.views.flatMap(\.members.voters).map(\.id) ?? []) }
 
     package var holdsOnlyCopies: Bool {
-        parts.map { parts in parts.held.views.contains { $0.homes == [parts.held.own.id] } } ?? false
+        parts.map { parts in parts.partitions.views.contains { $0.homes == [parts.partitions.own.id] } } ?? false
     }
 
     /// Answers all waiting lease requests. Later requests do not wait for jobs.
@@ -143,9 +145,9 @@ package actor JobService: NodeService {
     package func stop() async {
         guard let parts else { return }
         parts.keeper.close()
-        parts.calls.close()
+        parts.forwarder.close()
         parts.leases.close()
-        await withCheckedContinuation { waiter in parts.held.stop { waiter.resume() } }
+        await withCheckedContinuation { waiter in parts.partitions.stop { waiter.resume() } }
     }
 
     // MARK: The cluster
@@ -154,10 +156,10 @@ package actor JobService: NodeService {
         guard let parts else { return }
         let snapshot = view.snapshot
         let present = Set((snapshot.members + snapshot.departing).filter(\.isPresent).map(\.id))
-        parts.leases.keepWaiting(present.contains)
-        parts.held.clusterChanged(view)
-        parts.keeper.clusterChanged(snapshot.roster, linked: parts.held.peers.linked)
-        parts.calls.missing = parts.keeper.missing
+        parts.leases.dropAbsentNodes(present.contains)
+        parts.partitions.clusterChanged(view)
+        parts.keeper.clusterChanged(snapshot.roster, linked: parts.partitions.peers.linked)
+        parts.forwarder.missing = parts.keeper.missing
         updateGuard(snapshot.roster)
     }
 
@@ -169,14 +171,14 @@ package actor JobService: NodeService {
         parts.keeper.answer(payload, from: peer.id, completion: completion)
     }
 
-    package func lost(_ peer: NodeID) { resend(through: peer, isReset: true) }
+    package func handleLinkLost(_ peer: NodeID) { resend(through: peer, isReset: true) }
 
-    package func relinked(_ peer: NodeID) { resend(through: peer, isReset: false) }
+    package func handleReconnect(_ peer: NodeID) { resend(through: peer, isReset: false) }
 
     private func resend(through peer: NodeID, isReset: Bool) {
         guard let parts else { return }
-        parts.lost(peer, isReset: isReset)
-        for node in parts.held.peers.behind(peer) { parts.lost(node, isReset: false) }
+        parts.handleLinkLost(peer, isReset: isReset)
+        for node in parts.partitions.peers.nodesBehind(peer) { parts.handleLinkLost(node, isReset: false) }
     }
 }
 
@@ -184,45 +186,46 @@ extension JobService.Parts {
     /// Empty unless an operator drains this node. A node that stops has a time limit, and one that the roster no longer
     /// lists waits until the group has replaced it.
     fileprivate func drainObstacles(in view: JobPartitionView) -> [DrainObstacle] {
-        let isListed = cluster.view.snapshot.roster[held.own.id] != nil
-        return isListed && !cluster.node.isDraining ? view.drainObstacles(of: held.own) : []
+        let isListed = cluster.view.snapshot.roster[partitions.own.id] != nil
+        return isListed && !cluster.node.isDraining ? view.drainObstacles(of: partitions.own) : []
     }
 
     /// Called when messages to or from the node may have been lost. `isReset` is true if its link broke.
-    fileprivate func lost(_ node: NodeID, isReset: Bool) {
-        calls.lost(node)
-        held.lost(node, isReset: isReset)
+    fileprivate func handleLinkLost(_ node: NodeID, isReset: Bool) {
+        forwarder.handleLinkLost(node)
+        partitions.handleLinkLost(node, isReset: isReset)
     }
 
     /// Called after `held` has recomputed its view of the partitions.
-    fileprivate func reviewed() {
-        let use = held.reports.mapValues(\.notes.use)
-        keeper.weigh(use, holders: Set(held.views.flatMap(\.members.all).map(\.id)))
-        held.outrankedBy = keeper.outrankedBy
-        calls.outrankedBy = keeper.outrankedBy
+    fileprivate func applyPartitionViews() {
+        let use = partitions.reports.mapValues(\.notes.use)
+        keeper.resolveRivals(use, holders: Set(partitions.views.flatMap(\.members.all).map(\.id)))
+        partitions.outrankedBy = keeper.outrankedBy
+        forwarder.outrankedBy = keeper.outrankedBy
         leases.dismissMisplaced()
-        cluster.node.live.hasJobManifest = held.manifest != nil && !keeper.isUnconfirmed
+        cluster.node.live.hasJobManifest = partitions.manifest != nil && !keeper.isUnconfirmed
 
         // Without routes, calls wait as they do before jobs have begun.
         if keeper.isUnconfirmed {
-            calls.changed([])
-        } else if held.manifest?.id == keeper.manifest?.id {
-            calls.changed(held.currentRoutes())
+            forwarder.updateRoutes([])
+        } else if partitions.manifest?.id == keeper.manifest?.id {
+            forwarder.updateRoutes(partitions.currentRoutes())
         }
 
-        if held.isAlone, !cluster.registry.view.isOpen(.latest),
-            held.statuses.contains(where: { $0.copy?.isUsed == true })
+        if partitions.isAlone, !cluster.registry.view.isOpen(.latest),
+            partitions.statuses.contains(where: { $0.copy?.isUsed == true })
         {
             cluster.openGates()
         }
-        pusher.review()
-        schedules.review()
+        pusher.updatePushedQueues()
+        schedules.updateTimetables()
     }
 
     /// The reasons why pushes or schedules are stalled in this node's partitions.
     var notices: [String] {
-        let paused = held.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(held.isSuspended)
-        let copyMark = paused.contains(where: \.hasPushesOrSchedules) ? held.copyMark : nil
+        let paused = partitions.statuses.filter(\.isLeader).compactMap(\.copy?.automation).filter(
+            partitions.isSuspended)
+        let copyMark = paused.contains(where: \.hasPushesOrSchedules) ? partitions.copyMark : nil
         let zones = schedules.missingZones
         return [
             copyMark.map(JobNotices.copied), paused.contains(where: \.isSuspended) ? JobNotices.suspended : nil,
@@ -241,7 +244,7 @@ extension JobService {
     ) {
         guard let parts else { return completion(.draining) }
         let search = LeaseSearch(
-            request, wait: isDraining ? .zero : wait, time: time, parts.calls, loop: loop,
+            request, wait: isDraining ? .zero : wait, time: time, parts.forwarder, loop: loop,
             partition: partition
         ) { [self] reply in
             searches[ticket] = nil

@@ -9,7 +9,7 @@ enum RecoveryHandlers {
     static let begin: APIRoute.Handler = { service, exchange, body in
         let call = JobExchange(service, exchange)
         guard let nodes = exchange.readJSON(body, { readNodes("without", &$0) }) else { return }
-        act(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
+        runRecovery(call) { $0.begin(without: nodes, time: call.time, completion: $1) }
     }
 
     static let recover: APIRoute.Handler = { service, exchange, body in
@@ -17,17 +17,18 @@ enum RecoveryHandlers {
         let nodes = exchange.readJSON(body) { fields in
             let nodes = readNodes("nodes", &fields)
             if fields.required("acceptLoss", .boolean) == false {
-                fields.fault("acceptLoss", "expected true: jobs and database writes that only these nodes had are lost")
+                fields.addFault(
+                    "acceptLoss", "expected true: jobs and database writes that only these nodes had are lost")
             }
             return nodes
         }
         guard let nodes else { return }
-        act(call) { $0.recover(nodes, time: call.time, completion: $1) }
+        runRecovery(call) { $0.recover(nodes, time: call.time, completion: $1) }
     }
 
     static let salvage: APIRoute.Handler = { service, exchange, _ in
         let call = JobExchange(service, exchange)
-        act(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
+        runRecovery(call, within: salvageTime) { $0.salvage(time: call.time, completion: $1) }
     }
 
     static let resume: APIRoute.Handler = { service, exchange, _ in
@@ -51,7 +52,7 @@ enum RecoveryHandlers {
 
     private static func readNodes(_ name: String, _ fields: inout JSONFields) -> [NodeID]? {
         let nodes = fields.required(name, .array(of: .text("the id of a node") { NodeID($0) }, countMax: nodesMax))
-        if nodes?.isEmpty ?? false { fields.fault(name, "expected at least one node") }
+        if nodes?.isEmpty ?? false { fields.addFault(name, "expected at least one node") }
         return nodes
     }
 
@@ -62,7 +63,7 @@ enum RecoveryHandlers {
     private static let salvageTime = Interval.hours(1)
 
     /// Runs `action` on the first loop.
-    private static func act(
+    private static func runRecovery(
         _ call: JobExchange, within time: Interval = answerTime,
         _ action: @escaping @Sendable (JobService.Parts, @escaping JobService.Parts.RecoveryCompletion) -> Void
     ) {

@@ -30,7 +30,7 @@ extension JobPlan {
         let limit = JobLimit(
             concurrency: fields.optional("concurrency", JobLimit.concurrencyShape),
             rate: fields.optional("rate", JobLimit.rateShape))
-        if limit == JobLimit() { fields.fault("key", "give concurrency, rate or both for this key") }
+        if limit == JobLimit() { fields.addFault("key", "give concurrency, rate or both for this key") }
         return key.map { KeyLimit(key: $0, limit) }
     }
 
@@ -47,9 +47,9 @@ extension JobPlan {
             .compactMap(\.self)
         let name = completed == nil ? "onDead" : "onComplete"
         if !mayFollow {
-            fields.fault(name, "a follow-up cannot have follow-ups: enqueue the next job in its handler")
+            fields.addFault(name, "a follow-up cannot have follow-ups: enqueue the next job in its handler")
         } else if plan.bytes.count > JobLimits.planBytesMax {
-            fields.fault(name, "follow-ups may take \(ByteSize.render(JobLimits.planBytesMax)) together")
+            fields.addFault(name, "follow-ups may take \(ByteSize.render(JobLimits.planBytesMax)) together")
         }
         return plan
     }
@@ -124,7 +124,7 @@ extension RulesChange {
         let headers = fields.optional("headers", headers) ?? []
         guard let text else { return nil }
         guard let url = HTTPURL(text) else {
-            fields.fault("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)
+            fields.addFault("url", #"expected a URL such as "https://example.com/api/jobs", without spaces"#)
             return nil
         }
         return PushTarget(url: text, origin: url.origin, headers: headers)
@@ -150,15 +150,16 @@ extension RulesChange {
     /// A member that is null removes its setting.
     static func read(_ fields: inout JSONFields) -> RulesChange {
         var change = RulesChange()
-        change.values.limit.concurrency = change.take(.concurrency, "concurrency", JobLimit.concurrencyShape, &fields)
-        change.values.limit.rate = change.take(.rate, "rate", JobLimit.rateShape, &fields)
-        change.values.isOrdered = change.take(.order, "ordered", .boolean, &fields) ?? false
-        change.values.target = change.take(.target, "push", target, &fields)
-        change.values.breaker = change.take(.breaker, "breaker", .jobName, &fields)
+        change.values.limit.concurrency = change.readMember(
+            .concurrency, "concurrency", JobLimit.concurrencyShape, &fields)
+        change.values.limit.rate = change.readMember(.rate, "rate", JobLimit.rateShape, &fields)
+        change.values.isOrdered = change.readMember(.order, "ordered", .boolean, &fields) ?? false
+        change.values.target = change.readMember(.target, "push", target, &fields)
+        change.values.breaker = change.readMember(.breaker, "breaker", .jobName, &fields)
         return change
     }
 
-    private mutating func take<Value>(
+    private mutating func readMember<Value>(
         _ member: Member, _ name: String, _ shape: JSONShape<Value>, _ fields: inout JSONFields
     ) -> Value? {
         let faults = fields.faults

@@ -34,7 +34,7 @@ enum SettlementBody {
             let error = fields.optional("error", error) ?? JobError()
             let retryIn = fields.optional("retryIn", .duration(in: JobRanges.delay))
             let isFinal = fields.optional("retry", .boolean) == false
-            if isFinal, retryIn != nil { fields.fault("retryIn", "cannot be combined with \"retry\": false") }
+            if isFinal, retryIn != nil { fields.addFault("retryIn", "cannot be combined with \"retry\": false") }
             outcome = .fail(error, retryIn: retryIn, isFinal: isFinal)
         case .extend:
             let lease = fields.optional("lease", .duration(in: JobRanges.lease))

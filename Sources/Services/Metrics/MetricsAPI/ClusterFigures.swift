@@ -99,22 +99,22 @@ extension MetricFamily {
     /// The metrics of several nodes as one, in the order in which they first come.
     static func merged(_ all: [[MetricFamily]]) -> [MetricFamily] {
         var merged: [MetricFamily] = []
-        var places: [String: Int] = [:]
+        var indexes: [String: Int] = [:]
         var samples: [[[String]: Int]] = []
         for family in all.joined() {
-            guard let place = places[family.name] else {
-                places[family.name] = merged.count
+            guard let familyIndex = indexes[family.name] else {
+                indexes[family.name] = merged.count
                 merged.append(family)
                 let keys = family.samples.enumerated().map { ($1.key, $0) }
                 samples.append(Dictionary(keys) { first, _ in first })
                 continue
             }
             for sample in family.samples {
-                if let index = samples[place][sample.key] {
-                    merged[place].samples[index].merge(sample, family.merging)
+                if let index = samples[familyIndex][sample.key] {
+                    merged[familyIndex].samples[index].merge(sample, family.merging)
                 } else {
-                    samples[place][sample.key] = merged[place].samples.count
-                    merged[place].samples.append(sample)
+                    samples[familyIndex][sample.key] = merged[familyIndex].samples.count
+                    merged[familyIndex].samples.append(sample)
                 }
             }
         }

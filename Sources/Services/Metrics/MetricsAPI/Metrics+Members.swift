@@ -17,7 +17,7 @@ extension Metrics {
             try? NodeReport(reading: $0)
         }
         var figures = ClusterFigures(of: cluster.view.snapshot, own: own, others: others, now: loop.now)
-        see(figures.series)
+        adoptMerged(figures.series)
         figures.alerts = AlertDocument.unsilenced(in: LoopParts.of(loop).registry.view)
         figures.jobPartitions = cluster.node.settings.jobPartitions
         return figures

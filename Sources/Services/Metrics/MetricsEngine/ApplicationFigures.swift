@@ -36,8 +36,8 @@ package struct ApplicationFigures: Equatable, Sendable {
         if let index = operations.firstIndex(where: { $0.name == name }) {
             operations[index].tally += tally
         } else if operations.count < Self.operationsMax || name == Self.otherOperations {
-            let place = operations.firstIndex { $0.name > name } ?? operations.endIndex
-            operations.insert(Operation(name: name, tally: tally), at: place)
+            let insertionIndex = operations.firstIndex { $0.name > name } ?? operations.endIndex
+            operations.insert(Operation(name: name, tally: tally), at: insertionIndex)
         } else {
             add(Self.otherOperations, tally)
         }

@@ -70,11 +70,11 @@ package struct ApplicationMetrics: Sendable {
 
     /// Takes from the cluster's merged series what the restart or death of another node must not undo: newer gauges and
     /// successes, and runs that are failing.
-    package mutating func see(_ merged: [SeriesFigures], at now: Moment) {
+    package mutating func adoptMerged(_ merged: [SeriesFigures], at now: Moment) {
         for other in merged {
             let isFailing = other.run.isFailing(at: now.wall)
             guard let index = isFailing ? indexIfRoom(of: other.key, at: now) : indexes[other.key] else { continue }
-            if other.key.kind == .gauge { series[index].see(other.value, reportedAt: other.time) }
+            if other.key.kind == .gauge { series[index].adoptIfNewer(other.value, reportedAt: other.time) }
             series[index].run.succeed(at: other.run.succeededAt)
             if isFailing { series[index].run = FailureRun(merging: [series[index].run, other.run]) }
         }

@@ -37,7 +37,9 @@ package struct MetricSeries: Sendable {
         durations?.record(microseconds: UInt64(value), in: now.monotonic.milliseconds / Self.longSlot)
     }
 
-    mutating func see(_ value: Double, reportedAt time: WallTime) { if time > newest.time { newest = (value, time) } }
+    mutating func adoptIfNewer(_ value: Double, reportedAt time: WallTime) {
+        if time > newest.time { newest = (value, time) }
+    }
 
     func lastMinute(at now: Moment) -> Tally { seconds.sum(last: 60, upTo: now.monotonic.wholeSeconds) }
 

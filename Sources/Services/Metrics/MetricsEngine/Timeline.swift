@@ -72,20 +72,20 @@ package struct Timeline: Sendable {
     package mutating func record(_ readings: [Reading], at time: WallTime) -> Minute? {
         let finished = advance(to: time.milliseconds / Self.step.milliseconds)
         guard time.milliseconds / Self.step.milliseconds == slot else { return finished }
-        let place = Int(slot % UInt64(Self.slotCount))
+        let index = Int(slot % UInt64(Self.slotCount))
         for reading in readings where reading.value.isFinite {
             guard hasRoom(for: reading.line) else { continue }
             var line = lines.removeValue(forKey: reading.line) ?? Line()
             line.merging = reading.merging
             line.usedIn = slot
             line.count += 1
-            let former = line.values[place]
+            let former = line.values[index]
             if former.isNaN {
-                line.values[place] = reading.value
+                line.values[index] = reading.value
             } else {
                 switch reading.merging {
-                case .average: line.values[place] += (reading.value - former) / line.count
-                case .highest: line.values[place] = max(former, reading.value)
+                case .average: line.values[index] += (reading.value - former) / line.count
+                case .highest: line.values[index] = max(former, reading.value)
                 }
             }
             lines[reading.line] = line
@@ -133,9 +133,9 @@ package struct Timeline: Sendable {
     private func minute(_ number: UInt64) -> Minute? {
         // Slots after the current one still hold the values of an hour ago.
         let slots = number * Self.slotsPerMinute..<min((number + 1) * Self.slotsPerMinute, slot + 1)
-        let places = slots.map { Int($0 % UInt64(Self.slotCount)) }
+        let indexes = slots.map { Int($0 % UInt64(Self.slotCount)) }
         let values = lines.sorted { $0.key < $1.key }.compactMap { name, line -> Minute.Value? in
-            let values = places.map { line.values[$0] }.filter { !$0.isNaN }
+            let values = indexes.map { line.values[$0] }.filter { !$0.isNaN }
             guard !values.isEmpty else { return nil }
             switch line.merging {
             case .average: return Minute.Value(line: name, value: values.reduce(0, +) / Double(values.count))

@@ -6,7 +6,7 @@ package import Reactor
 /// everything else continues.
 package final class TimelineFile: Sendable {
     private enum Item: Sendable {
-        case keep(Timeline.Minute)
+        case saveMinute(Timeline.Minute)
         case read(Span, reply: @Sendable ([Timeline.Minute]) -> Void)
         case keepAlert([UInt8], endedAt: WallTime)
         case readAlerts(reply: @Sendable ([[UInt8]]) -> Void)
@@ -40,7 +40,7 @@ package final class TimelineFile: Sendable {
         thread = try WorkThread { items in
             for item in items {
                 switch item {
-                case .keep(let minute): table.keep(minute)
+                case .saveMinute(let minute): table.saveMinute(minute)
                 case .read(let span, let reply): reply(table.read(span))
                 case .keepAlert(let json, let time): table.keepAlert(json, endedAt: time)
                 case .readAlerts(let reply): reply(table.readAlerts())
@@ -52,7 +52,7 @@ package final class TimelineFile: Sendable {
         }
     }
 
-    package func keep(_ minute: Timeline.Minute) { thread.send(.keep(minute)) }
+    package func saveMinute(_ minute: Timeline.Minute) { thread.send(.saveMinute(minute)) }
 
     /// Calls `reply` with the minutes in order, on the thread of the file.
     package func read(_ span: Span, reply: @escaping @Sendable ([Timeline.Minute]) -> Void) {
@@ -90,7 +90,7 @@ private final class TimelineTable: @unchecked Sendable {
         self.failed = failed
     }
 
-    func keep(_ minute: Timeline.Minute) {
+    func saveMinute(_ minute: Timeline.Minute) {
         attempt { database throws(DatabaseFault) in
             try database.execute("BEGIN")
             do throws(DatabaseFault) {

@@ -86,7 +86,7 @@ package actor RedisService: NodeService {
             }
         }
 
-        guard !isStopped, announcer.see(SentinelMaster(view)) else { return }
+        guard !isStopped, announcer.updateMaster(SentinelMaster(view)) else { return }
         announceTimer = announceTimer ?? LoopTimer(loop: loop) { [unowned self] in announceMaster() }
         announceTimer?.start(after: MasterAnnouncer.delay)
     }
@@ -127,8 +127,8 @@ package actor RedisService: NodeService {
         }
     }
 
-    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        assumeIsolated { $0.relay.received(payload, from: peer) }
+    package nonisolated func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        assumeIsolated { $0.relay.handleFrame(payload, from: peer) }
     }
 
     /// A number for a new client of the Redis protocol, never used again.

@@ -167,7 +167,7 @@ package final class DataDirectory: Sendable {
     }
 
     /// Stores a roster so that it survives a power cut. Blocks, so never call it on a loop.
-    func keep(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {
+    func save(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {
         if departing.isEmpty {
             forgetDepartures()
         } else {
@@ -192,7 +192,7 @@ package final class DataDirectory: Sendable {
     }
 
     /// Blocking.
-    package func keep(_ mode: DurableMode) throws(HostFile.Fault) {
+    package func save(_ mode: DurableMode) throws(HostFile.Fault) {
         try HostFile.replace(durableModeFile, with: Self.line(of: mode))
     }
 

@@ -14,7 +14,7 @@ package protocol LoopPart: AnyObject {
     /// `LiveSettings.hasDurableDatabases` has changed.
     func databasesSwitched()
     /// Called every 100 ms with the lateness of the loop's timer.
-    func look(lateness: Interval)
+    func tick(lateness: Interval)
     func add(to reading: inout LoopReading)
     /// Closes the service's port and ends its connections, cutting those that take over `time`.
     func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void)
@@ -26,7 +26,7 @@ extension LoopPart {
     package func adopt(_ tls: TLSContext?) {}
     package func tokensChanged() {}
     package func databasesSwitched() {}
-    package func look(lateness: Interval) {}
+    package func tick(lateness: Interval) {}
     package func add(to reading: inout LoopReading) {}
     package func drain(time: Interval, completion: @escaping (_ cut: Int) -> Void) { completion(0) }
 }
@@ -62,7 +62,7 @@ package final class LoopParts {
         }
 
         loop.lagWatcher = { [unowned self] lateness in
-            for part in services { part.look(lateness: lateness) }
+            for part in services { part.tick(lateness: lateness) }
             // Only the first loop hears from peers, so a stall on another loop does not explain their silence.
             nodeCluster?.lag(lateness)
         }

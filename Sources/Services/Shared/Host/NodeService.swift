@@ -61,16 +61,16 @@ package protocol NodeService: LoopActor {
 
     /// A message of one of the types `messages`, on the first loop. Forwarded cache requests come this way, so each
     /// service decides whether to enter its actor.
-    nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
+    nonisolated func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity)
 
     /// A message to `peer` could not be sent.
-    func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID)
+    func handleUnsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID)
 
     /// A link to `peer` has broken: what was sent last may not have arrived.
-    func lost(_ peer: NodeID)
+    func handleLinkLost(_ peer: NodeID)
 
-    /// A link to `peer` has a new connection. The peer is alive, but may have got `lost` for this node.
-    func relinked(_ peer: NodeID)
+    /// A link to `peer` has a new connection. The peer is alive, but may have got `handleLinkLost` for this node.
+    func handleReconnect(_ peer: NodeID)
 
     /// The node is about to stop: requests that wait for something are answered now, and nothing new is begun.
     func drain()
@@ -110,10 +110,10 @@ extension NodeService {
         completion([])
     }
 
-    package nonisolated func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
-    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
-    package func lost(_ peer: NodeID) {}
-    package func relinked(_ peer: NodeID) {}
+    package nonisolated func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {}
+    package func handleUnsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {}
+    package func handleLinkLost(_ peer: NodeID) {}
+    package func handleReconnect(_ peer: NodeID) {}
     package func drain() {}
     package func stop() {}
     package func gatherMetrics() -> [MetricFamily] { [] }

@@ -10,11 +10,11 @@ extension SettingForm where Value == [RosterNode] {
             phrase: #"nodes: {"id", "host", "peer", "http", "resp"} and, if wanted, "zone" and "weight""#,
             bounds: "1 to \(Roster.nodesMax) nodes", kinds: [.array],
             parse: { _, _ in .failure(SettingProblem(.invalidValue, "nodes belong in the settings file")) },
-            show: { .list($0.map(show)) },
+            show: { .list($0.map(settingValue)) },
             readJSON: { value, _, faults, _ in RosterReading(faults).read(value) })
     }
 
-    private static func show(_ node: RosterNode) -> SettingValue {
+    private static func settingValue(_ node: RosterNode) -> SettingValue {
         .record([
             .init(name: "id", value: .text(node.id.text)), .init(name: "host", value: .text(node.host)),
             .init(name: "peer", value: .number(node.peer)), .init(name: "http", value: .number(node.http)),
@@ -96,7 +96,7 @@ private struct RosterReading {
         let resp = fields.required("resp", Self.port)
         let zone = fields.optional("zone", Self.zone)
         let weight = fields.optional("weight", .number(in: RosterNode.weights))
-        fields.finish()
+        fields.reportExtraMembers()
 
         if let id { checkID(id, in: value) }
         for (name, port) in [("peer", peer), ("http", http), ("resp", resp)] {

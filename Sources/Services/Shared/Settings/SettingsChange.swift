@@ -62,7 +62,7 @@ package struct SettingsChange: Sendable {
     }
 
     /// Applies the cluster's ruling on the roster. Another node may have used its generation, or a higher one.
-    package mutating func judge(
+    package mutating func applyRuling(
         _ ruling: RosterKeeper.Ruling?, _ reading: SettingsReading, _ sources: SettingsSources
     ) {
         guard case .refused(let generation) = ruling else { return }

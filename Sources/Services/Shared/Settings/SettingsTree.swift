@@ -68,14 +68,14 @@ struct SettingsFileReading {
                 continue
             }
             if let setting = branch.setting, branch.branches.isEmpty || member.value.kind != .object {
-                take(setting, member.value)
+                readSetting(setting, member.value)
             } else {
                 read(member.value, branch, "\"\(name)\"")
             }
         }
     }
 
-    private mutating func take(_ setting: Setting, _ value: JSONValue) {
+    private mutating func readSetting(_ setting: Setting, _ value: JSONValue) {
         guard setting.sources != .variable else {
             let hint = "Set the variable \(setting.variable), or name a file of mode 0600"
             return faults.add(.invalidValue, at: value, hint: hint, "secrets do not belong in the settings file")

@@ -44,7 +44,7 @@ extension HTTPExchange {
             let faults = JSONFaults()
             var fields = JSONFields(of: value, faults)
             let output = read(&fields)
-            fields.finish()
+            fields.reportExtraMembers()
             guard faults.isEmpty, let output else {
                 respond(invalidBody: faults.report(in: value), omitted: faults.omitted)
                 return nil

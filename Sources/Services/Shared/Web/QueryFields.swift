@@ -6,7 +6,7 @@ package import Reactor
 ///     let limit = query.integer("limit", in: 1...1_000) ?? 100
 ///     guard query.finish(exchange) else { return }
 package struct QueryFields {
-    private var values: [(name: String, value: [UInt8], place: Range<Int>)] = []
+    private var values: [(name: String, value: [UInt8], range: Range<Int>)] = []
     private var known: [String] = []
     private(set) var faults: [Problem.Fault] = []
 
@@ -59,7 +59,7 @@ package struct QueryFields {
     }
 
     /// Where a parameter's value stands in the raw query.
-    package func place(of name: String) -> Range<Int>? { values.first { $0.name == name }?.place }
+    package func range(of name: String) -> Range<Int>? { values.first { $0.name == name }?.range }
 
     package mutating func text(_ name: String, max: Int = 512) -> String? {
         guard let bytes = bytes(name) else { return nil }

@@ -59,11 +59,11 @@ final class DemoCluster: @unchecked Sendable {
             do {
                 children[index] = try startNode(index)
             } catch {
-                say("\(error)")
+                printMessage("\(error)")
                 return fail(code: 1)
             }
         }
-        let poll = LoopTimer(loop: loop) { [self] in look() }
+        let poll = LoopTimer(loop: loop) { [self] in pollReadiness() }
         poll.start(after: Self.pollInterval, every: Self.pollInterval)
         self.poll = poll
     }
@@ -78,15 +78,15 @@ final class DemoCluster: @unchecked Sendable {
             // Where a node listens is what the demo says itself, of all.
             if source == .errors { HostProcess.writeToStandardError("\(id) | \(line)\n") }
         } onEnd: { [self] how in
-            ended(index, how)
+            handleExit(index, how)
         }
     }
 
     /// Asks each node that is not known to be ready whether it is.
-    private func look() {
+    private func pollReadiness() {
         guard state == .starting else { return }
         guard loop.monotonicNow.since(startedAt) < Self.startTime else {
-            say("not all nodes were ready within \(Self.startTime.wholeSeconds) s")
+            printMessage("not all nodes were ready within \(Self.startTime.wholeSeconds) s")
             return fail(code: 1)
         }
         for (index, node) in plan.nodes.enumerated() where !readyNodes.contains(index) {
@@ -115,16 +115,16 @@ final class DemoCluster: @unchecked Sendable {
 
     // MARK: Ending
 
-    private func ended(_ index: Int, _ how: ChildProcess.End) {
+    private func handleExit(_ index: Int, _ how: ChildProcess.End) {
         children[index] = nil
         let id = plan.nodes[index].id
         switch state {
         case .starting:
-            say("\(id) \(how) before it was ready")
+            printMessage("\(id) \(how) before it was ready")
             // 2: its settings are wrong.
             fail(code: how == .exited(code: 2) ? 2 : 1)
         case .serving:
-            say("\(id) \(how). To start it again: \(program) start --config \(file) --node \(id)")
+            printMessage("\(id) \(how). To start it again: \(program) start --config \(file) --node \(id)")
             code = 1
         case .stopping:
             if how != .exited(code: 0) { code = max(code, 1) }
@@ -153,7 +153,7 @@ final class DemoCluster: @unchecked Sendable {
         if children.allSatisfy({ $0 == nil }) { end.signal(code: code) }
     }
 
-    private func say(_ text: String) {
+    private func printMessage(_ text: String) {
         HostProcess.writeToStandardError("tribe: \(text)\n")
     }
 }

@@ -79,7 +79,7 @@ struct ServerFiles {
             QSTASH_NEXT_SIGNING_KEY=\(key)
 
             """
-        texts[.settings] = Self.settings(cluster, hosts, listen: listen, hasSlack: slackURL != nil)
+        texts[.settings] = Self.settingsText(cluster, hosts, listen: listen, hasSlack: slackURL != nil)
     }
 
     /// Files travel under their usual names. `ServerLayout` decides where they are written.
@@ -118,9 +118,9 @@ struct ServerFiles {
     }
 
     /// Laid out for the person who will edit it.
-    private static func settings(_ cluster: String, _ hosts: [String], listen: String?, hasSlack: Bool) -> String {
-        let nodes = hosts.enumerated().map { place, host in
-            #"        {"id": "n\#(place + 1)", "host": \#(quoted(host)), "#
+    private static func settingsText(_ cluster: String, _ hosts: [String], listen: String?, hasSlack: Bool) -> String {
+        let nodes = hosts.enumerated().map { index, host in
+            #"        {"id": "n\#(index + 1)", "host": \#(quoted(host)), "#
                 + #""peer": 7400, "http": \#(httpPort), "resp": \#(respPort)}"#
         }
         let members: [String?] = [

@@ -77,17 +77,17 @@ final class NodeReplication: ReplicatedPartitions, @unchecked Sendable {
 
     func adopt(_ snapshot: ClusterSnapshot) { hub.adopt(snapshot) }
 
-    func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        guard type == .exchange else { return hub.received(type, payload, from: peer) }
+    func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        guard type == .exchange else { return hub.handleMessage(type, payload, from: peer) }
         // If a newer release sends a message that this node cannot decode, the message goes unanswered.
-        try? port.received(payload, from: peer.id)
+        try? port.handleFrame(payload, from: peer.id)
     }
 
-    func unsent(_ payload: [UInt8], to node: NodeID) { port.unsent(payload, to: node) }
+    func handleUnsent(_ payload: [UInt8], to node: NodeID) { port.handleUnsent(payload, to: node) }
 
-    func lost(_ node: NodeID) { port.lost(node) }
+    func handleLinkLost(_ node: NodeID) { port.handleLinkLost(node) }
 
-    func relinked(_ node: NodeID) { port.relinked(node) }
+    func handleReconnect(_ node: NodeID) { port.handleReconnect(node) }
 
     /// Starts or stops draining. A draining node owns no partitions.
     func setLeaving(_ isLeaving: Bool) { hub.setLeaving(isLeaving) }

@@ -15,8 +15,8 @@ struct TagInvalidations {
     enum Directive: Equatable {
         /// Run the first round, then call `clocksRead`.
         case readClocks(voiding: [UInt64])
-        /// Run the second round, then call `told`. The `silent` members gave no usable answer in the first round. Send
-        /// them the final stamp too, but don't wait for their confirmation.
+        /// Run the second round, then call `finishBroadcast`. The `silent` members gave no usable answer in the first
+        /// round. Send them the final stamp too, but don't wait for their confirmation.
         case tell([UInt64], at: UInt64, silent: [NodeID])
         /// These invalidations are done. The `pending` members may keep the tagged entries until they are reachable
         /// again.
@@ -64,7 +64,7 @@ struct TagInvalidations {
     }
 
     /// Ends the second round. `missed` lists the members that did not confirm it.
-    mutating func told(missed: [NodeID]) -> [Directive] {
+    mutating func finishBroadcast(missed: [NodeID]) -> [Directive] {
         let finished = Directive.finish(underWay.map(\.number), pending: silent.union(missed).sorted())
         underWay = []
         silent = []

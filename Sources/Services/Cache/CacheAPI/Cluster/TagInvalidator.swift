@@ -67,7 +67,7 @@ final class TagInvalidator: @unchecked Sendable {
             switch directive {
             case .readClocks(let tags): whenTrusted { [self] in readClocks(voiding: tags) }
             case .tell(let tags, let time, let silent):
-                whenTrusted { [self] in await tell(TagQuestion(time: time, tags: tags), silent) }
+                whenTrusted { [self] in await broadcast(TagQuestion(time: time, tags: tags), silent) }
             case .finish(let numbers, let pending):
                 for number in numbers { callers.removeValue(forKey: number)?.completion(.done(pending: pending)) }
             }
@@ -106,12 +106,12 @@ final class TagInvalidator: @unchecked Sendable {
 
     /// Runs the second round. This node applies the invalidation before it tells the others, so that a peer that
     /// connects meanwhile can read the new tag stamps from this node.
-    private func tell(_ question: TagQuestion, _ silent: [NodeID]) async {
+    private func broadcast(_ question: TagQuestion, _ silent: [NodeID]) async {
         await node.invalidate(question)
         let payload = question.payload(as: .invalidate)
         for id in silent { ask(id, payload, Self.answerTime) { _ in } }
         ask(others().filter { !silent.contains($0) }, payload, read: TagQuestion.isDone) { [self] answers in
-            perform(core.told(missed: answers.filter { $0.value == nil }.map(\.key)))
+            perform(core.finishBroadcast(missed: answers.filter { $0.value == nil }.map(\.key)))
         }
     }
 
@@ -143,7 +143,8 @@ extension NodeContext {
 
     /// Applies the invalidation, and returns once it is in force on every loop.
     func invalidate(_ question: TagQuestion) async {
-        _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].learn(excerpt) }
+        _ = await group.gather { [cache, excerpt = question.excerpt] in await cache.shards[$0.index].mergeTags(excerpt)
+        }
     }
 }
 
@@ -151,7 +152,7 @@ extension CacheShard {
     fileprivate func readClock(voiding tags: [UInt64], until expiry: UInt64) -> UInt64 {
         guard now < expiry else { return keyspace.clockReading }
         let time = stamp().time
-        learn(TagQuestion(time: time, tags: tags).excerpt)
+        mergeTags(TagQuestion(time: time, tags: tags).excerpt)
         return time
     }
 }

@@ -49,7 +49,7 @@ extension CoordinatedWork {
     package func needsContents(in keyspace: ShardKeyspace, hasBase: Bool) -> Bool { false }
 
     package func run(as number: ForwardNumber, in partition: PartitionID, by coordinator: Coordinator) {
-        coordinator.forwarder.ran(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
+        coordinator.forwarder.handleOutcome(number, coordinator.shard.assumeIsolated { run(on: $0, coordinator.node) })
     }
 }
 

@@ -30,14 +30,16 @@ final class ExchangeWork: Work, AnswerReceiver {
 
     func run(as number: ForwardNumber) {
         // Skip the request if its client has left, because the client may have retried it at another node.
-        guard exchange.isAnswerable else { return coordinator.forwarder.ran(number, []) }
+        guard exchange.isAnswerable else { return coordinator.forwarder.handleOutcome(number, []) }
         self.number = number
         if request.action.isChange { exchange.capture(for: self) }
         let isAnswered = request.answer(exchange, by: coordinator)
-        if !request.action.isChange { coordinator.forwarder.ran(number, isAnswered ? [] : ServedEntry.notFound) }
+        if !request.action.isChange {
+            coordinator.forwarder.handleOutcome(number, isAnswered ? [] : ServedEntry.notFound)
+        }
     }
 
-    func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
+    func captured(_ answer: [UInt8]) { coordinator.forwarder.handleOutcome(number, answer) }
 
     func prepareToSend() -> ForwardedWork.Kind? {
         guard let count = exchange.body?.count, count > ForwardCodec.bodyMax / 2 else { return .exchange }
@@ -68,11 +70,11 @@ final class ExchangeWork: Work, AnswerReceiver {
         guard !outcome.bytes.isEmpty else { return }
         guard !request.isPlainGet else { return respond(entry: outcome.bytes) }
         let answer = CapturedAnswer(outcome.bytes)
-        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { giveBackLease(token) }
+        if exchange.isClientLeaving, let token = answer?.value(of: "X-Tribe-Refresh") { releaseLease(token) }
         guard exchange.isAnswerable else { return }
         guard let answer else { return respond(plainPut: outcome) }
         // The key's primary changed while the request waited at the old primary, so route the request again.
-        guard answer.status != .misdirected else { return request.ask(exchange, by: coordinator) }
+        guard answer.status != .misdirected else { return request.runOrForward(exchange, by: coordinator) }
         exchange.respond(answer) { response in
             if request.action.isChange, !answer.status.isError { outcome.writeFields(to: response) }
         }
@@ -94,7 +96,7 @@ final class ExchangeWork: Work, AnswerReceiver {
             if try reader.flag() {
                 CacheHandlers.answer(exchange, try ServedEntry(&reader), isShared: !request.isProbe, token: nil)
             } else if request.isProbe {
-                request.whole.ask(exchange, by: coordinator)
+                request.whole.runOrForward(exchange, by: coordinator)
             } else {
                 CacheHandlers.answerMiss(exchange, token: nil)
             }
@@ -104,7 +106,7 @@ final class ExchangeWork: Work, AnswerReceiver {
     }
 
     /// Gives up a refresh lease that another node granted after the client had left, so that the next waiter gets it.
-    private func giveBackLease(_ token: [UInt8]) {
+    private func releaseLease(_ token: [UInt8]) {
         var head = Array("DELETE ".utf8)
         let asked = exchange.head
         head.append(span: asked.path)
@@ -146,7 +148,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
             }
             request = nil
         } else {
-            guard let exchange = try? HTTPExchange.apart(on: coordinator.loop, head: head),
+            guard let exchange = try? HTTPExchange.standalone(on: coordinator.loop, head: head),
                 let action = coordinator.node.api.keyedAction(of: exchange),
                 exchange.hasKey({ coordinator.shard.partition(of: $0) == partition })
             else { throw .invalid }
@@ -161,7 +163,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
     private static func parts(
         _ reader: inout WireReader
     ) throws(WireFault) -> (waitLeft: UInt32, head: Range<Int>, body: Range<Int>) {
-        (try reader.number(), try reader.placeOfData(), try reader.placeOfData())
+        (try reader.number(), try reader.rangeOfData(), try reader.rangeOfData())
     }
 
     /// Returns the fast path for a forwarded GET without a query, or nil if the bytes are any other request.
@@ -205,13 +207,13 @@ final class ForwardedExchange: Work, AnswerReceiver {
         let body = body
         if let put {
             let outcome = shard.assumeIsolated { put.run(bytes.span.extracting(body), in: bytes.span, on: $0) }
-            return coordinator.forwarder.ran(number, outcome)
+            return coordinator.forwarder.handleOutcome(number, outcome)
         }
         guard let (exchange, action) = request else {
             var outcome = WireWriter()
             ServedEntry.write(
                 bytes.span.extracting(body), of: coordinator.keyspace, countsMiss: waitLeft != 0, to: &outcome)
-            return coordinator.forwarder.ran(number, outcome.bytes)
+            return coordinator.forwarder.handleOutcome(number, outcome.bytes)
         }
         self.number = number
         exchange.capture(for: self)
@@ -221,7 +223,7 @@ final class ForwardedExchange: Work, AnswerReceiver {
         }
     }
 
-    func captured(_ answer: [UInt8]) { coordinator.forwarder.ran(number, answer) }
+    func captured(_ answer: [UInt8]) { coordinator.forwarder.handleOutcome(number, answer) }
 
     func needsContents(hasBase: Bool) -> Bool { request?.action == .increment }
 
@@ -265,7 +267,7 @@ enum ForwardedHead {
     static func write(of exchange: HTTPExchange, on loop: EventLoop, to writer: inout WireWriter) {
         let head = exchange.head
         let output = loop.takeOutput()
-        defer { loop.giveBack(output) }
+        defer { loop.recycle(output) }
         output.append(method(head.method))
         // Send only the path, because an absolute target would name the host that the client called.
         output.append(head.path)

@@ -14,7 +14,7 @@ final class ForwardPort: @unchecked Sendable {
     private let crowded = Locked<Set<NodeID>>([])
     private var timer: LoopTimer?
 
-    /// `write` sends frames to peers. It must call `unsent` for each frame that it cannot send.
+    /// `write` sends frames to peers. It must call `handleUnsent` for each frame that it cannot send.
     init(group: LoopGroup, write: @escaping ([PeerMessage]) -> Void) {
         self.group = group
         self.write = write
@@ -25,7 +25,7 @@ final class ForwardPort: @unchecked Sendable {
     /// Whether the peer sends requests faster than it reads the answers. Safe to call on any loop.
     func isCongested(_ peer: NodeID) -> Bool { crowded.withLock { $0.contains(peer) } }
 
-    private func tellCrowded() {
+    private func publishCrowdedPeers() {
         let peers = late.crowded
         crowded.withLock { $0 = peers }
     }
@@ -33,15 +33,15 @@ final class ForwardPort: @unchecked Sendable {
     func send(_ frames: [PeerMessage]) { first.executeHereOrThere { [self] in write(frames) } }
 
     /// Hands the messages of an `exchange` frame to their loops. Throws if the frame is malformed.
-    func received(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
+    func handleFrame(_ payload: [UInt8], from peer: NodeID) throws(WireFault) {
         first.assertInLoop()
-        late.heard(peer)
+        late.recordContact(peer)
         let messages = try ForwardCodec.decode(payload.span)
         let count = group.loops.count
         for loop in group.loops {
             let own = count == 1 ? messages : messages.filter { $0.loop(of: count) == loop.index }
             guard !own.isEmpty else { continue }
-            loop.executeHereOrThere { Self.forwarder(of: loop).received(own, in: payload.span, from: peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).handleMessages(own, in: payload.span, from: peer) }
         }
     }
 
@@ -49,7 +49,7 @@ final class ForwardPort: @unchecked Sendable {
 
     /// Handles a frame that was not sent because the link is down or full. Reroutes its requests, and retries its
     /// answers soon.
-    func unsent(_ payload: [UInt8], to peer: NodeID) {
+    func handleUnsent(_ payload: [UInt8], to peer: NodeID) {
         first.assertInLoop()
         guard let messages = try? ForwardCodec.decode(payload.span) else { return }
         var byLoop = [[ForwardNumber]](repeating: [], count: group.loops.count)
@@ -61,11 +61,11 @@ final class ForwardPort: @unchecked Sendable {
             }
         }
         if !late.isEmpty {
-            tellCrowded()
+            publishCrowdedPeers()
             sendAgainSoon()
         }
         for (loop, numbers) in zip(group.loops, byLoop) where !numbers.isEmpty {
-            loop.executeHereOrThere { Self.forwarder(of: loop).unsent(numbers, to: peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).handleUnsent(numbers, to: peer) }
         }
     }
 
@@ -75,11 +75,11 @@ final class ForwardPort: @unchecked Sendable {
             self.timer?.close()
             self.timer = nil
             var outbox = PeerOutbox(.exchange, linkForLong: .bulk)
-            for (peer, messages) in late.take() {
+            for (peer, messages) in late.takeRetries() {
                 for message in messages { outbox.append(to: peer) { $0.append(raw: message) } }
             }
-            write(outbox.take())
-            tellCrowded()
+            write(outbox.drainMessages())
+            publishCrowdedPeers()
             if !late.isEmpty { sendAgainSoon() }
         }
         self.timer = timer
@@ -87,17 +87,17 @@ final class ForwardPort: @unchecked Sendable {
     }
 
     /// Reroutes the requests in flight to `peer` after a link to it has broken.
-    func lost(_ peer: NodeID) {
-        late.lost(peer)
-        tellCrowded()
+    func handleLinkLost(_ peer: NodeID) {
+        late.handleLinkLost(peer)
+        publishCrowdedPeers()
         for loop in group.loops {
-            loop.executeHereOrThere { Self.forwarder(of: loop).lost(peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).handleLinkLost(peer) }
         }
     }
 
-    func relinked(_ peer: NodeID) {
+    func handleReconnect(_ peer: NodeID) {
         for loop in group.loops {
-            loop.executeHereOrThere { Self.forwarder(of: loop).relinked(peer) }
+            loop.executeHereOrThere { Self.forwarder(of: loop).handleReconnect(peer) }
         }
     }
 }

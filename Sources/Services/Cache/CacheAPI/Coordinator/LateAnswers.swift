@@ -48,7 +48,7 @@ struct LateAnswers {
     }
 
     /// Takes the next few answers to retry for each peer.
-    mutating func take() -> [(peer: NodeID, messages: [[UInt8]])] {
+    mutating func takeRetries() -> [(peer: NodeID, messages: [[UInt8]])] {
         tried = [:]
         var taken: [(peer: NodeID, messages: [[UInt8]])] = []
         for (peer, waiting) in queues.sorted(by: { $0.key < $1.key }) {
@@ -67,11 +67,11 @@ struct LateAnswers {
     }
 
     /// Drops the answers for a peer whose link has broken. That peer reroutes its requests.
-    mutating func lost(_ peer: NodeID) {
+    mutating func handleLinkLost(_ peer: NodeID) {
         gone.insert(peer)
         queues[peer] = nil
         tried[peer] = nil
     }
 
-    mutating func heard(_ peer: NodeID) { if !gone.isEmpty { gone.remove(peer) } }
+    mutating func recordContact(_ peer: NodeID) { if !gone.isEmpty { gone.remove(peer) } }
 }

@@ -45,8 +45,8 @@ struct PlainPut {
         let stale = try reader.number(UInt64.self)
         self.ttl = ttl > 0 ? ttl : nil
         self.stale = stale > 0 ? stale : nil
-        contentType = try reader.placeOfData()
-        value = try reader.placeOfData()
+        contentType = try reader.rangeOfData()
+        value = try reader.rangeOfData()
         guard max(ttl, stale) <= CacheQuery.ttlMax.milliseconds, contentType.count <= CacheMetadata.contentTypeMax
         else {
             throw .invalid

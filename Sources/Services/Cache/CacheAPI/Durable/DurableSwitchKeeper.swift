@@ -33,10 +33,10 @@ final class DurableSwitchKeeper {
             isFirstStart: directory?.formerBoot == nil)
         timer = LoopTimer(loop: cluster.loop) { [unowned self] in
             told = [:]
-            review()
+            advanceSwitch()
         }
         timer?.start(after: Self.interval, every: Self.interval)
-        review()
+        advanceSwitch()
     }
 
     private var now: MonotonicTime { cluster.loop.monotonicNow }
@@ -61,29 +61,29 @@ final class DurableSwitchKeeper {
 
     func adopt(_ settings: NodeSettings) {
         core.isWanted = settings.wantsDurableDatabases && directory != nil
-        review()
+        advanceSwitch()
     }
 
     /// Notes the peer's mode, which `question` carries, and returns this node's mode.
     func answer(_ question: [UInt8], from peer: NodeID) -> [UInt8] {
-        heard(question, from: peer)
+        recordPeerMode(question, from: peer)
         return [core.reported(at: now).rawValue]
     }
 
     /// Forgets a peer's mode, because the peer may come back with other settings or another release.
-    func lost(_ peer: NodeID) {
+    func handleLinkLost(_ peer: NodeID) {
         core.peers[peer] = nil
         told[peer] = nil
     }
 
     /// The peer may have forgotten this node's mode.
-    func relinked(_ peer: NodeID) { told[peer] = nil }
+    func handleReconnect(_ peer: NodeID) { told[peer] = nil }
 
-    func review() {
+    func advanceSwitch() {
         guard !isComplete else { return }
         // The current list of nodes is known only once the peer port is open. Until then `protocolFloor` is nil.
         if let floor = cluster.protocolFloor {
-            core.review(others: others, hasAnySwitched: floor >= Hello.versionWithDurableDatabases, at: now)
+            core.updateGoal(others: others, hasAnySwitched: floor >= Hello.versionWithDurableDatabases, at: now)
         }
         let live = cluster.node.live
         if live.hasDurableDatabases != core.meansDurable {
@@ -97,34 +97,34 @@ final class DurableSwitchKeeper {
         }
         if core.goal != core.saved { save(core.goal) }
         if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithDurableDatabases) }
-        tellPeers()
+        sendModeToPeers()
         guard core.saved == .complete else { return }
         timer.take()?.close()
         logger.info("databases 8 to 15 are durable")
         whenComplete.take()?()
     }
 
-    private func tellPeers() {
+    private func sendModeToPeers() {
         let mode = core.reported(at: now)
         for peer in others where mode != .off && told[peer] != mode && cluster.view.snapshot.links[peer] != nil {
             told[peer] = mode
             cluster.ask(peer, .durableSwitch, [mode.rawValue]) { [self] answer in
-                if let answer { heard(answer, from: peer) }
+                if let answer { recordPeerMode(answer, from: peer) }
             }
         }
     }
 
     /// Records a peer's mode. An answer that names none is tolerated.
-    private func heard(_ bytes: [UInt8], from peer: NodeID) {
+    private func recordPeerMode(_ bytes: [UInt8], from peer: NodeID) {
         core.peers[peer] = bytes.first.flatMap(DurableMode.init)
-        review()
+        advanceSwitch()
     }
 
     private func save(_ mode: DurableMode) {
         guard !isSaving else { return }
         isSaving = true
         cluster.loop.offload { [directory] in
-            Result { () throws(HostFile.Fault) in try directory?.keep(mode) }
+            Result { () throws(HostFile.Fault) in try directory?.save(mode) }
         } completion: { [self] result in
             isSaving = false
             if case .failure(let fault) = result {
@@ -133,7 +133,7 @@ final class DurableSwitchKeeper {
             }
             core.saved = mode
             saveFailure = nil
-            review()
+            advanceSwitch()
         }
     }
 }

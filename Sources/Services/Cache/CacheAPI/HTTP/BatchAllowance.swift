@@ -31,7 +31,7 @@ final class BatchAllowance: Sendable {
     deinit { account.release(charged.load(ordering: .relaxed)) }
 
     /// Reserves `bytes` of the answer for a value. Returns nil on success, or the reason for refusing.
-    func take(_ bytes: Int) -> Refusal? {
+    func reserveBytes(_ bytes: Int) -> Refusal? {
         var seen = left.load(ordering: .relaxed)
         while true {
             guard bytes <= seen else { return .answerTooLarge }

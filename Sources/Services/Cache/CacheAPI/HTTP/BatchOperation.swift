@@ -74,7 +74,7 @@ struct BatchOperation: Sendable {
                 return (1...HTTPExchange.keyMax).contains(key.count) && !DatabaseID.isReserved(key.span) ? key : nil
             })
         if text == nil, binary == nil { _ = fields.required("key", .string) }
-        if text != nil, binary != nil { fields.fault("key64", "Cannot be combined with key.") }
+        if text != nil, binary != nil { fields.addFault("key64", "Cannot be combined with key.") }
         return text ?? binary
     }
 
@@ -84,7 +84,7 @@ struct BatchOperation: Sendable {
         let contentEncoding = fields.optional("contentEncoding", .fieldValue(max: CacheMetadata.contentEncodingMax))
         let ttl = fields.optional("ttl", .ttl)
         let stale = fields.optional("stale", .ttl)
-        if stale != nil, ttl == nil { fields.fault("stale", "Without a ttl an entry never becomes stale: add ttl.") }
+        if stale != nil, ttl == nil { fields.addFault("stale", "Without a ttl an entry never becomes stale: add ttl.") }
         let tags = fields.optional("tags", .array(of: .tag, countMax: CacheMetadata.tagsMax))
         let ifMatch = fields.optional(
             "ifMatch",
@@ -92,7 +92,7 @@ struct BatchOperation: Sendable {
                 try? EntityTags(text.utf8.span, comparison: .strong)
             })
         let ifNoneMatch = fields.optional("ifNoneMatch", .text("\"*\"") { $0 == "*" ? true : nil })
-        if ifMatch != nil, ifNoneMatch != nil { fields.fault("ifMatch", "Cannot be combined with ifNoneMatch.") }
+        if ifMatch != nil, ifNoneMatch != nil { fields.addFault("ifMatch", "Cannot be combined with ifNoneMatch.") }
         guard let value else { return nil }
         return Put(
             value: value, contentType: contentType ?? [], contentEncoding: contentEncoding ?? [], ttl: ttl,
@@ -180,7 +180,7 @@ extension BatchOperation {
         let now = shard.now
         let isHit = shard.withEntry(key.span) { entry in
             guard !entry.isStructure else { return Self.write(Problem(CacheFault.wrongKind), to: &writer, requestID) }
-            if let refusal = allowance.take(Base64.encodedCount(entry.valueLength)) {
+            if let refusal = allowance.reserveBytes(Base64.encodedCount(entry.valueLength)) {
                 return Self.write(Problem(refusal), to: &writer, requestID)
             }
             writer.member("status", 200)

@@ -18,7 +18,7 @@ enum CacheBatch {
             fields.required("operations", .array(of: BatchOperation.shape, countMax: operationsMax))
         }
         guard let operations else { return }
-        guard permits(operations, exchange, service) else { return }
+        guard checkRoles(operations, exchange, service) else { return }
         guard let allowance = BatchAllowance(results: operations.count, account: service.node.cache.account) else {
             return exchange.respond(.overloaded, "Not enough memory for this many results right now.")
         }
@@ -27,7 +27,7 @@ enum CacheBatch {
 
     /// Checks that the caller has the role for every operation. If not, responds with 403 and returns false. The whole
     /// batch is refused, because roles don't depend on keys.
-    private static func permits(
+    private static func checkRoles(
         _ operations: [BatchOperation], _ exchange: HTTPExchange, _ service: APIService
     ) -> Bool {
         guard !service.access.isUnguarded, let token = exchange.caller as? Token else { return true }
@@ -103,7 +103,7 @@ extension CacheBatch {
         else { return Array(repeating: BatchOperation.result(Problem(ending), requestID), count: count) }
         return results.map { result in
             let more = result.count - BatchAllowance.resultMax
-            guard more > 0, let refusal = allowance.take(more) else { return result }
+            guard more > 0, let refusal = allowance.reserveBytes(more) else { return result }
             return BatchOperation.result(Problem(refusal), requestID)
         }
     }

@@ -24,7 +24,7 @@ extension CacheHandlers {
     /// Responds with the fresh value, or with a miss. Call on the shard's loop.
     static func answerFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) {
         let now = keyspace.now
-        let isHit = keyspace.show(key) { entry in
+        let isHit = keyspace.withEntry(key) { entry in
             answer(exchange, ServedEntry(entry, now: now), isShared: true, token: nil)
         }
         if !isHit { answerMiss(exchange, token: nil) }
@@ -34,7 +34,7 @@ extension CacheHandlers {
     /// counting a miss.
     static func answerIfFresh(_ keyspace: ShardKeyspace, _ exchange: HTTPExchange, _ key: Span<UInt8>) -> Bool {
         let now = keyspace.now
-        return keyspace.show(key, countsMiss: false) { entry in
+        return keyspace.withEntry(key, countsMiss: false) { entry in
             answer(exchange, ServedEntry(entry, now: now), isShared: false, token: nil)
         }
     }

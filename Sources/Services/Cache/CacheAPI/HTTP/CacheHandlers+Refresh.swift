@@ -59,7 +59,8 @@ extension CacheHandlers {
         let coordinator = LoopCache.of(shard.loop).coordinator
         let now = shard.loop.monotonicNow
         let time = coordinator.node.live.requestTime + exchange.waitsUntil.since(now)
-        PrimaryRequest(partition: partition, action: .get, isRead: false, time: time).ask(exchange, by: coordinator)
+        PrimaryRequest(partition: partition, action: .get, isRead: false, time: time).runOrForward(
+            exchange, by: coordinator)
     }
 
     /// `DELETE /v1/cache/{key}/refresh`

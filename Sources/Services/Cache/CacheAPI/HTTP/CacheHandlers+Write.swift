@@ -51,7 +51,7 @@ extension CacheHandlers {
             return try shard.put(key, value, metadata, condition: condition)
         }
         guard let token = LeaseToken(text: text) else { return .leaseVoid }
-        return try shard.settle(token, key, value, metadata, condition: condition)
+        return try shard.storeUnderLease(token, key, value, metadata, condition: condition)
     }
 
     private static func answerPut(_ exchange: HTTPExchange, _ node: NodeContext, _ outcome: ShardPutOutcome) {

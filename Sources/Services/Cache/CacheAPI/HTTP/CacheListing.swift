@@ -74,22 +74,22 @@ enum CacheListing {
 extension KeyspacePosition {
     /// An opaque cursor: 16 hexadecimal digits for the position, and 16 for a keyed checksum that prevents forgery.
     func text(secret: HashSecret) -> String {
-        let place = place
-        return Hex.padded(place) + Hex.padded(Self.check(place, secret))
+        let position = position
+        return Hex.padded(position) + Hex.padded(Self.check(position, secret))
     }
 
     init?(cursor text: [UInt8], secret: HashSecret) {
-        guard text.count == 32, let place = Hex.parse(text.span.extracting(0..<16)),
-            let check = Hex.parse(text.span.extracting(16..<32)), check == Self.check(place, secret),
-            place >> 32 & 0xFFFF < UInt64(PartitionID.count)
+        guard text.count == 32, let position = Hex.parse(text.span.extracting(0..<16)),
+            let check = Hex.parse(text.span.extracting(16..<32)), check == Self.check(position, secret),
+            position >> 32 & 0xFFFF < UInt64(PartitionID.count)
         else { return nil }
-        loop = Int(place >> 48)
-        cursor = ScanCursor(partition: Int(place >> 32 & 0xFFFF), hash: UInt32(truncatingIfNeeded: place))
+        loop = Int(position >> 48)
+        cursor = ScanCursor(partition: Int(position >> 32 & 0xFFFF), hash: UInt32(truncatingIfNeeded: position))
     }
 
-    private var place: UInt64 { UInt64(loop) << 48 | UInt64(cursor.partition) << 32 | UInt64(cursor.hash) }
+    private var position: UInt64 { UInt64(loop) << 48 | UInt64(cursor.partition) << 32 | UInt64(cursor.hash) }
 
-    private static func check(_ place: UInt64, _ secret: HashSecret) -> UInt64 {
-        secret.hash(Hex.padded(place).utf8.span)
+    private static func check(_ position: UInt64, _ secret: HashSecret) -> UInt64 {
+        secret.hash(Hex.padded(position).utf8.span)
     }
 }

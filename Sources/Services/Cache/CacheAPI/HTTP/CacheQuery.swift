@@ -36,12 +36,12 @@ struct CacheQuery {
         guard !query.isEmpty else { return }
         var fields = QueryFields(query)
         for name in allowed {
-            guard let value = fields.bytes(name.rawValue), let place = fields.place(of: name.rawValue) else { continue }
-            read(name, value, raw: query.extracting(place))
+            guard let value = fields.bytes(name.rawValue), let index = fields.range(of: name.rawValue) else { continue }
+            read(name, value, raw: query.extracting(index))
         }
         faults += fields.allFaults
         if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }
-        if allowed.contains(.wait), fields.place(of: "wait") != nil, fields.place(of: "refresh") == nil {
+        if allowed.contains(.wait), fields.range(of: "wait") != nil, fields.range(of: "refresh") == nil {
             fault(.wait, "Without refresh= there is nothing to wait for: add refresh=.")
         }
     }

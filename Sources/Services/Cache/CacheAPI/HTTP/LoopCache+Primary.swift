@@ -73,9 +73,9 @@ extension LoopCache {
             if exchange.keepBody(body) { request.submit(exchange, to: coordinator) }
             return
         }
-        exchange.lend(to: owner, body: body) { exchange in
+        exchange.lendToLoop(to: owner, body: body) { exchange in
             let coordinator = LoopCache.of(owner).coordinator
-            request.ask(exchange, by: coordinator)
+            request.runOrForward(exchange, by: coordinator)
         }
     }
 
@@ -108,11 +108,11 @@ struct PrimaryRequest: Sendable {
 
     /// Runs the request at once if the coordinator allows that, and otherwise submits it to the forwarder. Call on the
     /// partition's loop, which must hold the exchange.
-    func ask(_ exchange: HTTPExchange, by coordinator: Coordinator) {
+    func runOrForward(_ exchange: HTTPExchange, by coordinator: Coordinator) {
         guard coordinator.mayRun(partition, isRead: isRead, isLocal: isLocal) else {
             return submit(exchange, to: coordinator)
         }
-        if exchange.isAnswerable, !answer(exchange, by: coordinator) { whole.ask(exchange, by: coordinator) }
+        if exchange.isAnswerable, !answer(exchange, by: coordinator) { whole.runOrForward(exchange, by: coordinator) }
     }
 
     /// Runs the request on this node. Returns false, without responding, if a `?refresh=` request was tried as a plain

@@ -49,7 +49,7 @@ struct ServedEntry: ~Escapable {
     /// Runs a forwarded GET and writes its outcome.
     static func write(_ key: Span<UInt8>, of keyspace: ShardKeyspace, countsMiss: Bool, to writer: inout WireWriter) {
         let now = keyspace.now
-        let isHit = keyspace.show(key, countsMiss: countsMiss) { ServedEntry($0, now: now).write(to: &writer) }
+        let isHit = keyspace.withEntry(key, countsMiss: countsMiss) { ServedEntry($0, now: now).write(to: &writer) }
         if !isHit { writer.append(raw: notFound) }
     }
 

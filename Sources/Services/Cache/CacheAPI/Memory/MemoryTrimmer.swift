@@ -11,7 +11,7 @@ final class MemoryTrimmer {
     init(loop: EventLoop, account: MemoryAccount) {
         self.loop = loop
         self.account = account
-        timer = LoopTimer(loop: loop) { [self] in look() }
+        timer = LoopTimer(loop: loop) { [self] in trimIfDue() }
         timer?.start(onGrid: TrimRule.interval)
     }
 
@@ -20,7 +20,7 @@ final class MemoryTrimmer {
         timer = nil
     }
 
-    private func look() {
+    private func trimIfDue() {
         timer?.start(onGrid: TrimRule.interval)
         if account.takeTreesFreed() { rule.isWanted = true }
         let isDue = rule.beginsTrim(used: account.used, budget: account.budget, now: loop.monotonicNow) {

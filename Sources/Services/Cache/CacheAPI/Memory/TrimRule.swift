@@ -36,7 +36,7 @@ struct TrimRule {
         guard begunAt == nil, used != lastUsed || now >= readAt + Self.idleInterval else { return false }
         lastUsed = used
         readAt = now
-        guard let excess = note(resident: resident(), used: used), now >= restsUntil else { return false }
+        guard let excess = recordExcess(resident: resident(), used: used), now >= restsUntil else { return false }
 
         let hasGrown = excess - lowestExcess >= Self.growthMax
         let isOver = used + excess > budget + (idleBytes ?? 0)
@@ -51,11 +51,11 @@ struct TrimRule {
         restsUntil = now + Self.restFactor * now.since(begunAt ?? now)
         begunAt = nil
         lowestExcess = .max
-        _ = note(resident: resident, used: used)
+        _ = recordExcess(resident: resident, used: used)
     }
 
     /// Returns the excess, or nil if the reading has failed.
-    private mutating func note(resident: Int, used: Int) -> Int? {
+    private mutating func recordExcess(resident: Int, used: Int) -> Int? {
         guard resident > 0 else { return nil }
         idleBytes = idleBytes ?? max(0, resident - used)
         lowestExcess = min(lowestExcess, resident - used)

@@ -81,7 +81,7 @@ package final class CacheRestore: RestoreSink {
 
     package init(_ node: NodeContext) { self.node = node }
 
-    package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
+    package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         if case .header(let header) = block { keepsTagged = header.cluster == node.settings.cluster }
         guard case .cache(let entries) = block else { return completion(nil) }
 
@@ -90,7 +90,7 @@ package final class CacheRestore: RestoreSink {
         var later: Shares = [:]
         let shard = node.cache.shards[0]
         for entry in entries {
-            let place = shard.place(ofEntry: entry, at: (shard.loop.now + Self.travelTime).milliseconds)
+            let place = shard.locate(ofEntry: entry, at: (shard.loop.now + Self.travelTime).milliseconds)
             if place == nil || place?.key != lastKey {
                 lastKey = place?.key
                 seen += 1

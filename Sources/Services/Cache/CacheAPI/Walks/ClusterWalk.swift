@@ -41,22 +41,22 @@ package struct ClusterWalk: EntryWalk {
         stepCount += 1
         let forRows = Double(min(limits.rows, Self.stepEntries)) / max(yield, 1e-3)
         let wanted = min(limits.entries, Int(min(forRows, Double(Self.stepEntries))))
-        let works = plan.step(wanted: wanted).map { place in
+        let works = plan.step(wanted: wanted).map { cursor in
             WalkWork(
-                partition: PartitionID(rawValue: UInt16(place.partition)),
-                task: .show(filter, from: place.hash, entriesMax: wanted), database: database)
+                partition: PartitionID(rawValue: UInt16(cursor.partition)),
+                task: .listEntries(filter, from: cursor.hash, entriesMax: wanted), database: database)
         }
-        return take(try await node.askPrimaries(works, isReserved: isReserved), limits, wanted: wanted)
+        return mergeAnswers(try await node.askPrimaries(works, isReserved: isReserved), limits, wanted: wanted)
     }
 
-    private mutating func take(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
+    private mutating func mergeAnswers(_ answers: [WalkAnswer], _ limits: WalkLimits, wanted: Int) -> WalkFindings {
         var answers = answers
         var room = min(limits.rows, limits.entries)
         for index in answers.indices where plan.isOrdered {
             answers[index].cut(rowsMax: room)
             room = max(0, room - answers[index].rows.count)
         }
-        let used = plan.answered(answers, wanted: limits.rows < .max ? .max : wanted)
+        let used = plan.consumeAnswers(answers, wanted: limits.rows < .max ? .max : wanted)
         let findings = answers.prefix(used).reduce(into: WalkFindings()) { findings, answer in
             findings.rows += answer.rows
             findings.shown += answer.count

@@ -18,13 +18,13 @@ extension NodeContext {
                 let share = byLoop[loop.index] ?? []
                 let results = Collected<(Int, Result<WalkAnswer, WalkFault>)>(from: share.count, completion: done)
                 let coordinator = LoopCache.of(loop).coordinator
-                for place in share {
-                    Self.submit(works[place], to: coordinator, isReserved, time: time) { results.add([(place, $0)]) }
+                for index in share {
+                    Self.submit(works[index], to: coordinator, isReserved, time: time) { results.add([(index, $0)]) }
                 }
             }
         }
         var answers = works.map { _ in WalkAnswer() }
-        for (place, result) in results.joined() { answers[place] = try result.get() }
+        for (index, result) in results.joined() { answers[index] = try result.get() }
         return answers
     }
 

@@ -19,12 +19,12 @@ package enum PartitionSweep: Sendable {
         let database = if case .database(let database) = self { database } else { DatabaseID.zero }
         var plan = WalkPlan(in: database, isOrdered: false, entries: node.entriesAbout(asSeenFrom: home))
         while plan.position != nil {
-            let works = plan.step(wanted: Self.stepEntries).map { place in
+            let works = plan.step(wanted: Self.stepEntries).map { cursor in
                 WalkWork(
-                    partition: PartitionID(rawValue: UInt16(place.partition)), task: task(from: place.hash),
+                    partition: PartitionID(rawValue: UInt16(cursor.partition)), task: task(from: cursor.hash),
                     database: database)
             }
-            _ = plan.answered(try await node.askPrimaries(works), wanted: .max)
+            _ = plan.consumeAnswers(try await node.askPrimaries(works), wanted: .max)
         }
     }
 

@@ -52,17 +52,17 @@ struct WalkPlan {
 
     /// Takes the answers to the last step, in order, and returns how many it used. An ordered walk stops after an
     /// unfinished partition, or once it has `wanted` entries. The remaining partitions are asked again.
-    mutating func answered(_ answers: [WalkAnswer], wanted: Int) -> Int {
+    mutating func consumeAnswers(_ answers: [WalkAnswer], wanted: Int) -> Int {
         let total = answers.reduce(0) { $0 + $1.count }
         density = Double(total) / Double(max(answers.count, 1))
         var taken: [ScanCursor] = []
         var count = 0
         var used = 0
-        for (place, answer) in zip(open, answers) {
+        for (cursor, answer) in zip(open, answers) {
             guard !isOrdered || (taken.isEmpty && (used == 0 || count < wanted)) else { break }
             used += 1
             count += answer.count
-            if let next = answer.next { taken.append(ScanCursor(partition: place.partition, hash: next)) }
+            if let next = answer.next { taken.append(ScanCursor(partition: cursor.partition, hash: next)) }
         }
         let isCutShort = isOrdered && !taken.isEmpty && used < answers.count
         askedMax = min(PartitionID.count, 2 * (isCutShort ? used : askedMax))

@@ -28,7 +28,7 @@ extension WalkWork {
             writer.append(database.number)
         }
         switch task {
-        case .show(let filter, let hash, let entriesMax):
+        case .listEntries(let filter, let hash, let entriesMax):
             writer.append(Tag.show.rawValue)
             writer.append(hash)
             writer.append(UInt32(clamping: entriesMax))
@@ -72,7 +72,7 @@ extension WalkWork {
         case .show:
             let hash = try reader.number(UInt32.self)
             let entriesMax = Int(try reader.number(UInt32.self))
-            return .show(try KeyFilter.read(&reader), from: hash, entriesMax: entriesMax)
+            return .listEntries(try KeyFilter.read(&reader), from: hash, entriesMax: entriesMax)
         case .count: return .count
         case .draw: return .draw
         case .remove:

@@ -7,7 +7,7 @@ import Reactor
 package struct WalkWork: CoordinatedWork {
     package enum Task: Sendable {
         /// Lists the entries that pass the filter, starting at the given hash.
-        case show(KeyFilter, from: UInt32, entriesMax: Int)
+        case listEntries(KeyFilter, from: UInt32, entriesMax: Int)
         /// Counts the database's entries.
         case count
         /// Picks a random key.
@@ -52,14 +52,14 @@ package struct WalkWork: CoordinatedWork {
 
     package var isChange: Bool {
         switch task {
-        case .show, .count, .draw, .export, .exportPart: false
+        case .listEntries, .count, .draw, .export, .exportPart: false
         case .remove, .clear, .flush, .load: true
         }
     }
 
     package var byteCount: Int {
         switch task {
-        case .show(let filter, _, _): filter.byteCount
+        case .listEntries(let filter, _, _): filter.byteCount
         case .remove(let prefix, _), .exportPart(let prefix, _, _): prefix.count
         case .load(let entries): entries.reduce(8) { $0 + 4 + $1.count }
         case .count, .draw, .clear, .flush, .export: 8
@@ -77,9 +77,9 @@ package struct WalkWork: CoordinatedWork {
 
     func answer(of shard: isolated CacheShard) -> WalkAnswer {
         switch task {
-        case .show(let filter, let hash, let entriesMax):
+        case .listEntries(let filter, let hash, let entriesMax):
             guard shard.entries(of: database, in: partition) > 0 else { return WalkAnswer() }
-            return Self.show(
+            return Self.listEntries(
                 partition, database, filter, from: hash, entriesMax: min(entriesMax, Self.entriesMax), on: shard)
         case .count: return WalkAnswer(count: shard.entries(of: database, in: partition))
         case .draw:
@@ -121,7 +121,7 @@ package struct WalkWork: CoordinatedWork {
         return WalkAnswer(rows: rows, next: next, entries: entries)
     }
 
-    private static func show(
+    private static func listEntries(
         _ partition: PartitionID, _ database: DatabaseID, _ filter: KeyFilter, from hash: UInt32, entriesMax: Int,
         on shard: isolated CacheShard
     ) -> WalkAnswer {

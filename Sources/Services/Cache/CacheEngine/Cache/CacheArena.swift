@@ -247,14 +247,14 @@ extension CacheArena {
     var evacuatingClass: Int { Int(pages[evacuating].sizeClass) }
 
     /// The first live block at or after index `from` in the page being evacuated, and its index.
-    func nextLive(from: Int) -> (ref: UInt32, place: Int)? {
+    func nextLive(from: Int) -> (ref: UInt32, index: Int)? {
         let page = pages[evacuating]
         let units = classes.bytes(Int(page.sizeClass)) / Self.unitBytes
-        var place = from
-        while place < Int(page.fresh) {
-            let ref = evacuating * UInt32(Self.pageUnits) + UInt32(place * units)
-            if record(ref).flags.isLive { return (ref, place) }
-            place += 1
+        var index = from
+        while index < Int(page.fresh) {
+            let ref = evacuating * UInt32(Self.pageUnits) + UInt32(index * units)
+            if record(ref).flags.isLive { return (ref, index) }
+            index += 1
         }
         return nil
     }

@@ -15,10 +15,10 @@ extension CacheDirectory: TagBook {
 
     /// Passes another node's tag stamps to every shard. Ignores stamps that are too far in the future, which would
     /// invalidate all writes until then (Cache rule 15: clocks that run ahead are refused).
-    package func learnTags(_ excerpt: TagExcerpt) {
+    package func mergeTags(_ excerpt: TagExcerpt) {
         let excerpt = excerpt.upTo(milliseconds: (first.loop.now + HybridClock.aheadMax).milliseconds)
         for shard in shards {
-            shard.tell { $0.learn(excerpt) }
+            shard.tell { $0.mergeTags(excerpt) }
         }
     }
 }

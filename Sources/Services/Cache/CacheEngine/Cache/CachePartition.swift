@@ -62,8 +62,8 @@ struct PartitionSet: ~Copyable {
         cacheCount = (PartitionID.count - loop + loopCount - 1) / loopCount
         count = cacheCount + PartitionID.durable.count
         unsafe base = .allocate(capacity: count)
-        for place in 0..<count {
-            unsafe (base + place).initialize(to: CachePartition())
+        for localPartition in 0..<count {
+            unsafe (base + localPartition).initialize(to: CachePartition())
         }
     }
 
@@ -76,44 +76,45 @@ struct PartitionSet: ~Copyable {
 
     /// The index of a partition in this set.
     @inline(__always)
-    func place(of partition: PartitionID) -> Int {
-        let (place, rest) = UInt32(partition.home.rawValue).quotientAndRemainder(dividingBy: UInt32(loopCount))
+    func localPartition(of partition: PartitionID) -> Int {
+        let (localPartition, rest) = UInt32(partition.home.rawValue).quotientAndRemainder(dividingBy: UInt32(loopCount))
         precondition(Int(rest) == loop, "partition \(partition.rawValue) is another loop's")
-        return partition.isDurable ? firstPlace(from: Int(partition.rawValue)) : Int(place)
+        return partition.isDurable ? firstLocalPartition(from: Int(partition.rawValue)) : Int(localPartition)
     }
 
-    func isDurable(_ place: Int) -> Bool { place >= cacheCount }
+    func isDurable(_ localPartition: Int) -> Bool { localPartition >= cacheCount }
 
-    func number(at place: Int) -> Int {
-        isDurable(place) ? PartitionID.durable.lowerBound + place - cacheCount : place * loopCount + loop
+    func number(at localPartition: Int) -> Int {
+        isDurable(localPartition)
+            ? PartitionID.durable.lowerBound + localPartition - cacheCount : localPartition * loopCount + loop
     }
 
-    func id(at place: Int) -> PartitionID { PartitionID(rawValue: UInt16(number(at: place))) }
+    func id(at localPartition: Int) -> PartitionID { PartitionID(rawValue: UInt16(number(at: localPartition))) }
 
     /// The index of the first partition whose number is at least `partition`, or `count` if there is none.
-    func firstPlace(from partition: Int) -> Int {
+    func firstLocalPartition(from partition: Int) -> Int {
         min(max(partition - loop + loopCount - 1, 0) / loopCount, cacheCount)
             + max(partition - PartitionID.durable.lowerBound, 0)
     }
 
-    subscript(place: Int) -> CachePartition {
+    subscript(localPartition: Int) -> CachePartition {
         @inline(__always)
         _read {
-            precondition(place >= 0 && place < count)
-            yield unsafe base[place]
+            precondition(localPartition >= 0 && localPartition < count)
+            yield unsafe base[localPartition]
         }
         @inline(__always)
         nonmutating _modify {
-            precondition(place >= 0 && place < count)
-            yield unsafe &base[place]
+            precondition(localPartition >= 0 && localPartition < count)
+            yield unsafe &base[localPartition]
         }
     }
 
     /// The only safe way to change a partition in place. (Changing a field through the subscript makes the compiler
     /// emit invalid code for ThreadSanitizer.)
     @inline(__always)
-    func change(_ place: Int, _ body: (inout CachePartition) -> Void) {
-        precondition(place >= 0 && place < count)
-        unsafe body(&base[place])
+    func change(_ localPartition: Int, _ body: (inout CachePartition) -> Void) {
+        precondition(localPartition >= 0 && localPartition < count)
+        unsafe body(&base[localPartition])
     }
 }

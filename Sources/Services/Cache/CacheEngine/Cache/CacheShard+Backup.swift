@@ -59,7 +59,7 @@ extension CacheShard {
 
     /// Finds the partition and database of an encoded entry, or returns nil if the bytes are invalid. An entry that has
     /// expired by `time`, in milliseconds since 1970, is not marked `isKept`.
-    package nonisolated func place(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
+    package nonisolated func locate(ofEntry entry: [UInt8], at time: UInt64) -> EntryPlace? {
         guard let parts = try? EntryCodec.Parts(entry.span) else { return nil }
         let expiresAt = parts.deadlines.expiresAt
         return EntryPlace(

@@ -117,11 +117,11 @@ extension CacheShard {
     /// Stores a value loaded under a lease. The lease must still be valid, and neither the key nor a tag (of the new
     /// value or the stale one) may have been invalidated since the grant, here or on another node that was the key's
     /// primary at the time.
-    package func settle(
+    package func storeUnderLease(
         _ token: LeaseToken, _ key: Span<UInt8>, _ value: CacheValue, _ metadata: CacheMetadata,
         condition: CacheCondition
     ) throws(CacheFault) -> ShardPutOutcome {
-        guard let grant = try? leases.grant(token, on: key, now: loop.monotonicNow) else { return .leaseVoid }
+        guard let grant = try? leases.validateLease(token, on: key, now: loop.monotonicNow) else { return .leaseVoid }
         if box.contents.tags.isInvalid(metadata.tags, grant.stamp)
             || box.contents.tags.isInvalid(grant.tags.span, grant.stamp)
             || box.contents.table.isDeleted(key, since: grant.stamp)
@@ -153,7 +153,7 @@ extension CacheShard {
     ///   that the waiters' next requests would need.
     func endRefreshLease(of key: Span<UInt8>, answersLater: Bool = false) {
         guard leases.leaseCount > 0 else { return }
-        perform(leases.stored(key), answersLater: answersLater)
+        perform(leases.handleStored(key), answersLater: answersLater)
     }
 
     /// Voids the lease on a deleted key, so that the value being loaded cannot be stored.
@@ -161,7 +161,7 @@ extension CacheShard {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()
         var random = SystemRandom()
-        perform(leases.invalidated(key, at: moment, using: &random))
+        perform(leases.voidLeases(key, at: moment, using: &random))
     }
 
     /// Voids the leases on all keys with this prefix, which were deleted.
@@ -169,7 +169,7 @@ extension CacheShard {
         guard leases.leaseCount > 0 else { return }
         let moment = moment()
         var random = SystemRandom()
-        perform(leases.invalidated(prefix: prefix.span, at: moment, using: &random))
+        perform(leases.voidLeases(prefix: prefix.span, at: moment, using: &random))
     }
 
     /// Voids the leases on the partition's keys with this prefix, which were deleted. For `answersLater`, see
@@ -179,7 +179,7 @@ extension CacheShard {
         let moment = moment()
         var random = SystemRandom()
         perform(
-            leases.invalidated(at: moment, using: &random) { [seed] in
+            leases.voidLeases(at: moment, using: &random) { [seed] in
                 $0.hasPrefix(prefix.span) && PartitionID(of: $0.key.span, seed: seed) == partition
             }, answersLater: answersLater)
     }
@@ -188,7 +188,7 @@ extension CacheShard {
         let lost = box.reignsLost.filter { !box.contents.table.isOwn($0) }
         box.reignsLost = []
         let seed = seed
-        perform(leases.moved { lost.contains(PartitionID(of: $0.span, seed: seed)) })
+        perform(leases.voidMovedLeases { lost.contains(PartitionID(of: $0.span, seed: seed)) })
     }
 
     private func moment() -> RefreshLeases.Moment {
@@ -204,7 +204,7 @@ extension CacheShard {
             let directive = directives[done]
             done += 1
             switch directive {
-            case .grant(let id, let token): directives += pass(token, to: id, answersLater)
+            case .validateLease(let id, let token): directives += passLease(token, to: id, answersLater)
             case .answerFresh(let id): answer(unpark(id.rawValue), .fresh, answersLater)
             case .answerMiss(let id): answer(unpark(id.rawValue), .miss, answersLater)
             case .answerMoved(let id): answer(unpark(id.rawValue), .moved, answersLater)
@@ -231,7 +231,7 @@ extension CacheShard {
 
     /// Passes a lease to a waiter. If that client is leaving, gives the lease up and returns the directives that pass
     /// it on.
-    private func pass(
+    private func passLease(
         _ token: LeaseToken, to id: RefreshLeases.WaiterID, _ answersLater: Bool
     ) -> [RefreshLeases.Directive] {
         guard let waiter = unpark(id.rawValue) else {
@@ -249,7 +249,7 @@ extension CacheShard {
 
     /// Updates the memory charge and the expiry timer after the leases have changed.
     private func settleLeases() {
-        settleCharge()
+        updateCharge()
         box.hasLeases = leases.leaseCount > 0
         guard let wakeAt = leases.wakeAt else {
             leaseTimer?.stop()

@@ -92,7 +92,7 @@ extension CacheShard {
     package func withEntry(
         _ key: Span<UInt8>, allowStale: Bool = false, isCounted: Bool = true, _ body: (borrowing CacheEntry) -> Void
     ) -> Bool {
-        box.contents.show(key, allowStale: allowStale, isCounted: isCounted, now: now, body)
+        box.contents.withEntry(key, allowStale: allowStale, isCounted: isCounted, now: now, body)
     }
 
     /// Passes entries to `show` in scan order, starting at `cursor`. See `CacheTable.scan`.
@@ -194,12 +194,12 @@ extension CacheShard {
 
     /// Merges the tag invalidations in `excerpt`, which at once voids all older entries with those tags, however many
     /// there are. Also advances the clock, so that later writes are newer than these invalidations.
-    package func learn(_ excerpt: TagExcerpt) {
+    package func mergeTags(_ excerpt: TagExcerpt) {
         limitTags()
         box.contents.tags.merge(excerpt)
         let latest = excerpt.stamps.reduce(excerpt.floor) { max($0, $1.time) }
         _ = box.contents.clock.merge(Version(time: latest, node: 0), now: loop.now)
-        settleCharge()
+        updateCharge()
     }
 
     package var tags: TagStamps { box.contents.tags }
@@ -210,7 +210,7 @@ extension CacheShard {
     }
 
     /// Charges the account for the growth of tag stamps and leases.
-    func settleCharge() {
+    func updateCharge() {
         let growth = box.contents.tags.byteCount + leases.byteCount - bytesCharged
         guard growth != 0 else { return }
         account.charge(growth)
@@ -223,26 +223,26 @@ extension CacheShard {
 extension CacheShard {
     /// Starts the timer for expiry, eviction and compaction.
     func startUpkeep() {
-        let timer = LoopTimer(loop: loop) { [unowned self] in keepUp() }
+        let timer = LoopTimer(loop: loop) { [unowned self] in runUpkeep() }
         timer.start(after: Self.upkeepInterval)
         upkeepTimer = timer
     }
 
     /// Calls `upkeepWatcher` if upkeep has changed entries, so that replication can pass the changes on.
-    func settleUpkeep() {
+    func reportUpkeepChanges() {
         if !box.contents.table.changes.isEmpty { box.upkeepWatcher?() }
     }
 
-    private func keepUp() {
+    private func runUpkeep() {
         let expired = box.contents.table.expireSome(now: now, visits: Self.expiryVisits)
         let invalid = box.contents.dropSomeInvalid(visits: Self.expiryVisits)
         let isUnfinished = box.contents.table.maintain(now: now)
-        settleUpkeep()
+        reportUpkeepChanges()
         newestTime.store(max(box.contents.clock.latest, box.newestApplied) >> 16, ordering: .relaxed)
         if loop.monotonicNow > backupTrees.usedAt + BackupTrees.idleMax { backupTrees = BackupTrees() }
         limitTags()
         let hasFolded = box.contents.tags.foldSome(Self.tagFolds)
-        if hasFolded { settleCharge() }
+        if hasFolded { updateCharge() }
         let isBusy = isUnfinished || hasFolded || max(expired, invalid) * Self.busyFraction > Self.expiryVisits
         if isBusy {
             upkeepTimer?.start(after: Self.upkeepSoonInterval)

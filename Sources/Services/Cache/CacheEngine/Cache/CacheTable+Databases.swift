@@ -6,22 +6,24 @@ extension CacheTable {
     package func entries(of database: DatabaseID) -> Int { databases[database.index].entries }
 
     package func entries(of database: DatabaseID, in partition: PartitionID) -> Int {
-        partitions[partitions.place(of: partition)].entries(of: database)
+        partitions[partitions.localPartition(of: partition)].entries(of: database)
     }
 
     /// Counts an entry that is added (1) or removed (-1).
-    mutating func tally(_ record: CacheRecord, _ change: Int, at place: Int) {
+    mutating func tally(_ record: CacheRecord, _ change: Int, at localPartition: Int) {
         let database = record.database
         databases[database.index].entries += change
         if record.expiresAt != 0 { databases[database.index].expiring += change }
-        if record.flags.isKept { partitions.change(place) { $0.kept += change } }
-        if database != .zero { partitions.change(place) { $0.tally(database, change) } }
+        if record.flags.isKept { partitions.change(localPartition) { $0.kept += change } }
+        if database != .zero { partitions.change(localPartition) { $0.tally(database, change) } }
     }
 
     // MARK: Never-evicted entries
 
-    /// The number of evictable entries in the partition at index `place`.
-    func evictableEntries(at place: Int) -> Int { partitions[place].index.count - partitions[place].kept }
+    /// The number of evictable entries in `localPartition`.
+    func evictableEntries(at localPartition: Int) -> Int {
+        partitions[localPartition].index.count - partitions[localPartition].kept
+    }
 
     /// How many bytes of never-evicted memory are added if an entry of this shape replaces the one at `ref`. For a new
     /// entry, `ref` is zero.
@@ -64,7 +66,7 @@ extension CacheTable {
     @inline(__always)
     mutating func settleKept() {
         guard queues.kept.bytes != keptReported || queues.kept.count != keptEntriesReported else { return }
-        account.keep(
+        account.adjustKept(
             queues.kept.bytes - keptReported, entries: queues.kept.count - keptEntriesReported,
             unlogged: queues.unloggedBytes - unloggedReported)
         keptReported = queues.kept.bytes
@@ -93,26 +95,26 @@ extension CacheTable {
     /// keeps an old copy from bringing them back (Cache rule 19). The tombstone has a reserved key hash, and is
     /// replicated, saved and forgotten like any other.
     mutating func flush(_ database: DatabaseID, in partition: PartitionID, version: Version) {
-        let place = partitions.place(of: partition)
+        let localPartition = partitions.localPartition(of: partition)
         let keyHash = database.flushHash
-        guard isOwn(place) else { return }
+        guard isOwn(localPartition) else { return }
         changes.append(
             CacheChange(keyHash: keyHash, version: version, partition: partition, kind: .deleted, leavesTombstone: true)
         )
-        _ = leaveTombstone(keyHash, version, at: place)
+        _ = leaveTombstone(keyHash, version, at: localPartition)
     }
 
     /// The version of the latest flush of `database` that the partition still has a tombstone for, or zero if none.
-    func flushedThrough(_ database: DatabaseID, at place: Int) -> Version {
-        copies[place].tombstones.version(of: database.flushHash) ?? .zero
+    func flushedThrough(_ database: DatabaseID, at localPartition: Int) -> Version {
+        copies[localPartition].tombstones.version(of: database.flushHash) ?? .zero
     }
 
-    mutating func takeOutAll(of database: DatabaseID, through version: Version, at place: Int) {
-        guard partitions[place].entries(of: database) > 0 else { return }
-        for ref in refs(at: place) {
+    mutating func takeOutAll(of database: DatabaseID, through version: Version, at localPartition: Int) {
+        guard partitions[localPartition].entries(of: database) > 0 else { return }
+        for ref in refs(at: localPartition) {
             let record = arena.record(ref)
             guard record.version <= version, record.database == database else { continue }
-            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+            removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
     }
 }

@@ -16,8 +16,8 @@ package struct Departures: Sendable {
 extension CacheTable {
     /// Records an expired or evicted key, but only on the primary. Otherwise every node with a copy would announce it.
     @inline(__always)
-    mutating func noteDeparture(of ref: UInt32, isEvicted: Bool, at place: Int) {
-        if departures != nil, isOwn(place) { appendDeparture(of: arena.record(ref), isEvicted: isEvicted) }
+    mutating func noteDeparture(of ref: UInt32, isEvicted: Bool, at localPartition: Int) {
+        if departures != nil, isOwn(localPartition) { appendDeparture(of: arena.record(ref), isEvicted: isEvicted) }
     }
 
     private mutating func appendDeparture(of record: CacheRecord, isEvicted: Bool) {

@@ -4,10 +4,10 @@ extension CacheTable {
     mutating func beginEvacuation(of sizeClass: Int, units: Int) -> Int {
         guard arena.beginEvacuation(of: sizeClass) else {
             counts.evacuatedPages += 1
-            settlePages()
+            updatePageCharge()
             return 1
         }
-        evacuationPlace = 0
+        evacuationPosition = 0
         return evacuate(units: units)
     }
 
@@ -23,16 +23,16 @@ extension CacheTable {
                 arena.abandonEvacuation()
                 return spent
             }
-            guard let (ref, place) = arena.nextLive(from: evacuationPlace) else {
+            guard let (ref, position) = arena.nextLive(from: evacuationPosition) else {
                 preconditionFailure("page \(arena.evacuating) counts records that are not there")
             }
-            evacuationPlace = place + 1
+            evacuationPosition = position + 1
             move(ref, sizeClass)
         }
         if arena.evacuating == CacheArena.noPage {
             counts.evacuatedPages += 1
         }
-        settlePages()
+        updatePageCharge()
         return spent
     }
 

@@ -40,7 +40,7 @@ extension CacheTable {
         }
         let extra = blobBytes + pageCost(for: sizeClass)
         guard account.used + extra <= usedMax(taking: extra) else {
-            account.want(extra)
+            account.requestRoom(extra)
             counts.refused += 1
             throw .full
         }
@@ -95,9 +95,9 @@ extension CacheTable {
         var wanted = [Bool](repeating: false, count: partitions.count)
         var entries = 0
         for partition in followed where isOwn(partition) {
-            let place = partitions.place(of: partition)
-            wanted[place] = true
-            entries += evictableEntries(at: place)
+            let localPartition = partitions.localPartition(of: partition)
+            wanted[localPartition] = true
+            entries += evictableEntries(at: localPartition)
         }
         guard policy == .evict, entries > 0 else { return nil }
 
@@ -125,8 +125,8 @@ extension CacheTable {
         let ref = isSmall ? queues.small.oldest : queues.main.oldest
         let record = arena.record(ref)
         let key = key(record.key)
-        let place = partitions.place(of: key.partition)
-        guard isOwn(place), wanted?[place] ?? true else {
+        let localPartition = partitions.localPartition(of: key.partition)
+        guard isOwn(localPartition), wanted?[localPartition] ?? true else {
             // Move skipped entries to the main queue. Otherwise they would keep the small queue over its share, and
             // only new keys would be evicted.
             requeue(ref, isMain: true)

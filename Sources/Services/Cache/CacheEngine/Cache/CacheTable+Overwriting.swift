@@ -33,7 +33,7 @@ extension CacheTable {
         let record = arena.record(ref)
         let length = max(record.valueLength, offset + bytes.count)
         if record.canHold(length, blockBytes: arena.blockBytes(of: ref)) {
-            book(key, ref, version, record.deadlines)
+            recordChange(key, ref, version, record.deadlines)
             record.overwrite(from: offset, with: bytes)
             record.countAccess()
         } else {
@@ -77,7 +77,7 @@ extension CacheTable {
         let bytes = capacity + Blob.overhead
         _ = try makeRoom(for: nil, blobBytes: bytes, now: now)
         account.charge(bytes)
-        account.hold(-bytes)
+        account.adjustHeld(-bytes)
         let blob = Blob(capacity: capacity, charged: account)
         blob.keepPrivate()
         return blob

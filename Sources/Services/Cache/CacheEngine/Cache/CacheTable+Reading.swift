@@ -50,7 +50,7 @@ extension CacheTable {
     /// Tells WATCH whether `key` may have been created and removed again since `moment`, a hybrid clock time at which
     /// the key was absent. In rare cases, the removal of another key causes a false positive.
     func mayHaveGone(_ key: borrowing CacheKey, since moment: UInt64) -> Bool {
-        if partitions[partitions.place(of: key.partition)].watchesBrokenAt > moment { return true }
+        if partitions[partitions.localPartition(of: key.partition)].watchesBrokenAt > moment { return true }
         if removals.latest(hash: key.indexHash) > moment { return true }
         // The entry may have expired without being removed yet.
         let ref = locate(key)
@@ -75,7 +75,8 @@ extension CacheTable {
         var shown = 0
         var scope = scope
         if database.isDurable, let only = database.partition { scope = .partitions(first: only, last: only) }
-        var next = step(from: cursor.in(database), scope, of: database, entriesMax: limits.entries, visits: &visits)
+        var next = collectRefs(
+            from: cursor.in(database), scope, of: database, entriesMax: limits.entries, visits: &visits)
         while true {
             for ref in collected {
                 let record = arena.record(ref)
@@ -85,38 +86,38 @@ extension CacheTable {
                 shown += 1
             }
             guard let from = next, visits > 0, shown < limits.entries else { return next }
-            next = step(from: from, scope, of: database, entriesMax: limits.entries - shown, visits: &visits)
+            next = collectRefs(from: from, scope, of: database, entriesMax: limits.entries - shown, visits: &visits)
         }
     }
 
     /// Fills `collected` with refs from the first non-empty partition in `scope`, at or after the cursor, and returns
     /// the next cursor. An empty partition uses up one of the `visits`. Partitions without entries of `database` are
     /// skipped.
-    mutating func step(
+    mutating func collectRefs(
         from cursor: ScanCursor, _ scope: ScanScope, of database: DatabaseID? = nil, entriesMax: Int, visits: inout Int
     ) -> ScanCursor? {
         collected.removeAll(keepingCapacity: true)
         let first = max(cursor.partition, scope.first)
         var hash = first == cursor.partition ? UInt64(cursor.hash) : 0
-        var place = partitions.firstPlace(from: first)
-        while place < partitions.count, partitions.number(at: place) <= scope.last {
-            let id = partitions.number(at: place)
+        var localPartition = partitions.firstLocalPartition(from: first)
+        while localPartition < partitions.count, partitions.number(at: localPartition) <= scope.last {
+            let id = partitions.number(at: localPartition)
             if id != first {
                 hash = 0
             }
             guard visits > 0 else { return ScanCursor(partition: id, hash: UInt32(hash)) }
             visits -= 1
-            if let database, partitions[place].entries(of: database) == 0 {
-                place += 1
+            if let database, partitions[localPartition].entries(of: database) == 0 {
+                localPartition += 1
                 continue
             }
-            let next = partitions[place].index.collect(
+            let next = partitions[localPartition].index.collect(
                 from: hash, into: &collected, entriesMax: entriesMax, visits: &visits)
             if next < PartitionIndex.hashEnd { return ScanCursor(partition: id, hash: UInt32(next)) }
-            place += 1
+            localPartition += 1
             if !collected.isEmpty { break }
         }
-        guard place < partitions.count, partitions.number(at: place) <= scope.last else { return nil }
-        return ScanCursor(partition: partitions.number(at: place), hash: 0)
+        guard localPartition < partitions.count, partitions.number(at: localPartition) <= scope.last else { return nil }
+        return ScanCursor(partition: partitions.number(at: localPartition), hash: 0)
     }
 }

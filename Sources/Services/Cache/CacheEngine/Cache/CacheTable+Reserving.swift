@@ -98,7 +98,7 @@ extension CacheTable {
         // Compute the need again, because making room may have evicted one of these keys or used up free blocks.
         need = exactNeed(forPairsOf: words)
         guard need == 0 || account.reserveRoom(need, most: usedMax(taking: need)) else {
-            account.want(need)
+            account.requestRoom(need)
             counts.refused += 1
             throw .full
         }

@@ -23,8 +23,9 @@ extension CacheTable {
         _ show: (borrowing CacheEntry) -> Void
     ) -> Bool {
         for _ in 0..<Self.samplesMax where entries(of: database) > 0 {
-            let place = partition.map { partitions.place(of: $0) } ?? drawPartition(of: database, using: &generator)
-            collectSample(at: place, using: &generator)
+            let localPartition =
+                partition.map { partitions.localPartition(of: $0) } ?? drawPartition(of: database, using: &generator)
+            collectSample(at: localPartition, using: &generator)
             var shown: [UInt32] = []
             for ref in collected where isShown(arena.record(ref), allowStale: false, now: now, tags: tags) {
                 if arena.record(ref).database == database { shown.append(ref) }
@@ -46,10 +47,12 @@ extension CacheTable {
         var count = UInt64(0)
         var samples = 0
         for step in 0..<partitions.count where samples < Self.samplesMax {
-            let place = (first + step) % partitions.count
-            guard partitions[place].deadlines > 0, partitions[place].entries(of: database) > 0 else { continue }
+            let localPartition = (first + step) % partitions.count
+            guard partitions[localPartition].deadlines > 0, partitions[localPartition].entries(of: database) > 0 else {
+                continue
+            }
             samples += 1
-            collectSample(at: place, using: &generator)
+            collectSample(at: localPartition, using: &generator)
             for ref in collected {
                 let deadline = arena.record(ref).expiresAt
                 guard deadline > now, arena.record(ref).database == database else { continue }
@@ -62,25 +65,28 @@ extension CacheTable {
 
     private func drawPartition(of database: DatabaseID, using generator: inout some RandomNumberGenerator) -> Int {
         var rest = Int.random(in: 0..<entries(of: database), using: &generator)
-        var place = 0
-        while rest >= partitions[place].entries(of: database) {
-            rest -= partitions[place].entries(of: database)
-            place += 1
+        var localPartition = 0
+        while rest >= partitions[localPartition].entries(of: database) {
+            rest -= partitions[localPartition].entries(of: database)
+            localPartition += 1
         }
-        return place
+        return localPartition
     }
 
-    private mutating func collectSample(at place: Int, using generator: inout some RandomNumberGenerator) {
+    private mutating func collectSample(at localPartition: Int, using generator: inout some RandomNumberGenerator) {
         collected.removeAll(keepingCapacity: true)
-        let isWhole = partitions[place].index.count <= Self.sampleMax
+        let isWhole = partitions[localPartition].index.count <= Self.sampleMax
         let start = isWhole ? 0 : UInt64(UInt32.random(in: .min ... .max, using: &generator))
-        collectNeighbours(at: place, from: start)
+        collectNeighbours(at: localPartition, from: start)
         // Wrap around to the lowest hash.
-        if collected.isEmpty || (!isWhole && collected.count < Self.sampleMax) { collectNeighbours(at: place, from: 0) }
+        if collected.isEmpty || (!isWhole && collected.count < Self.sampleMax) {
+            collectNeighbours(at: localPartition, from: 0)
+        }
     }
 
-    private mutating func collectNeighbours(at place: Int, from hash: UInt64) {
+    private mutating func collectNeighbours(at localPartition: Int, from hash: UInt64) {
         var visits = Self.sampleVisits
-        _ = partitions[place].index.collect(from: hash, into: &collected, entriesMax: Self.sampleMax, visits: &visits)
+        _ = partitions[localPartition].index.collect(
+            from: hash, into: &collected, entriesMax: Self.sampleMax, visits: &visits)
     }
 }

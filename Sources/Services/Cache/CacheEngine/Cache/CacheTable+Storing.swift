@@ -52,7 +52,7 @@ extension CacheTable {
         guard !flags.isSpecial, bytes <= RecordShape.inlineMax,
             arena.sizeClass(of: ref) == arena.classes.index(for: bytes)
         else { return false }
-        book(key, ref, version, .none)
+        recordChange(key, ref, version, .none)
         flags.contentType = 0
         record.flags = flags
         switch value {
@@ -86,22 +86,22 @@ extension CacheTable {
         _ shape: RecordShape, _ sizeClass: Int, _ version: Version
     ) throws(CacheFault) {
         guard let ref = arena.allocate(sizeClass) else { throw .full }
-        settlePages()
+        updatePageCharge()
         fill(ref, key, value, metadata, shape, version, flags: .live)
         arena.record(ref).flags.isKept = Self.isKept(
             metadata.kind.rawValue, expiresAt: metadata.deadlines.expiresAt, in: key.database)
         let keyHash = key.sharedHash
-        let place = partitions.place(of: key.partition)
+        let localPartition = partitions.localPartition(of: key.partition)
         let hash = key.indexHash
         let expiresAt = metadata.deadlines.expiresAt
-        changePartition(place) { partition in
+        changePartition(localPartition) { partition in
             partition.index.insert(hash, ref)
             partition.digest.toggle(keyHash, version)
             partition.noteDeadline(expiresAt, instead: 0)
         }
-        enlist(ref, keyHash, at: place)
-        queues.append(ref, isMain: ghosts.take(key.hash) || !isOwn(place), bytes: footprint(ref), arena)
-        tally(arena.record(ref), 1, at: place)
+        addToHashIndex(ref, keyHash, at: localPartition)
+        queues.append(ref, isMain: ghosts.removeGhost(key.hash) || !isOwn(localPartition), bytes: footprint(ref), arena)
+        tally(arena.record(ref), 1, at: localPartition)
         settleKept()
         log(put: keyHash, version, key.partition)
     }
@@ -113,7 +113,7 @@ extension CacheTable {
     ) {
         let record = arena.record(ref)
         let before = footprint(ref)
-        book(key, ref, version, metadata.deadlines)
+        recordChange(key, ref, version, metadata.deadlines)
         releaseValue(of: record)
         fill(ref, key, value, metadata, shape, version, flags: record.flags)
         queues.resize(ref, growth: footprint(ref) - before, arena)
@@ -127,9 +127,9 @@ extension CacheTable {
         _ shape: RecordShape, _ sizeClass: Int, _ version: Version
     ) throws(CacheFault) {
         guard let new = arena.allocate(sizeClass) else { throw .full }
-        settlePages()
+        updatePageCharge()
         fill(new, key, value, metadata, shape, version, flags: arena.record(ref).flags)
-        book(key, ref, version, metadata.deadlines)
+        recordChange(key, ref, version, metadata.deadlines)
         relocate(ref, to: new, key)
         queues.replace(ref, with: new, growth: footprint(new) - footprint(ref), arena)
         settleKeeping(key, new)
@@ -139,10 +139,10 @@ extension CacheTable {
     /// Points the indexes at `new` instead of `ref`.
     mutating func relocate(_ ref: UInt32, to new: UInt32, _ key: borrowing CacheKey) {
         let hash = key.indexHash
-        let place = partitions.place(of: key.partition)
-        partitions.change(place) { $0.index.replace(hash, ref, with: new) }
+        let localPartition = partitions.localPartition(of: key.partition)
+        partitions.change(localPartition) { $0.index.replace(hash, ref, with: new) }
         let keyHash = key.sharedHash
-        copies.change(place) { $0.byKeyHash.replace(PartitionCopy.indexHash(keyHash), ref, with: new) }
+        copies.change(localPartition) { $0.byKeyHash.replace(PartitionCopy.indexHash(keyHash), ref, with: new) }
     }
 
     /// Writes a whole record. For `flags`, pass those of the replaced entry to keep its eviction state, or `.live` for
@@ -173,14 +173,14 @@ extension CacheTable {
         case .tree(let tree): adopt(tree, into: record)
         }
         if shape.hasBlob {
-            holdBlobs(record.blobBytes)
+            countBlobBytes(record.blobBytes)
         }
         noteFieldTimes(of: record)
     }
 
     private func newBlob(_ bytes: Span<UInt8>) -> Blob {
         account.charge(bytes.count + Blob.overhead)
-        account.hold(-(bytes.count + Blob.overhead))
+        account.adjustHeld(-(bytes.count + Blob.overhead))
         let blob = Blob(capacity: bytes.count, charged: account)
         blob.keepPrivate()
         blob.append(bytes)
@@ -188,11 +188,11 @@ extension CacheTable {
     }
 
     /// Records an entry's new version and deadlines in its record, the digest, the counters and the change log.
-    mutating func book(_ key: borrowing CacheKey, _ ref: UInt32, _ version: Version, _ deadlines: Deadlines) {
+    mutating func recordChange(_ key: borrowing CacheKey, _ ref: UInt32, _ version: Version, _ deadlines: Deadlines) {
         let record = arena.record(ref)
         let keyHash = key.sharedHash
-        let place = partitions.place(of: key.partition)
-        partitions.change(place) { partition in
+        let localPartition = partitions.localPartition(of: key.partition)
+        partitions.change(localPartition) { partition in
             partition.digest.replace(keyHash, record.version, with: version)
             partition.noteDeadline(deadlines.expiresAt, instead: record.expiresAt)
         }

@@ -44,8 +44,8 @@ extension CacheTable {
         var left = visits
         var removed = 0
         repeat {
-            invalidCursor = sweep(from: invalidCursor, visits: &left) { table, place in
-                table.partitions[place].index.count > 0 && table.isOwn(place)
+            invalidCursor = sweep(from: invalidCursor, visits: &left) { table, localPartition in
+                table.partitions[localPartition].index.count > 0 && table.isOwn(localPartition)
             }
             for ref in collected where arena.record(ref).isInvalid(tags) {
                 let record = arena.record(ref)
@@ -60,30 +60,31 @@ extension CacheTable {
     /// passed in `collected`, and returns the next cursor.
     @inline(__always)
     private mutating func sweep(
-        from cursor: ScanCursor, visits left: inout Int, isDue: (borrowing CacheTable, _ place: Int) -> Bool
+        from cursor: ScanCursor, visits left: inout Int, isDue: (borrowing CacheTable, _ localPartition: Int) -> Bool
     ) -> ScanCursor {
         collected.removeAll(keepingCapacity: true)
-        let place = partitions.firstPlace(from: cursor.partition)
-        guard place < partitions.count else {
+        let localPartition = partitions.firstLocalPartition(from: cursor.partition)
+        guard localPartition < partitions.count else {
             left -= 1
             return .start
         }
 
-        let ahead = place..<place + min(left, partitions.count - place)
+        let ahead = localPartition..<localPartition + min(left, partitions.count - localPartition)
         let due = ahead.first { isDue(self, $0) } ?? ahead.upperBound
-        guard due == place else {
-            left -= due - place
+        guard due == localPartition else {
+            left -= due - localPartition
             return Self.cursor(after: partitions.id(at: due - 1))
         }
 
-        let id = partitions.id(at: place)
+        let id = partitions.id(at: localPartition)
         let here = ScanCursor(partition: Int(id.rawValue), hash: cursor.partition == Int(id.rawValue) ? cursor.hash : 0)
-        let next = step(from: here, .partitions(first: id, last: id), entriesMax: left, visits: &left)
+        let next = collectRefs(from: here, .partitions(first: id, last: id), entriesMax: left, visits: &left)
         return next ?? Self.cursor(after: id)
     }
 
-    private func mayExpire(at place: Int) -> Bool {
-        (partitions[place].deadlines > 0 || (hasFieldDeadlines && partitions[place].index.count > 0)) && isOwn(place)
+    private func mayExpire(at localPartition: Int) -> Bool {
+        (partitions[localPartition].deadlines > 0 || (hasFieldDeadlines && partitions[localPartition].index.count > 0))
+            && isOwn(localPartition)
     }
 
     /// Hides every entry that was written before `version`. `clear` frees their memory later, one partition at a time.
@@ -98,25 +99,25 @@ extension CacheTable {
 
     /// Removes the entries of a partition that were written before `version`, and remembers that with a tombstone.
     package mutating func clear(_ partition: PartitionID, of database: DatabaseID? = nil, before version: Version) {
-        let place = partitions.place(of: partition)
-        guard isOwn(place) else { return }
+        let localPartition = partitions.localPartition(of: partition)
+        guard isOwn(localPartition) else { return }
         if let database, !partition.isDurable { return flush(database, in: partition, version: version) }
         changes.append(
             CacheChange(
                 keyHash: Self.clearedHash, version: version, partition: partition, kind: .cleared,
                 leavesTombstone: false))
-        if partition.isDurable { dropAll(at: place) } else { _ = clear(through: version, at: place) }
+        if partition.isDurable { dropAll(at: localPartition) } else { _ = clear(through: version, at: localPartition) }
     }
 
     /// Does the background work that no request triggers: continues resizing indexes, evicts while memory is over the
     /// budget, and compacts pages. Call it every few milliseconds when there is time. Returns true if work remains.
     package mutating func maintain(now: UInt64) -> Bool {
         for _ in 0..<min(Self.upkeepPartitions, partitions.count) {
-            if partitions[upkeepPlace].index.isMoving {
-                changePartition(upkeepPlace) { $0.index.move(visits: Self.upkeepMoves) }
+            if partitions[upkeepPartition].index.isMoving {
+                changePartition(upkeepPartition) { $0.index.move(visits: Self.upkeepMoves) }
             }
-            maintainCopy(upkeepPlace, visits: Self.upkeepMoves)
-            upkeepPlace = upkeepPlace + 1 == partitions.count ? 0 : upkeepPlace + 1
+            maintainCopy(upkeepPartition, visits: Self.upkeepMoves)
+            upkeepPartition = upkeepPartition + 1 == partitions.count ? 0 : upkeepPartition + 1
         }
         ghosts.release()
         maybeReportFreedTrees()

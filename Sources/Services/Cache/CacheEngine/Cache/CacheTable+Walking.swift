@@ -14,11 +14,11 @@ extension CacheTable {
         _ partition: PartitionID, from hash: UInt32, limits: ScanLimits, allowStale: Bool = false, now: UInt64,
         tags: borrowing Tags, _ show: (borrowing CacheEntry, UInt32) -> Bool
     ) -> UInt32? {
-        let place = partitions.place(of: partition)
+        let localPartition = partitions.localPartition(of: partition)
         var visits = limits.visits
         collected.removeAll(keepingCapacity: true)
         let next =
-            copies[place].byKeyHash.collect(
+            copies[localPartition].byKeyHash.collect(
                 from: UInt64(hash), into: &collected, entriesMax: limits.entries, visits: &visits)
         var last: UInt32?
         for ref in collected {

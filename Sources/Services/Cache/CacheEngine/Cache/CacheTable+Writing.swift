@@ -45,7 +45,7 @@ extension CacheTable {
             try rebuild(key, ref, record.storedValue, deadlines, version: version)
             return true
         }
-        book(key, ref, version, deadlines)
+        recordChange(key, ref, version, deadlines)
         if record.flags.hasExtras {
             record.staleUntil = deadlines.staleUntil
         }
@@ -93,7 +93,7 @@ extension CacheTable {
         let text = DecimalText(sum)
         // With a long key, even a short value is stored in a blob, so `hasBlob` must be checked.
         if !record.flags.hasBlob, record.keyOffset + record.keyLength + text.count <= arena.blockBytes(of: ref) {
-            book(key, ref, version, record.deadlines)
+            recordChange(key, ref, version, record.deadlines)
             record.writeValue(text.span)
             record.countAccess()
         } else {

@@ -67,7 +67,7 @@ struct GhostQueue: ~Copyable {
     }
 
     /// Removes the key's ghost, and returns whether it had one.
-    mutating func take(_ hash: UInt64) -> Bool {
+    mutating func removeGhost(_ hash: UInt64) -> Bool {
         guard words.count > 0 else { return false }
         let bucket = bucket(of: hash)
         let fingerprint = UInt32(Self.fingerprint(hash))

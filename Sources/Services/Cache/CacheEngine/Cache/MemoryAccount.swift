@@ -122,7 +122,7 @@ package final class MemoryAccount: MemoryBudget {
         let (_, used) = usedBytes.wrappingAdd(bytes, ordering: .relaxed)
         if used <= limits.limit { return true }
         release(bytes)
-        want(bytes)
+        requestRoom(bytes)
         return false
     }
 
@@ -157,7 +157,7 @@ package final class MemoryAccount: MemoryBudget {
                 return true
             }
             let allowed = isAlone ? expected : part - (arriving - bytes)
-            want(min(allowed, expected, Self.wantedFactor * (held + bytes)))
+            requestRoom(min(allowed, expected, Self.wantedFactor * (held + bytes)))
         } else if !isShort(of: 0) {
             return true
         }
@@ -171,7 +171,7 @@ package final class MemoryAccount: MemoryBudget {
     }
 
     /// Asks the shards to make room for a refused request of this size, unless it is larger than the whole budget.
-    func want(_ bytes: Int) {
+    func requestRoom(_ bytes: Int) {
         guard bytes <= budget else { return }
         wantedBytes.max(bytes, ordering: .relaxed)
     }
@@ -208,13 +208,13 @@ package final class MemoryAccount: MemoryBudget {
 
     /// Records that a table now holds `bytes` that were charged earlier, such as a request body that became a value. A
     /// negative number means that the table has dropped them. Total memory use does not change.
-    func hold(_ bytes: Int) {
+    func adjustHeld(_ bytes: Int) {
         heldBytes.wrappingAdd(bytes, ordering: .relaxed)
     }
 
     /// Adjusts the size and number of never-evicted entries. `bytes` excludes their index slots. `unlogged` is the
     /// change outside durable databases, and includes them.
-    func keep(_ bytes: Int, entries: Int, unlogged: Int) {
+    func adjustKept(_ bytes: Int, entries: Int, unlogged: Int) {
         unloggedBytes.wrappingAdd(unlogged, ordering: .relaxed)
         keptBytes.wrappingAdd(bytes + entries * MemoryLimits.keptIndexBytes, ordering: .relaxed)
         if entries != 0 { keptEntries.wrappingAdd(entries, ordering: .relaxed) }

@@ -128,13 +128,13 @@ struct PartitionIndex: ~Copyable {
         guard isMoving, visits > 0 else { return }
         var left = visits
         var last: UInt64?
-        var place = 0
+        var index = 0
         while oldStart < old.end {
             let word = old.words[oldStart]
             if left <= 0, word == 0 || last != UInt64(word.slotHash) { break }
             if word != 0 {
-                guard let at = table.append(word, from: place) else { return rebuild(adding: nil) }
-                place = at + 1
+                guard let at = table.append(word, from: index) else { return rebuild(adding: nil) }
+                index = at + 1
                 moved += 1
             }
             last = word == 0 ? nil : UInt64(word.slotHash)

@@ -43,13 +43,13 @@ package struct PrefixGroups: Sendable {
             group.bytes += footprint
             groups[prefix] = group
         }
-        note(Item(key: key, size: size))
+        rankAmongLargest(Item(key: key, size: size))
     }
 
-    private mutating func note(_ item: Item) {
+    private mutating func rankAmongLargest(_ item: Item) {
         guard largest.count < Self.largestMax || item.size > largest[largest.count - 1].size else { return }
-        let place = largest.firstIndex { $0.size < item.size } ?? largest.endIndex
-        largest.insert(item, at: place)
+        let index = largest.firstIndex { $0.size < item.size } ?? largest.endIndex
+        largest.insert(item, at: index)
         if largest.count > Self.largestMax { largest.removeLast() }
     }
 

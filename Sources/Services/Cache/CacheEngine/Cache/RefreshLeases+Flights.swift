@@ -122,7 +122,7 @@ extension RefreshLeases {
     }
 
     /// Passes a lease that ended without storing a value to the first waiter. If nobody is waiting, ends the flight.
-    mutating func passOn<Generator: RandomNumberGenerator>(
+    mutating func passLeaseOn<Generator: RandomNumberGenerator>(
         _ flight: Int, at moment: Moment, using generator: inout Generator, _ directives: inout [Directive]
     ) {
         guard let first = flights[flight].firstWaiter else {
@@ -132,7 +132,7 @@ extension RefreshLeases {
         let waiter = dequeue(first)
         flights[flight].loadName = waiter.loadName
         let token = grant(flight, lease: waiter.lease, at: moment, using: &generator)
-        directives.append(.grant(waiter.id, token))
+        directives.append(.validateLease(waiter.id, token))
     }
 
     mutating func end(_ flight: Int) {

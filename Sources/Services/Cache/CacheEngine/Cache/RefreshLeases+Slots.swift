@@ -55,59 +55,59 @@ struct DeadlineHeap: Sendable {
 
     private var heap: [Entry] = []
     /// Each item's position in the heap, or -1 if it has no deadline.
-    private var places: [Int] = []
+    private var heapIndexes: [Int] = []
     private var sequence: UInt64 = 0
 
     var first: Entry? { heap.first }
 
     var byteCount: Int {
-        heap.capacity * MemoryLayout<Entry>.stride + places.capacity * MemoryLayout<Int>.stride
+        heap.capacity * MemoryLayout<Entry>.stride + heapIndexes.capacity * MemoryLayout<Int>.stride
     }
 
     mutating func schedule(_ item: Int, at deadline: MonotonicTime) {
-        while places.count <= item { places.append(-1) }
-        precondition(places[item] == -1, "item \(item) has a deadline already")
+        while heapIndexes.count <= item { heapIndexes.append(-1) }
+        precondition(heapIndexes[item] == -1, "item \(item) has a deadline already")
         heap.append(Entry(deadline: deadline, item: item, sequence: sequence))
         sequence += 1
         siftUp(heap.count - 1)
     }
 
     mutating func cancel(_ item: Int) {
-        let place = places[item]
-        precondition(place >= 0, "item \(item) has no deadline")
-        places[item] = -1
+        let heapIndex = heapIndexes[item]
+        precondition(heapIndex >= 0, "item \(item) has no deadline")
+        heapIndexes[item] = -1
         let last = heap.removeLast()
-        guard place < heap.count else { return }
-        heap[place] = last
-        siftDown(place)
-        siftUp(places[last.item])
+        guard heapIndex < heap.count else { return }
+        heap[heapIndex] = last
+        siftDown(heapIndex)
+        siftUp(heapIndexes[last.item])
     }
 
     private mutating func siftUp(_ start: Int) {
         let moving = heap[start]
-        var place = start
-        while place > 0, moving < heap[(place - 1) / 2] {
-            put(heap[(place - 1) / 2], at: place)
-            place = (place - 1) / 2
+        var heapIndex = start
+        while heapIndex > 0, moving < heap[(heapIndex - 1) / 2] {
+            put(heap[(heapIndex - 1) / 2], at: heapIndex)
+            heapIndex = (heapIndex - 1) / 2
         }
-        put(moving, at: place)
+        put(moving, at: heapIndex)
     }
 
     private mutating func siftDown(_ start: Int) {
         let moving = heap[start]
-        var place = start
-        while place * 2 + 1 < heap.count {
-            var child = place * 2 + 1
+        var heapIndex = start
+        while heapIndex * 2 + 1 < heap.count {
+            var child = heapIndex * 2 + 1
             if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
             guard heap[child] < moving else { break }
-            put(heap[child], at: place)
-            place = child
+            put(heap[child], at: heapIndex)
+            heapIndex = child
         }
-        put(moving, at: place)
+        put(moving, at: heapIndex)
     }
 
-    private mutating func put(_ entry: Entry, at place: Int) {
-        heap[place] = entry
-        places[entry.item] = place
+    private mutating func put(_ entry: Entry, at heapIndex: Int) {
+        heap[heapIndex] = entry
+        heapIndexes[entry.item] = heapIndex
     }
 }

@@ -7,10 +7,10 @@ package import Reactor
 ///
 /// A *flight* is a key with a lease in force, plus its waiters, first come first served. Three things can happen to it:
 ///
-/// - Any caller stores the value. All waiters get it, and the lease is void (`stored`).
+/// - Any caller stores the value. All waiters get it, and the lease is void (`handleStored`).
 /// - The lease expires or is given up. It passes to the first waiter, or the flight ends (`tick`, `giveUp`).
 /// - The key is deleted. The running load may have read old data, so its lease is void at once. The first waiter gets a
-///   new lease, whose load starts after the delete, and the others keep waiting (`invalidated`). So a key that is
+///   new lease, whose load starts after the delete, and the others keep waiting (`voidLeases`). So a key that is
 ///   deleted all the time is loaded at most once per delete, and is never stale.
 ///
 /// A tag has no list of its keys, so invalidating it cannot void their leases directly. Instead a lease remembers when
@@ -89,7 +89,7 @@ package struct RefreshLeases: Sendable {
 
     package enum Directive: Hashable, Sendable {
         /// The waiter now holds the lease and should load.
-        case grant(WaiterID, LeaseToken)
+        case validateLease(WaiterID, LeaseToken)
         /// A value was stored, so read the table again and answer the waiter with the key's current entry.
         case answerFresh(WaiterID)
         /// The waiter gets a miss, because it timed out or was dismissed.
@@ -167,8 +167,8 @@ extension RefreshLeases {
     /// 2. Compare the stamp with the key's tombstone and with the tags of both the new and the replaced value. If the
     ///    key or a tag was invalidated since the grant, call `giveUp` and answer 409.
     /// 3. Store the value.
-    /// 4. Call `stored`.
-    package func grant(
+    /// 4. Call `handleStored`.
+    package func validateLease(
         _ token: LeaseToken, on key: Span<UInt8>, now: MonotonicTime
     ) throws(StaleLease) -> (stamp: Version, tags: [UInt64]) {
         let flight = flights[try flight(token, key, now)]
@@ -176,7 +176,7 @@ extension RefreshLeases {
     }
 
     /// Ends the lease on `key` and answers all its waiters, because a value was stored, with or without the lease.
-    package mutating func stored(_ key: Span<UInt8>) -> [Directive] {
+    package mutating func handleStored(_ key: Span<UInt8>) -> [Directive] {
         guard let flight = flight(of: key) else { return [] }
         var directives: [Directive] = []
         directives.reserveCapacity(flights[flight].waiterCount)
@@ -188,38 +188,38 @@ extension RefreshLeases {
     }
 
     /// Voids the lease on `key` because the key was deleted or invalidated. The first waiter gets a new lease.
-    package mutating func invalidated<Generator: RandomNumberGenerator>(
+    package mutating func voidLeases<Generator: RandomNumberGenerator>(
         _ key: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) -> [Directive] {
         var directives: [Directive] = []
         if let flight = flight(of: key) {
-            passOn(flight, at: moment, using: &generator, &directives)
+            passLeaseOn(flight, at: moment, using: &generator, &directives)
         }
         return directives
     }
 
     /// Voids the leases on all keys with this prefix, oldest first, because the keys were deleted. It scans all leases,
     /// which is acceptable because the delete itself scans all entries.
-    package mutating func invalidated<Generator: RandomNumberGenerator>(
+    package mutating func voidLeases<Generator: RandomNumberGenerator>(
         prefix: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) -> [Directive] {
-        invalidated(at: moment, using: &generator) { $0.hasPrefix(prefix) }
+        voidLeases(at: moment, using: &generator) { $0.hasPrefix(prefix) }
     }
 
     /// Voids the leases of all flights that match `isVoid`, because their keys were deleted.
-    mutating func invalidated<Generator: RandomNumberGenerator>(
+    mutating func voidLeases<Generator: RandomNumberGenerator>(
         at moment: Moment, using generator: inout Generator, where isVoid: (Flight) -> Bool
     ) -> [Directive] {
         var directives: [Directive] = []
         let voided = flights.indices.filter { isVoid(flights[$0]) }
         for flight in voided.sorted(by: { flights[$0].number < flights[$1].number }) {
-            passOn(flight, at: moment, using: &generator, &directives)
+            passLeaseOn(flight, at: moment, using: &generator, &directives)
         }
         return directives
     }
 
     /// Voids the leases of keys that have moved to another node, oldest flight first. Their waiters must ask that node.
-    package mutating func moved(where isMoved: ([UInt8]) -> Bool) -> [Directive] {
+    package mutating func voidMovedLeases(where isMoved: ([UInt8]) -> Bool) -> [Directive] {
         var directives: [Directive] = []
         let ended = flights.indices.filter { isMoved(flights[$0].key) }
         for flight in ended.sorted(by: { flights[$0].number < flights[$1].number }) {
@@ -234,7 +234,7 @@ extension RefreshLeases {
         _ token: LeaseToken, on key: Span<UInt8>, at moment: Moment, using generator: inout Generator
     ) throws(StaleLease) -> [Directive] {
         var directives: [Directive] = []
-        passOn(try flight(token, key, moment.now), at: moment, using: &generator, &directives)
+        passLeaseOn(try flight(token, key, moment.now), at: moment, using: &generator, &directives)
         return directives
     }
 
@@ -261,7 +261,7 @@ extension RefreshLeases {
             let expiry = expiries.first
             let deadline = deadlines.first
             if let expiry, expiry.deadline <= min(moment.now, deadline?.deadline ?? .never) {
-                passOn(expiry.item, at: moment, using: &generator, &directives)
+                passLeaseOn(expiry.item, at: moment, using: &generator, &directives)
             } else if let deadline, deadline.deadline <= moment.now {
                 directives.append(.answerMiss(dequeue(deadline.item).id))
             } else {

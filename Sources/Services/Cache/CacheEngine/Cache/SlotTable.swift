@@ -97,34 +97,34 @@ struct SlotTable: ~Copyable {
 
     /// Inserts a slot in order. Returns false and changes nothing if the tail is full.
     mutating func insert(_ hash: UInt32, _ ref: UInt32, from start: Int = 0) -> Bool {
-        let place = lowerBound(hash, from: start)
-        var gap = place
+        let index = lowerBound(hash, from: start)
+        var gap = index
         while words[gap] != 0 {
             gap += 1
         }
         guard gap < end else { return false }
-        words.shiftUp(place..<gap)
-        words[place] = UInt64(slotHash: hash, ref: ref)
+        words.shiftUp(index..<gap)
+        words[index] = UInt64(slotHash: hash, ref: ref)
         return true
     }
 
     /// Adds a slot with the highest hash so far, at or after `start`. Returns its index, or nil if the tail is full.
     mutating func append(_ word: UInt64, from start: Int) -> Int? {
-        var place = lowerBound(word.slotHash, from: start)
-        while words[place] != 0 {
-            place += 1
+        var index = lowerBound(word.slotHash, from: start)
+        while words[index] != 0 {
+            index += 1
         }
-        guard place < end else { return nil }
-        words[place] = word
-        return place
+        guard index < end else { return nil }
+        words[index] = word
+        return index
     }
 
     /// Fills an empty table with ascending slots. Returns false if they do not fit.
     mutating func fill(_ slots: [UInt64]) -> Bool {
         var start = 0
         for slot in slots {
-            guard let place = append(slot, from: start) else { return false }
-            start = place + 1
+            guard let index = append(slot, from: start) else { return false }
+            start = index + 1
         }
         return true
     }

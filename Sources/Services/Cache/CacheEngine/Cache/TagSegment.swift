@@ -18,7 +18,7 @@ struct TagScatter: Sendable {
 /// A slot of a `TagSegment`'s index. It holds a position in the segment's min-heap, plus twelve bits of the tag's hash,
 /// so that a lookup of an absent tag rarely touches the heap.
 struct TagSlot: Sendable {
-    static let placeMax = 0xf_fffe
+    static let heapIndexMax = 0xf_fffe
     static let free = TagSlot(bits: 0)
 
     /// The upper 12 bits are from the tag's hash, and the lower 20 are the heap position plus one. 0 means free.
@@ -28,14 +28,14 @@ struct TagSlot: Sendable {
         self.bits = bits
     }
 
-    init(_ place: Int, _ scatter: UInt64) {
-        bits = UInt32(truncatingIfNeeded: scatter >> 46) << 20 | UInt32(place + 1)
+    init(_ heapIndex: Int, _ scatter: UInt64) {
+        bits = UInt32(truncatingIfNeeded: scatter >> 46) << 20 | UInt32(heapIndex + 1)
     }
 
     var isFree: Bool { bits == 0 }
 
     /// The tag's position in the heap, or -1 if the slot is free.
-    var place: Int {
+    var heapIndex: Int {
         get { Int(bits & 0xf_ffff) - 1 }
         set { bits = bits & 0xfff0_0000 | UInt32(newValue + 1) }
     }
@@ -64,7 +64,7 @@ struct TagSegment: Sendable {
 
     func time(of tag: UInt64) -> UInt64? {
         guard let slot = slot(of: tag) else { return nil }
-        return heap[slots[slot].place].time
+        return heap[slots[slot].heapIndex].time
     }
 
     /// All stamps, in no particular order.
@@ -80,11 +80,11 @@ struct TagSegment: Sendable {
 
     mutating func raise(_ tag: UInt64, to time: UInt64) -> Raise {
         if let slot = slot(of: tag) {
-            let place = slots[slot].place
-            let former = heap[place].time
+            let heapIndex = slots[slot].heapIndex
+            let former = heap[heapIndex].time
             guard time > former else { return .unchanged }
-            heap[place].time = time
-            siftDown(place)
+            heap[heapIndex].time = time
+            siftDown(heapIndex)
             return .raised(from: former)
         }
         if (heap.count + 1) * 4 > slots.count * 3 { grow() }
@@ -99,7 +99,7 @@ struct TagSegment: Sendable {
         free(slot)
         let last = heap.removeLast()
         guard !heap.isEmpty else { return lowest }
-        slots[self.slot(ofPlace: heap.count, tag: last.tag)].place = 0
+        slots[self.slot(ofHeapIndex: heap.count, tag: last.tag)].heapIndex = 0
         heap[0] = last
         siftDown(0)
         shrink()
@@ -119,34 +119,34 @@ struct TagSegment: Sendable {
 extension TagSegment {
     private mutating func siftUp(_ start: Int) {
         let moving = heap[start]
-        let slot = slot(ofPlace: start, tag: moving.tag)
-        var place = start
-        while place > 0, heap[(place - 1) / 2].time > moving.time {
-            move((place - 1) / 2, to: place)
-            place = (place - 1) / 2
+        let slot = slot(ofHeapIndex: start, tag: moving.tag)
+        var heapIndex = start
+        while heapIndex > 0, heap[(heapIndex - 1) / 2].time > moving.time {
+            move((heapIndex - 1) / 2, to: heapIndex)
+            heapIndex = (heapIndex - 1) / 2
         }
-        heap[place] = moving
-        slots[slot].place = place
+        heap[heapIndex] = moving
+        slots[slot].heapIndex = heapIndex
     }
 
     private mutating func siftDown(_ start: Int) {
         let moving = heap[start]
-        let slot = slot(ofPlace: start, tag: moving.tag)
-        var place = start
-        while place * 2 + 1 < heap.count {
-            var child = place * 2 + 1
+        let slot = slot(ofHeapIndex: start, tag: moving.tag)
+        var heapIndex = start
+        while heapIndex * 2 + 1 < heap.count {
+            var child = heapIndex * 2 + 1
             if child + 1 < heap.count, heap[child + 1].time < heap[child].time { child += 1 }
             guard heap[child].time < moving.time else { break }
-            move(child, to: place)
-            place = child
+            move(child, to: heapIndex)
+            heapIndex = child
         }
-        heap[place] = moving
-        slots[slot].place = place
+        heap[heapIndex] = moving
+        slots[slot].heapIndex = heapIndex
     }
 
-    private mutating func move(_ place: Int, to target: Int) {
-        slots[slot(ofPlace: place, tag: heap[place].tag)].place = target
-        heap[target] = heap[place]
+    private mutating func move(_ heapIndex: Int, to target: Int) {
+        slots[slot(ofHeapIndex: heapIndex, tag: heap[heapIndex].tag)].heapIndex = target
+        heap[target] = heap[heapIndex]
     }
 }
 
@@ -162,19 +162,19 @@ extension TagSegment {
         let wanted = TagSlot(0, scatter(tag))
         var slot = home(tag)
         while !slots[slot].isFree {
-            if slots[slot].hasFingerprint(of: wanted), heap[slots[slot].place].tag == tag { return slot }
+            if slots[slot].hasFingerprint(of: wanted), heap[slots[slot].heapIndex].tag == tag { return slot }
             slot = (slot + 1) & (slots.count - 1)
         }
         return nil
     }
 
-    /// Finds the index slot that points to heap position `place`. It does not read the heap, so it works during a sift.
+    /// Finds the index slot that points to `heapIndex`. It does not read the heap, so it works during a sift.
     /// Two slots may then briefly point to the same position, but never to the position of an entry that has yet to
     /// move.
-    private func slot(ofPlace place: Int, tag: UInt64) -> Int {
+    private func slot(ofHeapIndex heapIndex: Int, tag: UInt64) -> Int {
         var slot = home(tag)
-        while slots[slot].place != place {
-            precondition(!slots[slot].isFree, "place \(place) of a heap has no slot")
+        while slots[slot].heapIndex != heapIndex {
+            precondition(!slots[slot].isFree, "index \(heapIndex) of a heap has no slot")
             slot = (slot + 1) & (slots.count - 1)
         }
         return slot
@@ -195,7 +195,7 @@ extension TagSegment {
         var hole = slot
         var next = (hole + 1) & mask
         while !slots[next].isFree {
-            let home = home(heap[slots[next].place].tag)
+            let home = home(heap[slots[next].heapIndex].tag)
             if (next - home) & mask >= (next - hole) & mask {
                 slots[hole] = slots[next]
                 hole = next
@@ -209,8 +209,8 @@ extension TagSegment {
 
     private mutating func rebuildIndex(slotCount: Int) {
         slots = Array(repeating: .free, count: slotCount)
-        for place in heap.indices {
-            slots[freeSlot(for: heap[place].tag)] = TagSlot(place, scatter(heap[place].tag))
+        for heapIndex in heap.indices {
+            slots[freeSlot(for: heap[heapIndex].tag)] = TagSlot(heapIndex, scatter(heap[heapIndex].tag))
         }
     }
 }

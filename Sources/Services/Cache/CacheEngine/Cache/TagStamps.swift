@@ -61,7 +61,7 @@ package struct TagStamps: TagLookup, Sendable {
     /// `generator` seeds the hash that places tags in the index, so that clients cannot craft collisions. It affects no
     /// result.
     package init<Generator: RandomNumberGenerator>(countMax: Int = Self.countMax, using generator: inout Generator) {
-        precondition(countMax > 0 && countMax <= TagSlot.placeMax, "a table of \(countMax) tags")
+        precondition(countMax > 0 && countMax <= TagSlot.heapIndexMax, "a table of \(countMax) tags")
         limit = min(countMax, Self.countMax)
         scatter = TagScatter(key: generator.next(), factor: generator.next() | 1)
         segments = Array(repeating: TagSegment(scatter: scatter), count: Self.segmentCount)

@@ -1,31 +1,31 @@
 import Cluster
 
 extension CacheTable {
-    func place(of database: DatabaseID) -> Int {
+    func localPartition(of database: DatabaseID) -> Int {
         guard let partition = database.partition else { preconditionFailure("database \(database.number) is spread") }
-        return partitions.place(of: partition)
+        return partitions.localPartition(of: partition)
     }
 
     func size(of database: DatabaseID) -> DurableSize {
         DurableSize(keys: entries(of: database), bytes: queues.keptBytes[database.index])
     }
 
-    mutating func reserve(keys: Int, at place: Int) {
-        changePartition(place) { $0.index.reserve(keys) }
-        changeCopy(place) { $0.byKeyHash.reserve(keys) }
+    mutating func reserve(keys: Int, at localPartition: Int) {
+        changePartition(localPartition) { $0.index.reserve(keys) }
+        changeCopy(localPartition) { $0.byKeyHash.reserve(keys) }
     }
 
-    /// Removes about `keysMax` entries from the partition at `place`, without logging the removals. Returns whether any
+    /// Removes about `keysMax` entries from `localPartition`, without logging the removals. Returns whether any
     /// entries are left.
-    mutating func dropSome(at place: Int, keysMax: Int) -> Bool {
+    mutating func dropSome(at localPartition: Int, keysMax: Int) -> Bool {
         var refs: [UInt32] = []
         var visits: Int = .max
-        _ = copies[place].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
+        _ = copies[localPartition].byKeyHash.collect(from: 0, into: &refs, entriesMax: keysMax, visits: &visits)
         for ref in refs {
             let record = arena.record(ref)
-            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+            removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
-        return partitions[place].index.count > 0
+        return partitions[localPartition].index.count > 0
     }
 
     /// Takes the changes of durable databases and discards all other changes, which a node without followers does not

@@ -77,9 +77,9 @@ extension CacheTable {
     /// Applies an edit to the string at `ref`, which has the edit's base version. Returns false if the edit is
     /// malformed, or if there is no memory at all, which `overfull` records.
     mutating func applyStringEdit(
-        _ parts: borrowing EntryCodec.Parts, to ref: UInt32, version: Version, at place: Int, now: UInt64
+        _ parts: borrowing EntryCodec.Parts, to ref: UInt32, version: Version, at localPartition: Int, now: UInt64
     ) -> Bool {
-        guard partitions.isDurable(place), parts.deadlines.staleUntil == 0, arena.record(ref).staleUntil == 0,
+        guard partitions.isDurable(localPartition), parts.deadlines.staleUntil == 0, arena.record(ref).staleUntil == 0,
             let pieces = try? Self.pieces(of: parts.value)
         else { return false }
         let key = key(parts.key)
@@ -88,7 +88,7 @@ extension CacheTable {
             hasReservedRoom = true
             defer { hasReservedRoom = false }
             guard (try? overwrite(key, ref, from: end, with: Span(), now: now, version: version)) != nil else {
-                overfull.insert(place)
+                overfull.insert(localPartition)
                 return false
             }
             changes.removeLast()
@@ -96,7 +96,7 @@ extension CacheTable {
 
         let ref = locate(key)
         for (offset, bytes) in pieces { arena.record(ref).overwrite(from: offset, with: parts.value.extracting(bytes)) }
-        book(key, ref, version, parts.deadlines)
+        recordChange(key, ref, version, parts.deadlines)
         changes.removeLast()
         return true
     }

@@ -26,7 +26,7 @@ struct DurableCompaction {
     private var isWalked: Bool { cursor == nil && keyHashes.isEmpty && tree == nil }
 
     mutating func takeChunk(bytesMax: Int, from table: borrowing CacheTable) -> [UInt8] {
-        let place = table.place(of: source)
+        let localPartition = table.localPartition(of: source)
         for _ in 0..<Self.stepKeysMax {
             guard lane.untaken < bytesMax, !isWalked else { break }
             if let (entry, version, position) = tree {
@@ -34,17 +34,17 @@ struct DurableCompaction {
                 tree = next.map { (entry, version, $0) }
                 add(bytes, version, table)
             } else if let keyHash = keyHashes.popLast() {
-                copy(table.ref(of: keyHash, at: place), table)
+                copy(table.ref(of: keyHash, at: localPartition), table)
             } else if let from = cursor {
                 var refs: [UInt32] = []
                 var visits: Int = .max
-                let next = table.copies[place].byKeyHash.collect(
+                let next = table.copies[localPartition].byKeyHash.collect(
                     from: from, into: &refs, entriesMax: Self.lookKeys, visits: &visits)
                 for ref in refs { keyHashes.append(table.keyHash(table.arena.record(ref))) }
                 cursor = next < PartitionIndex.hashEnd ? next : nil
             }
         }
-        return lane.take(max: bytesMax)
+        return lane.takeChunk(max: bytesMax)
     }
 
     private mutating func copy(_ ref: UInt32, _ table: borrowing CacheTable) {

@@ -17,7 +17,7 @@ package struct DurableLoad {
 
     /// The log's state as of the last page that was read.
     private var state: DurableLogState
-    private let place: Int
+    private let localPartition: Int
     private var lane = DurableLane.base
     /// The number of the next chunk that is needed.
     private var from: UInt64
@@ -51,9 +51,9 @@ package struct DurableLoad {
         }
     }
 
-    init(_ state: DurableLogState, at place: Int) {
+    init(_ state: DurableLogState, at localPartition: Int) {
         self.state = state
-        self.place = place
+        self.localPartition = localPartition
         from = state.start
     }
 
@@ -76,7 +76,7 @@ package struct DurableLoad {
     }
 
     /// Replays a page that the log returned for `request`. If this throws, the caller must drop the loaded keys.
-    mutating func take(
+    mutating func replayPage(
         _ page: DurableLogAnswer, into table: inout CacheTable, now: UInt64, remember: (WriteReceipt) -> Void
     ) throws(Fault) {
         let isFirst = bytes.base == 0
@@ -84,13 +84,13 @@ package struct DurableLoad {
             reader.add(chunk)
             while let (entries, receipt) = try nextRecord() {
                 for entry in entries where !replay(translate(entry, for: table), in: &table, now: now) {
-                    throw table.overfull.remove(place) == nil ? .unreadable : .tooLarge
+                    throw table.overfull.remove(localPartition) == nil ? .unreadable : .tooLarge
                 }
                 if let receipt { remember(receipt) }
             }
             if lane == .base { bytes.base += chunk.bytes.count } else { bytes.tail += chunk.bytes.count }
         }
-        if isFirst, lane == .base { table.reserve(keys: state.size.keys, at: place) }
+        if isFirst, lane == .base { table.reserve(keys: state.size.keys, at: localPartition) }
         if let last = page.chunks.last {
             anchor = Anchor(last)
             from = last.number + 1
@@ -111,11 +111,15 @@ package struct DurableLoad {
         var chunks = page.chunks[...]
         var needed = from
         let hasSameBase = page.state.start == state.start && page.state.sealed == state.sealed
+        // The page repeats the last chunk that was replayed. If that differs, the log was replaced, as by a restore,
+        // and the rest of it would be applied to the keys of another history.
         if isUnchecked, let anchor {
             guard chunks.popFirst().map(Anchor.init) == anchor else { throw .outdated }
             needed += 1
         }
         let needsSameBase = lane == .base || (isUnchecked && anchor == nil)
+        // A compaction has dropped chunks that are still needed, or replaced the base in mid-read. Going on would skip
+        // writes.
         guard hasSameBase || (!needsSameBase && page.state.start <= needed) else { throw .outdated }
         // A compaction rewrites the log with the current key hashes, so the mapping is no longer needed.
         if !hasSameBase {
@@ -151,18 +155,20 @@ package struct DurableLoad {
     private mutating func replay(_ entry: ReplicaEntry, in table: inout CacheTable, now: UInt64) -> Bool {
         switch entry.content {
         case .put(let bytes):
-            _ = table.takeOut(entry.keyHash, through: .latest, at: place)
-            guard EntryCodec.isPart(bytes.span) else { return table.applyPut(entry, bytes, at: place, now: now) }
+            _ = table.removeUnlessNewer(entry.keyHash, through: .latest, at: localPartition)
+            guard EntryCodec.isPart(bytes.span) else {
+                return table.applyPut(entry, bytes, at: localPartition, now: now)
+            }
             guard tree.add(part: bytes.span) else { return false }
             guard tree.isWhole else { return true }
             defer { tree = TreeEntry() }
-            return table.install(tree, as: entry, at: place, now: now)
+            return table.install(tree, as: entry, at: localPartition, now: now)
         case .edit(let base, let bytes):
             // The log's base was written while keys kept changing, so the loaded key may include this edit already.
-            guard table.version(of: entry.keyHash, at: place) == base.version else { return true }
-            return table.applyEdit(entry, base, bytes, at: place, now: now)
-        case .drop: _ = table.takeOut(entry.keyHash, through: .latest, at: place)
-        case .clear: table.dropAll(at: place)
+            guard table.version(of: entry.keyHash, at: localPartition) == base.version else { return true }
+            return table.applyEdit(entry, base, bytes, at: localPartition, now: now)
+        case .drop: _ = table.removeUnlessNewer(entry.keyHash, through: .latest, at: localPartition)
+        case .clear: table.dropAll(at: localPartition)
         case .stub: return false
         }
         return true

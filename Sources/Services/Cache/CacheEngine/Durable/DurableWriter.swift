@@ -55,7 +55,7 @@ struct DurableWriter {
                 base: DurableCompaction(of: database), start: append.number, tailAtStart: tail.taken,
                 sealAt: now + limits.outcomeTime)
         }
-        append.tail = tail.take(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
+        append.tail = tail.takeChunk(max: min(limits.chunkBytes, (cutAt ?? .max) - tail.taken))
         stored.tail += append.tail.count
         let isCopying = compaction?.base.isDone == false
         if isCopying {

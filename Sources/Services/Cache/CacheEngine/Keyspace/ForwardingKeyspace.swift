@@ -18,9 +18,9 @@ extension ForwardingKeyspace {
         keyspace(of: key).facts(of: key, isCounted: isCounted)
     }
 
-    package func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) { keyspace(of: key).look(at: key, body) }
+    package func peek(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) { keyspace(of: key).peek(at: key, body) }
 
-    package func use(_ key: Span<UInt8>) -> Bool { keyspace(of: key).use(key) }
+    package func recordUse(_ key: Span<UInt8>) -> Bool { keyspace(of: key).recordUse(key) }
 
     package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? {
         keyspace(of: key).copy(of: key, isCounted: isCounted)

@@ -142,7 +142,7 @@ package final class GatheredKeyspace: Keyspace {
     /// Records that a change adds data, and charges the memory account for the `bytes` that the change copies.
     private func charge(_ bytes: Int) throws(CacheFault) {
         guard account.reserveRoom(bytes, most: batch.usedMax(taking: bytes, account.limits, evicts: true)) else {
-            account.want(bytes)
+            account.requestRoom(bytes)
             throw .full
         }
         account.noteTaken(bytes, by: batch)
@@ -173,9 +173,9 @@ extension GatheredKeyspace {
         lookUp(key, isCounted: isCounted)?.facts(keyLength: key.count)
     }
 
-    package func look(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) { entry(key)?.withBytes(body) }
+    package func peek(at key: Span<UInt8>, _ body: (Span<UInt8>) -> Void) { entry(key)?.withBytes(body) }
 
-    package func use(_ key: Span<UInt8>) -> Bool { lookUp(key, isCounted: true) != nil }
+    package func recordUse(_ key: Span<UInt8>) -> Bool { lookUp(key, isCounted: true) != nil }
 
     package func copy(of key: Span<UInt8>, isCounted: Bool) -> StoredEntry? { lookUp(key, isCounted: isCounted) }
 

@@ -51,11 +51,11 @@ package final class ObservedKeyspace: ForwardingKeyspace {
     }
 
     package func putPairs(of words: Arguments) throws(CacheFault) {
-        let places = stride(from: 1, to: words.count, by: 2)
-        var absent = Set(places.filter { isAbsent(words[$0]) }.map { [UInt8](span: words[$0]) })
+        let indexes = stride(from: 1, to: words.count, by: 2)
+        var absent = Set(indexes.filter { isAbsent(words[$0]) }.map { [UInt8](span: words[$0]) })
         try base.putPairs(of: words)
-        for place in places {
-            note(words[place], .written(setsDeadline: false), isNew: absent.remove([UInt8](span: words[place])) != nil)
+        for index in indexes {
+            note(words[index], .written(setsDeadline: false), isNew: absent.remove([UInt8](span: words[index])) != nil)
         }
     }
 

@@ -7,18 +7,18 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     }
 
     private var entries: [Entry?] = []
-    private var places: [Key: Int] = [:]
+    private var indexes: [Key: Int] = [:]
 
     /// The table is compacted only when it has more gaps than this, and more gaps than entries.
     private static var gapsMin: Int { 8 }
 
-    var count: Int { places.count }
-    var isEmpty: Bool { places.isEmpty }
+    var count: Int { indexes.count }
+    var isEmpty: Bool { indexes.isEmpty }
     var keys: [Key] { entries.compactMap { $0?.key } }
 
-    func contains(_ key: Key) -> Bool { places[key] != nil }
+    func contains(_ key: Key) -> Bool { indexes[key] != nil }
 
-    subscript(key: Key) -> Value? { places[key].flatMap { entries[$0]?.value } }
+    subscript(key: Key) -> Value? { indexes[key].flatMap { entries[$0]?.value } }
 
     /// Visits every entry in order.
     func visit<Failure: Error>(_ body: (Key, Value) throws(Failure) -> Void) throws(Failure) {
@@ -31,35 +31,35 @@ struct OrderedTable<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     mutating func update<Result>(
         _ key: Key, or initial: @autoclosure () -> Value, _ body: (inout Value) -> Result
     ) -> Result {
-        let place: Int
-        if let known = places[key] {
-            place = known
+        let index: Int
+        if let known = indexes[key] {
+            index = known
         } else {
-            place = entries.count
-            places[key] = place
+            index = entries.count
+            indexes[key] = index
             entries.append(Entry(key: key, value: initial()))
         }
-        return body(&entries[place]!.value)
+        return body(&entries[index]!.value)
     }
 
     /// Changes the value of `key` in place. Returns nil if the key is absent.
     mutating func update<Result>(_ key: Key, _ body: (inout Value) -> Result) -> Result? {
-        guard let place = places[key] else { return nil }
-        return body(&entries[place]!.value)
+        guard let index = indexes[key] else { return nil }
+        return body(&entries[index]!.value)
     }
 
     /// Removes the entry for `key`. Returns false if the key was absent.
     @discardableResult
     mutating func remove(_ key: Key) -> Bool {
-        guard let place = places.removeValue(forKey: key) else { return false }
-        entries[place] = nil
-        if entries.count - places.count > max(Self.gapsMin, places.count) { closeGaps() }
+        guard let index = indexes.removeValue(forKey: key) else { return false }
+        entries[index] = nil
+        if entries.count - indexes.count > max(Self.gapsMin, indexes.count) { closeGaps() }
         return true
     }
 
     private mutating func closeGaps() {
         entries.removeAll { $0 == nil }
-        for (place, entry) in entries.enumerated() { places[entry!.key] = place }
+        for (index, entry) in entries.enumerated() { indexes[entry!.key] = index }
     }
 }
 

@@ -8,14 +8,15 @@ import Structures
 extension CacheTable {
     /// Applies a replicated entry if it is newer than the local state, and returns whether it did. Also returns false
     /// if the entry belongs to another partition, or if there is no memory for it at all, which `overfull` records.
-    mutating func apply(_ entry: ReplicaEntry, at place: Int, now: UInt64) -> Bool {
+    mutating func apply(_ entry: ReplicaEntry, at localPartition: Int, now: UInt64) -> Bool {
         switch entry.content {
-        case .put(let bytes): return applyPut(entry, bytes, at: place, now: now)
-        case .edit(let base, let bytes): return applyEdit(entry, base, bytes, at: place, now: now)
+        case .put(let bytes): return applyPut(entry, bytes, at: localPartition, now: now)
+        case .edit(let base, let bytes): return applyEdit(entry, base, bytes, at: localPartition, now: now)
         case .stub: return false
-        case .drop(_, leavesTombstone: true): return leaveTombstone(entry.keyHash, entry.version, at: place)
-        case .drop(_, leavesTombstone: false): return takeOut(entry.keyHash, through: entry.version, at: place)
-        case .clear: return clear(through: entry.version, at: place)
+        case .drop(_, leavesTombstone: true): return leaveTombstone(entry.keyHash, entry.version, at: localPartition)
+        case .drop(_, leavesTombstone: false):
+            return removeUnlessNewer(entry.keyHash, through: entry.version, at: localPartition)
+        case .clear: return clear(through: entry.version, at: localPartition)
         }
     }
 
@@ -23,17 +24,17 @@ extension CacheTable {
     ///
     /// - Parameter elements: a structure to store instead of the value encoded in `bytes`.
     mutating func applyPut(
-        _ entry: ReplicaEntry, _ bytes: [UInt8], elements: Elements? = nil, at place: Int, now: UInt64
+        _ entry: ReplicaEntry, _ bytes: [UInt8], elements: Elements? = nil, at localPartition: Int, now: UInt64
     ) -> Bool {
         guard let parts = try? EntryCodec.Parts(bytes.span) else { return false }
         let key = key(parts.key)
-        guard key.partition == partitions.id(at: place), key.sharedHash == entry.keyHash,
-            isNewer(entry, bytes, at: place)
+        guard key.partition == partitions.id(at: localPartition), key.sharedHash == entry.keyHash,
+            isNewer(entry, bytes, at: localPartition)
         else { return false }
         // Replicas compare key hashes, which do not reveal a key's database. So a flushed key needs its own tombstone,
         // or the other node would keep sending it.
-        let flushed = flushedThrough(key.database, at: place)
-        guard entry.version > flushed else { return leaveTombstone(entry.keyHash, flushed, at: place) }
+        let flushed = flushedThrough(key.database, at: localPartition)
+        guard entry.version > flushed else { return leaveTombstone(entry.keyHash, flushed, at: localPartition) }
         shedForCopy(elements?.footprint ?? bytes.count, now: now)
         hasReservedRoom = true
         defer { hasReservedRoom = false }
@@ -47,11 +48,11 @@ extension CacheTable {
                 try write(key, .bytes(parts.value), metadata, over: locate(key), now: now, version: entry.version)
             }
         } catch {
-            overfull.insert(place)
+            overfull.insert(localPartition)
             return false
         }
         unlog(key, parts.kind)
-        if !parts.tags.isEmpty, isOwn(place) { needsInvalidSweep = true }
+        if !parts.tags.isEmpty, isOwn(localPartition) { needsInvalidSweep = true }
         return true
     }
 
@@ -65,12 +66,12 @@ extension CacheTable {
 
     /// Whether `entry` supersedes this node's value or tombstone for its key. If two values have the same version, the
     /// value with the higher hash wins.
-    private func isNewer(_ entry: ReplicaEntry, _ bytes: [UInt8], at place: Int) -> Bool {
-        guard entry.version > copies[place].clearedThrough else { return false }
-        if let tombstone = copies[place].tombstones.version(of: entry.keyHash), tombstone >= entry.version {
+    private func isNewer(_ entry: ReplicaEntry, _ bytes: [UInt8], at localPartition: Int) -> Bool {
+        guard entry.version > copies[localPartition].clearedThrough else { return false }
+        if let tombstone = copies[localPartition].tombstones.version(of: entry.keyHash), tombstone >= entry.version {
             return false
         }
-        let ref = ref(of: entry.keyHash, at: place)
+        let ref = ref(of: entry.keyHash, at: localPartition)
         guard ref != 0 else { return true }
         let record = arena.record(ref)
         guard record.version == entry.version, !record.flags.hasTree else { return record.version < entry.version }
@@ -92,11 +93,13 @@ extension CacheTable {
 
     /// Removes the entries that are past all their deadlines at `wall`, in milliseconds since 1970. Returns their
     /// number.
-    mutating func expire(through wall: UInt64, leavesTombstones: Bool, at place: Int) -> Int {
-        guard partitions[place].deadlines > 0, partitions[place].earliestExpiry <= wall else { return 0 }
+    mutating func expire(through wall: UInt64, leavesTombstones: Bool, at localPartition: Int) -> Int {
+        guard partitions[localPartition].deadlines > 0, partitions[localPartition].earliestExpiry <= wall else {
+            return 0
+        }
         var earliest = UInt64.max
         var count = 0
-        for ref in refs(at: place) {
+        for ref in refs(at: localPartition) {
             let record = arena.record(ref)
             guard record.expiresAt != 0 else { continue }
             // Avoid `isGone`, which also considers the deadlines of hash fields. The early return above ignores those,
@@ -108,30 +111,30 @@ extension CacheTable {
             let key = key(record.key)
             let keyHash = keyHash(record)
             let version = record.version
-            noteDeparture(of: ref, isEvicted: false, at: place)
-            takeOut(ref, key.indexHash, keyHash, place)
+            noteDeparture(of: ref, isEvicted: false, at: localPartition)
+            removeUnlogged(ref, key.indexHash, keyHash, localPartition)
             count += 1
-            if leavesTombstones { _ = leaveTombstone(keyHash, version, at: place) }
+            if leavesTombstones { _ = leaveTombstone(keyHash, version, at: localPartition) }
         }
         counts.expired += UInt64(count)
-        partitions.change(place) { $0.earliestExpiry = earliest }
+        partitions.change(localPartition) { $0.earliestExpiry = earliest }
         return count
     }
 
     /// Removes all entries and tombstones of a partition.
-    mutating func dropAll(at place: Int) {
+    mutating func dropAll(at localPartition: Int) {
         // A removal shifts the rest of its run in the index, so begin at the end.
-        for ref in refs(at: place).reversed() {
+        for ref in refs(at: localPartition).reversed() {
             let record = arena.record(ref)
-            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+            removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
-        forgetTombstones(through: .max, at: place)
+        forgetTombstones(through: .max, at: localPartition)
     }
 
-    func refs(at place: Int) -> [UInt32] {
+    func refs(at localPartition: Int) -> [UInt32] {
         var refs: [UInt32] = []
         var visits = Int.max
-        _ = copies[place].byKeyHash.collect(from: 0, into: &refs, entriesMax: .max, visits: &visits)
+        _ = copies[localPartition].byKeyHash.collect(from: 0, into: &refs, entriesMax: .max, visits: &visits)
         return refs
     }
 }
@@ -140,7 +143,7 @@ extension CacheTable {
 extension CacheTable {
     /// The versions of the first `countMax` entries and tombstones with a key hash in `range`. See
     /// `ReplicaStore.versions`.
-    func versions(in range: ClosedRange<UInt64>, countMax: Int, at place: Int) -> [HeldVersion] {
+    func versions(in range: ClosedRange<UInt64>, countMax: Int, at localPartition: Int) -> [HeldVersion] {
         var held: [HeldVersion] = []
         var refs: [UInt32] = []
         var next = UInt64(PartitionCopy.indexHash(range.lowerBound))
@@ -149,8 +152,8 @@ extension CacheTable {
             let start = next
             refs.removeAll(keepingCapacity: true)
             var visits = Int.max
-            next = copies[place].byKeyHash.collect(
-                from: start, into: &refs, entriesMax: stepEntries(at: place, hashes: end - start, countMax),
+            next = copies[localPartition].byKeyHash.collect(
+                from: start, into: &refs, entriesMax: stepEntries(at: localPartition, hashes: end - start, countMax),
                 visits: &visits)
             for ref in refs {
                 let record = arena.record(ref)
@@ -158,12 +161,12 @@ extension CacheTable {
                 guard range.contains(keyHash) else { continue }
                 held.append(HeldVersion(keyHash: keyHash, version: record.version, isTombstone: false))
             }
-            copies[place].tombstones.forEach(in: start..<min(next, end)) { tombstone in
+            copies[localPartition].tombstones.forEach(in: start..<min(next, end)) { tombstone in
                 guard range.contains(tombstone.keyHash) else { return }
                 held.append(HeldVersion(keyHash: tombstone.keyHash, version: tombstone.version, isTombstone: true))
             }
         }
-        let cleared = copies[place].clearedThrough
+        let cleared = copies[localPartition].clearedThrough
         if cleared != .zero, range.contains(Self.clearedHash) {
             held.append(HeldVersion(keyHash: Self.clearedHash, version: cleared, isTombstone: true))
         }
@@ -173,27 +176,27 @@ extension CacheTable {
 
     /// How many entries to collect at once from a range that is `hashes` wide, out of 2^32. It is the expected number
     /// plus a margin, so that one pass usually covers a digest bucket.
-    private func stepEntries(at place: Int, hashes: UInt64, _ countMax: Int) -> Int {
-        let expected = Int((UInt64(partitions[place].index.count) * hashes) >> 32)
+    private func stepEntries(at localPartition: Int, hashes: UInt64, _ countMax: Int) -> Int {
+        let expected = Int((UInt64(partitions[localPartition].index.count) * hashes) >> 32)
         return max(1, min(expected + expected / 4 + 16, countMax))
     }
 
     /// The entries and tombstones for these key hashes, until `bytesMax` is exceeded. See `ReplicaStore.entries`.
-    func entries(of keyHashes: [UInt64], bytesMax: Int, at place: Int) -> [ReplicaEntry] {
+    func entries(of keyHashes: [UInt64], bytesMax: Int, at localPartition: Int) -> [ReplicaEntry] {
         var entries: [ReplicaEntry] = []
         var bytes = 0
         for keyHash in keyHashes where bytes <= bytesMax {
             // The tombstone of a cleared partition is stored apart from the others.
-            if keyHash == Self.clearedHash, copies[place].clearedThrough != .zero {
-                entries.append(.clear(through: copies[place].clearedThrough))
+            if keyHash == Self.clearedHash, copies[localPartition].clearedThrough != .zero {
+                entries.append(.clear(through: copies[localPartition].clearedThrough))
             }
-            if let version = copies[place].tombstones.version(of: keyHash) {
+            if let version = copies[localPartition].tombstones.version(of: keyHash) {
                 entries.append(
                     ReplicaEntry(keyHash: keyHash, version: version, content: .drop(.deleted, leavesTombstone: true)))
                 bytes += Self.tombstoneBytes
                 continue
             }
-            let ref = ref(of: keyHash, at: place)
+            let ref = ref(of: keyHash, at: localPartition)
             guard ref != 0 else { continue }
             let record = arena.record(ref)
             if record.flags.hasTree, record.tree.elements.byteCount > ReplicationLimits.controlBytes {

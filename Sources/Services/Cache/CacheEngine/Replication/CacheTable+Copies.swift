@@ -10,39 +10,41 @@ import Cluster
 /// For each key hash, the table keeps only the newest entry or tombstone, so the order of arrival does not matter. If
 /// two keys share a hash, writing one removes the other.
 extension CacheTable {
-    /// Whether this node is the primary of the partition at `place`, and so decides which entries to remove.
+    /// Whether this node is the primary of `localPartition`, and so decides which entries to remove.
     @inline(__always)
-    func isOwn(_ place: Int) -> Bool { copies[place].isPrimary }
+    func isOwn(_ localPartition: Int) -> Bool { copies[localPartition].isPrimary }
 
-    func isOwn(_ partition: PartitionID) -> Bool { isOwn(partitions.place(of: partition)) }
+    func isOwn(_ partition: PartitionID) -> Bool { isOwn(partitions.localPartition(of: partition)) }
 
     /// Whether the key has a tombstone later than `version`. This detects deletes made by other nodes.
     func isDeleted(_ key: Span<UInt8>, since version: Version) -> Bool {
         let key = self.key(key)
-        return copies[partitions.place(of: key.partition)].tombstones.version(of: key.sharedHash).map { $0 > version }
+        return copies[partitions.localPartition(of: key.partition)].tombstones.version(of: key.sharedHash).map {
+            $0 > version
+        }
             ?? false
     }
 
-    /// Sets whether this node is the primary of the partition at `place`.
+    /// Sets whether this node is the primary of `localPartition`.
     ///
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
-    mutating func setReign(at place: Int, isPrimary: Bool, leavesTombstones: Bool) {
-        if copies[place].isPrimary != isPrimary {
+    mutating func setReign(at localPartition: Int, isPrimary: Bool, leavesTombstones: Bool) {
+        if copies[localPartition].isPrimary != isPrimary {
             if isPrimary { needsInvalidSweep = true }
-            foreignCount += isPrimary ? -evictableEntries(at: place) : evictableEntries(at: place)
-            if !partitions.isDurable(place) { ownPartitions += isPrimary ? 1 : -1 }
+            foreignCount += isPrimary ? -evictableEntries(at: localPartition) : evictableEntries(at: localPartition)
+            if !partitions.isDurable(localPartition) { ownPartitions += isPrimary ? 1 : -1 }
         }
-        copies.change(place) {
+        copies.change(localPartition) {
             $0.isPrimary = isPrimary
             $0.leavesTombstones = leavesTombstones
         }
     }
 
-    func leavesTombstone(_ cause: CacheChange.Kind, at place: Int) -> Bool {
+    func leavesTombstone(_ cause: CacheChange.Kind, at localPartition: Int) -> Bool {
         switch cause {
         case .put, .cleared: false
         case .deleted: true
-        case .expired, .evicted, .invalidated: copies[place].leavesTombstones
+        case .expired, .evicted, .invalidated: copies[localPartition].leavesTombstones
         }
     }
 
@@ -50,35 +52,35 @@ extension CacheTable {
 
     /// Adds a new entry to the index that replication uses (`byKeyHash`), and removes any other entry or tombstone with
     /// its key hash.
-    mutating func enlist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
-        _ = takeOut(keyHash, through: .latest, at: place)
-        changeCopy(place) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
-        removeTombstone(keyHash, at: place)
-        if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
+    mutating func addToHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
+        _ = removeUnlessNewer(keyHash, through: .latest, at: localPartition)
+        changeCopy(localPartition) { $0.byKeyHash.insert(PartitionCopy.indexHash(keyHash), ref) }
+        removeTombstone(keyHash, at: localPartition)
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { foreignCount += 1 }
     }
 
     /// Removes an entry from the index that replication uses (`byKeyHash`), before the entry leaves the table.
-    mutating func delist(_ ref: UInt32, _ keyHash: UInt64, at place: Int) {
-        changeCopy(place) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
-        if !copies[place].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
+    mutating func removeFromHashIndex(_ ref: UInt32, _ keyHash: UInt64, at localPartition: Int) {
+        changeCopy(localPartition) { $0.byKeyHash.remove(PartitionCopy.indexHash(keyHash), ref) }
+        if !copies[localPartition].isPrimary, !arena.record(ref).flags.isKept { foreignCount -= 1 }
     }
 
     /// Leaves a tombstone for a deleted key that is absent here, because another copy may hold it. Does nothing if
     /// another key has the same hash, since the tombstone would remove that key.
     mutating func dropAbsent(_ key: borrowing CacheKey, _ version: Version) {
         let keyHash = key.sharedHash
-        guard ref(of: keyHash, at: partitions.place(of: key.partition)) == 0 else { return }
+        guard ref(of: keyHash, at: partitions.localPartition(of: key.partition)) == 0 else { return }
         changes.append(
             CacheChange(
                 keyHash: keyHash, version: version, partition: key.partition, kind: .deleted, leavesTombstone: true))
-        _ = leaveTombstone(keyHash, version, at: partitions.place(of: key.partition))
+        _ = leaveTombstone(keyHash, version, at: partitions.localPartition(of: key.partition))
     }
 
     /// The ref of the entry with this key hash, or zero if there is none.
-    func ref(of keyHash: UInt64, at place: Int) -> UInt32 {
-        var probe = copies[place].byKeyHash.probe(PartitionCopy.indexHash(keyHash))
+    func ref(of keyHash: UInt64, at localPartition: Int) -> UInt32 {
+        var probe = copies[localPartition].byKeyHash.probe(PartitionCopy.indexHash(keyHash))
         while true {
-            let ref = copies[place].byKeyHash.next(&probe)
+            let ref = copies[localPartition].byKeyHash.next(&probe)
             if ref == 0 || self.keyHash(arena.record(ref)) == keyHash { return ref }
         }
     }
@@ -87,14 +89,21 @@ extension CacheTable {
 
     /// Records a tombstone for this key hash at `version`. Returns false if this tombstone, or anything newer for the
     /// key, is already known.
-    mutating func leaveTombstone(_ keyHash: UInt64, _ version: Version, at place: Int) -> Bool {
-        guard version > copies[place].clearedThrough, !partitions.isDurable(place) else { return false }
-        if let known = copies[place].tombstones.version(of: keyHash), known >= version { return false }
-        if let database = DatabaseID(flushHash: keyHash) { takeOutAll(of: database, through: version, at: place) }
-        // An entry that survives `takeOut` is newer than the tombstone.
-        guard takeOut(keyHash, through: version, at: place) || ref(of: keyHash, at: place) == 0 else { return false }
-        let old = changeCopy(place) { $0.tombstones.set(keyHash, version) }
-        changePartition(place) { partition in
+    mutating func leaveTombstone(_ keyHash: UInt64, _ version: Version, at localPartition: Int) -> Bool {
+        guard version > copies[localPartition].clearedThrough, !partitions.isDurable(localPartition) else {
+            return false
+        }
+        if let known = copies[localPartition].tombstones.version(of: keyHash), known >= version { return false }
+        if let database = DatabaseID(flushHash: keyHash) {
+            takeOutAll(of: database, through: version, at: localPartition)
+        }
+        // An entry that survives `removeUnlessNewer` is newer than the tombstone.
+        guard
+            removeUnlessNewer(keyHash, through: version, at: localPartition)
+                || ref(of: keyHash, at: localPartition) == 0
+        else { return false }
+        let old = changeCopy(localPartition) { $0.tombstones.set(keyHash, version) }
+        changePartition(localPartition) { partition in
             if let old {
                 partition.digest.toggle(keyHash, old, isTombstone: true)
             } else {
@@ -105,40 +114,42 @@ extension CacheTable {
         return true
     }
 
-    private mutating func removeTombstone(_ keyHash: UInt64, at place: Int) {
-        guard partitions[place].tombstones > 0, let old = changeCopy(place, { $0.tombstones.remove(keyHash) }) else {
+    private mutating func removeTombstone(_ keyHash: UInt64, at localPartition: Int) {
+        guard partitions[localPartition].tombstones > 0,
+            let old = changeCopy(localPartition, { $0.tombstones.remove(keyHash) })
+        else {
             return
         }
-        changePartition(place) { partition in
+        changePartition(localPartition) { partition in
             partition.tombstones -= 1
             partition.digest.toggle(keyHash, old, isTombstone: true)
         }
     }
 
     /// Removes the entry with this key hash unless it is newer than `version`. Returns whether it removed one.
-    mutating func takeOut(_ keyHash: UInt64, through version: Version, at place: Int) -> Bool {
-        let ref = ref(of: keyHash, at: place)
+    mutating func removeUnlessNewer(_ keyHash: UInt64, through version: Version, at localPartition: Int) -> Bool {
+        let ref = ref(of: keyHash, at: localPartition)
         guard ref != 0, arena.record(ref).version <= version else { return false }
-        takeOut(ref, key(arena.record(ref).key).indexHash, keyHash, place)
+        removeUnlogged(ref, key(arena.record(ref).key).indexHash, keyHash, localPartition)
         return true
     }
 
-    mutating func forgetTombstones(through time: UInt64, at place: Int) {
-        guard partitions[place].tombstones > 0 else { return }
-        forgetTombstones(at: place) { $0.time <= time }
-        let cleared = copies[place].clearedThrough
+    mutating func forgetTombstones(through time: UInt64, at localPartition: Int) {
+        guard partitions[localPartition].tombstones > 0 else { return }
+        forgetTombstones(at: localPartition) { $0.time <= time }
+        let cleared = copies[localPartition].clearedThrough
         guard cleared != .zero, cleared.time <= time else { return }
-        copies.change(place) { $0.clearedThrough = .zero }
-        changePartition(place) { partition in
+        copies.change(localPartition) { $0.clearedThrough = .zero }
+        changePartition(localPartition) { partition in
             partition.tombstones -= 1
             partition.digest.toggle(Self.clearedHash, cleared, isTombstone: true)
         }
     }
 
-    private mutating func forgetTombstones(at place: Int, where isOld: (Version) -> Bool) {
-        let forgotten = changeCopy(place) { $0.tombstones.forget(where: isOld) }
+    private mutating func forgetTombstones(at localPartition: Int, where isOld: (Version) -> Bool) {
+        let forgotten = changeCopy(localPartition) { $0.tombstones.forget(where: isOld) }
         guard !forgotten.isEmpty else { return }
-        changePartition(place) { partition in
+        changePartition(localPartition) { partition in
             partition.tombstones -= forgotten.count
             for tombstone in forgotten {
                 partition.digest.toggle(tombstone.keyHash, tombstone.version, isTombstone: true)
@@ -153,11 +164,11 @@ extension CacheTable {
 
     /// Removes a partition's entries and tombstones up to `version`, and records the clear. Returns false if this clear
     /// or a later one is already known. Walks the whole partition.
-    mutating func clear(through version: Version, at place: Int) -> Bool {
-        let old = copies[place].clearedThrough
+    mutating func clear(through version: Version, at localPartition: Int) -> Bool {
+        let old = copies[localPartition].clearedThrough
         guard version > old else { return false }
-        copies.change(place) { $0.clearedThrough = version }
-        changePartition(place) { partition in
+        copies.change(localPartition) { $0.clearedThrough = version }
+        changePartition(localPartition) { partition in
             if old == .zero {
                 partition.tombstones += 1
             } else {
@@ -165,11 +176,11 @@ extension CacheTable {
             }
             partition.digest.toggle(Self.clearedHash, version, isTombstone: true)
         }
-        for ref in refs(at: place) where arena.record(ref).version <= version {
+        for ref in refs(at: localPartition) where arena.record(ref).version <= version {
             let record = arena.record(ref)
-            takeOut(ref, key(record.key).indexHash, keyHash(record), place)
+            removeUnlogged(ref, key(record.key).indexHash, keyHash(record), localPartition)
         }
-        forgetTombstones(at: place) { $0 <= version }
+        forgetTombstones(at: localPartition) { $0 <= version }
         return true
     }
 
@@ -177,15 +188,15 @@ extension CacheTable {
 
     /// Changes a partition's replication state, and charges the memory account for its growth.
     @discardableResult
-    mutating func changeCopy<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
-        let indexBytes = copies[place].indexBytes
-        let tombstoneBytes = copies[place].tombstones.bytes
-        let result = copies.change(place, body)
-        if copies[place].byKeyHash.isVacant {
-            copies.change(place) { $0.byKeyHash = PartitionIndex() }
+    mutating func changeCopy<Result>(_ localPartition: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
+        let indexBytes = copies[localPartition].indexBytes
+        let tombstoneBytes = copies[localPartition].tombstones.bytes
+        let result = copies.change(localPartition, body)
+        if copies[localPartition].byKeyHash.isVacant {
+            copies.change(localPartition) { $0.byKeyHash = PartitionIndex() }
         }
-        let indexGrowth = copies[place].indexBytes - indexBytes
-        let tombstoneGrowth = copies[place].tombstones.bytes - tombstoneBytes
+        let indexGrowth = copies[localPartition].indexBytes - indexBytes
+        let tombstoneGrowth = copies[localPartition].tombstones.bytes - tombstoneBytes
         guard indexGrowth != 0 || tombstoneGrowth != 0 else { return result }
         use.indexes += indexGrowth
         use.tombstones += tombstoneGrowth
@@ -194,9 +205,9 @@ extension CacheTable {
     }
 
     /// Continues resizing the indexes of a partition's replication state.
-    mutating func maintainCopy(_ place: Int, visits: Int) {
-        guard copies[place].byKeyHash.isMoving || partitions[place].tombstones > 0 else { return }
-        changeCopy(place) { copy in
+    mutating func maintainCopy(_ localPartition: Int, visits: Int) {
+        guard copies[localPartition].byKeyHash.isMoving || partitions[localPartition].tombstones > 0 else { return }
+        changeCopy(localPartition) { copy in
             if copy.byKeyHash.isMoving { copy.byKeyHash.move(visits: visits) }
             copy.tombstones.maintain(visits: visits)
         }

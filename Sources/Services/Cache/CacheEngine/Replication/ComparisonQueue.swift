@@ -26,7 +26,7 @@ package struct ComparisonQueue: Sendable {
 
     private struct Waiting: Hashable, Sendable {
         let peer: NodeID
-        let place: Int
+        let localPartition: Int
     }
 
     package var isNodeLeaving = false
@@ -48,10 +48,10 @@ package struct ComparisonQueue: Sendable {
         }
     }
 
-    /// Records which comparisons the replica at index `place` has started or ended, and queues those that it has
+    /// Records which comparisons the replica at `localPartition` has started or ended, and queues those that it has
     /// `postponed`. `isShort` means that its partition has too few complete copies.
     package mutating func changed(
-        _ place: Int, from before: PartitionReplica.Compared, to after: PartitionReplica.Compared,
+        _ localPartition: Int, from before: PartitionReplica.Compared, to after: PartitionReplica.Compared,
         isShort: Bool, postponed: Set<NodeID>, now: MonotonicTime
     ) {
         if before != after {
@@ -62,8 +62,8 @@ package struct ComparisonQueue: Sendable {
                 review(peer)
             }
         }
-        for peer in postponed where isWaiting.insert(Waiting(peer: peer, place: place)).inserted {
-            waiting[peer, default: []].append(place)
+        for peer in postponed where isWaiting.insert(Waiting(peer: peer, localPartition: localPartition)).inserted {
+            waiting[peer, default: []].append(localPartition)
         }
     }
 
@@ -89,12 +89,12 @@ package struct ComparisonQueue: Sendable {
     /// Dequeues the index of the next replica whose peer is no longer busy, or returns nil. The caller must tick that
     /// replica.
     package mutating func next() -> Int? {
-        for (peer, places) in waiting where !busy.contains(peer) {
-            guard let place = places.first else { continue }
+        for (peer, localPartitions) in waiting where !busy.contains(peer) {
+            guard let localPartition = localPartitions.first else { continue }
             waiting[peer]?.removeFirst()
-            if places.count == 1 { waiting[peer] = nil }
-            isWaiting.remove(Waiting(peer: peer, place: place))
-            return place
+            if localPartitions.count == 1 { waiting[peer] = nil }
+            isWaiting.remove(Waiting(peer: peer, localPartition: localPartition))
+            return localPartition
         }
         return nil
     }

@@ -8,9 +8,11 @@ package import Reactor
 package struct DeadlineQueue: Sendable {
     private struct Entry: Comparable, Sendable {
         let time: MonotonicTime
-        let place: Int
+        let localPartition: Int
 
-        static func < (left: Entry, right: Entry) -> Bool { (left.time, left.place) < (right.time, right.place) }
+        static func < (left: Entry, right: Entry) -> Bool {
+            (left.time, left.localPartition) < (right.time, right.localPartition)
+        }
     }
 
     private var heap: Heap<Entry> = []
@@ -24,11 +26,11 @@ package struct DeadlineQueue: Sendable {
         queued = times
     }
 
-    package mutating func set(_ place: Int, at time: MonotonicTime) {
-        times[place] = time
-        guard time < queued[place] else { return }
-        queued[place] = time
-        heap.insert(Entry(time: time, place: place))
+    package mutating func set(_ localPartition: Int, at time: MonotonicTime) {
+        times[localPartition] = time
+        guard time < queued[localPartition] else { return }
+        queued[localPartition] = time
+        heap.insert(Entry(time: time, localPartition: localPartition))
     }
 
     /// A lower bound on the next deadline.
@@ -38,14 +40,14 @@ package struct DeadlineQueue: Sendable {
     package mutating func popDue(now: MonotonicTime) -> Int? {
         while let entry = heap.min, entry.time <= now {
             heap.removeMin()
-            guard queued[entry.place] == entry.time else { continue }
-            queued[entry.place] = .never
-            let time = times[entry.place]
+            guard queued[entry.localPartition] == entry.time else { continue }
+            queued[entry.localPartition] = .never
+            let time = times[entry.localPartition]
             guard time > now else {
-                times[entry.place] = .never
-                return entry.place
+                times[entry.localPartition] = .never
+                return entry.localPartition
             }
-            set(entry.place, at: time)
+            set(entry.localPartition, at: time)
         }
         return nil
     }

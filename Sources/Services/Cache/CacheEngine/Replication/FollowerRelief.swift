@@ -21,16 +21,16 @@ struct FollowerRelief {
 
     /// For each follower, the records that it must acknowledge before the next round of evictions. Until then its
     /// reported memory use is out of date, so a slow follower would otherwise trigger a round every `interval`.
-    var awaited: [NodeID: [(place: Int, sequence: UInt64)]] = [:]
+    var awaited: [NodeID: [(localPartition: Int, sequence: UInt64)]] = [:]
     private var followers: [Follower] = []
     /// The earliest time of the next round for any follower.
     private var nextAt = MonotonicTime.zero
 
-    /// When `takeRound` next has work.
+    /// When `takeDueFollower` next has work.
     var nextDeadline: MonotonicTime { max(nextAt, firstDue.map { followers[$0].nextAt } ?? .never) }
 
     /// Records the memory use that a follower has reported, and returns whether it calls for a round of evictions.
-    mutating func note(_ pressure: UInt8, of node: NodeID) -> Bool {
+    mutating func recordPressure(_ pressure: UInt8, of node: NodeID) -> Bool {
         let isPressed = pressure > MemoryLimits.fullPressure
         guard let index = followers.firstIndex(where: { $0.node == node }) else {
             if isPressed { followers.append(Follower(node: node, isDue: true)) }
@@ -41,7 +41,7 @@ struct FollowerRelief {
     }
 
     /// Returns the follower to evict for. `now` is the loop's time.
-    mutating func takeRound(now: MonotonicTime) -> NodeID? {
+    mutating func takeDueFollower(now: MonotonicTime) -> NodeID? {
         guard now >= nextDeadline, let index = firstDue else { return nil }
         nextAt = now + .milliseconds(1)
         followers[index].nextAt = now + Self.interval

@@ -31,8 +31,8 @@ struct PartitionCopies: ~Copyable {
     init(count: Int) {
         self.count = count
         unsafe base = .allocate(capacity: count)
-        for place in 0..<count {
-            unsafe (base + place).initialize(to: PartitionCopy())
+        for localPartition in 0..<count {
+            unsafe (base + localPartition).initialize(to: PartitionCopy())
         }
     }
 
@@ -43,17 +43,17 @@ struct PartitionCopies: ~Copyable {
 
     var bytes: Int { count * MemoryLayout<PartitionCopy>.stride }
 
-    subscript(place: Int) -> PartitionCopy {
+    subscript(localPartition: Int) -> PartitionCopy {
         @inline(__always)
         _read {
-            precondition(place >= 0 && place < count)
-            yield unsafe base[place]
+            precondition(localPartition >= 0 && localPartition < count)
+            yield unsafe base[localPartition]
         }
     }
 
     /// The only way to change a partition's replication state. `PartitionSet.change` explains why.
-    func change<Result>(_ place: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
-        precondition(place >= 0 && place < count)
-        return unsafe body(&base[place])
+    func change<Result>(_ localPartition: Int, _ body: (inout PartitionCopy) -> Result) -> Result {
+        precondition(localPartition >= 0 && localPartition < count)
+        return unsafe body(&base[localPartition])
     }
 }

@@ -8,45 +8,49 @@ package struct PartitionStore: ReplicaStore {
     // The struct must fit in three words, or each use as `any ReplicaStore` allocates.
     private let keyspace: ShardKeyspace
     package let partition: PartitionID
-    private let place: Int
+    private let localPartition: Int
 
     init(_ keyspace: ShardKeyspace, _ partition: PartitionID) {
         self.keyspace = keyspace
         self.partition = partition
-        place = keyspace.box.contents.table.partitions.place(of: partition)
+        localPartition = keyspace.box.contents.table.partitions.localPartition(of: partition)
     }
 
     private var shard: CacheShard { keyspace.shard }
     private var box: ShardBox { keyspace.box }
 
-    package var digestRoot: UInt64 { box.contents.table.partitions[place].digest.root }
+    package var digestRoot: UInt64 { box.contents.table.partitions[localPartition].digest.root }
 
-    package func digest(of bucket: Int) -> UInt64 { box.contents.table.partitions[place].digest[bucket] }
+    package func digest(of bucket: Int) -> UInt64 { box.contents.table.partitions[localPartition].digest[bucket] }
 
     package func versions(in range: ClosedRange<UInt64>, countMax: Int) -> [HeldVersion] {
-        box.contents.table.versions(in: range, countMax: countMax, at: place)
+        box.contents.table.versions(in: range, countMax: countMax, at: localPartition)
     }
 
     package func entries(of keyHashes: [UInt64], bytesMax: Int) -> [ReplicaEntry] {
-        box.contents.table.entries(of: keyHashes, bytesMax: bytesMax, at: place)
+        box.contents.table.entries(of: keyHashes, bytesMax: bytesMax, at: localPartition)
     }
 
     package func apply(_ entry: ReplicaEntry) -> Bool {
-        guard box.contents.table.apply(entry, at: place, now: shard.loop.now.milliseconds) else { return false }
+        guard box.contents.table.apply(entry, at: localPartition, now: shard.loop.now.milliseconds) else {
+            return false
+        }
         noteApplied(entry)
         if box.hasLeases { endRefreshLease(entry) }
         return true
     }
 
-    package func version(of keyHash: UInt64) -> Version? { box.contents.table.version(of: keyHash, at: place) }
+    package func version(of keyHash: UInt64) -> Version? { box.contents.table.version(of: keyHash, at: localPartition) }
 
-    package func tree(of keyHash: UInt64) -> (any ReplicaTree)? { box.contents.table.tree(of: keyHash, at: place) }
+    package func tree(of keyHash: UInt64) -> (any ReplicaTree)? {
+        box.contents.table.tree(of: keyHash, at: localPartition)
+    }
 
     package func emptyTree() -> any ReplicaTree { TreeEntry() }
 
     package func install(_ tree: any ReplicaTree, as entry: ReplicaEntry) -> Bool {
         guard let tree = tree as? TreeEntry, tree.isWhole,
-            box.contents.table.install(tree, as: entry, at: place, now: shard.loop.now.milliseconds)
+            box.contents.table.install(tree, as: entry, at: localPartition, now: shard.loop.now.milliseconds)
         else { return false }
         noteApplied(entry)
         return true
@@ -66,20 +70,20 @@ package struct PartitionStore: ReplicaStore {
     }
 
     package func expire(through wall: WallTime, leavesTombstones: Bool) -> Int {
-        box.contents.table.expire(through: wall.milliseconds, leavesTombstones: leavesTombstones, at: place)
+        box.contents.table.expire(through: wall.milliseconds, leavesTombstones: leavesTombstones, at: localPartition)
     }
 
     package func forgetTombstones(through time: UInt64) {
-        box.contents.table.forgetTombstones(through: time, at: place)
+        box.contents.table.forgetTombstones(through: time, at: localPartition)
     }
 
-    package var clearedThrough: Version { box.contents.table.copies[place].clearedThrough }
+    package var clearedThrough: Version { box.contents.table.copies[localPartition].clearedThrough }
 
-    package func dropAll() { box.contents.table.dropAll(at: place) }
+    package func dropAll() { box.contents.table.dropAll(at: localPartition) }
 
-    package var entryCount: Int { box.contents.table.partitions[place].index.count }
+    package var entryCount: Int { box.contents.table.partitions[localPartition].index.count }
 
-    package var tombstoneCount: Int { box.contents.table.partitions[place].tombstones }
+    package var tombstoneCount: Int { box.contents.table.partitions[localPartition].tombstones }
 
     package var pressure: UInt8 { shard.account.acknowledgedPressure }
 }

@@ -8,9 +8,9 @@ extension ReplicaHost {
         loop.assertInLoop()
         guard !replicas.isEmpty else { return nil }
         var holdings = ReplicaHoldings()
-        for place in replicas.indices {
-            if ask(place, { $0.isLacking }) { holdings.lacking += 1 }
-            if ask(place, { isNeeded($0, shard.store(of: $0.partition)) }) { holdings.needing += 1 }
+        for localPartition in replicas.indices {
+            if withReplica(localPartition, { $0.isLacking }) { holdings.lacking += 1 }
+            if withReplica(localPartition, { isNeeded($0, shard.store(of: $0.partition)) }) { holdings.needing += 1 }
         }
         return holdings
     }

@@ -10,12 +10,14 @@ extension ReplicaHost {
     /// The number of partitions whose primaries one check tells that this node is over its budget.
     private static let reportsMax = 32
 
-    func lookAtMemory() {
+    func checkMemory() {
         guard ranAt >= memorySeenAt + Self.pulseInterval, !replicas.isEmpty else { return }
         memorySeenAt = ranAt
         for partition in shard.takeOverfull() {
-            let place = place(of: partition)
-            if !ask(place, { $0.isPrimary }) { step(place) { $0.surrender(&$1, at: $2) } }
+            let localPartition = localPartition(of: partition)
+            if !withReplica(localPartition, { $0.isPrimary }) {
+                step(localPartition) { $0.requestDismissal(&$1, at: $2) }
+            }
         }
         isOverfull = false
         isNearlyFull = shard.pressure > MemoryLimits.samplingPressure
@@ -31,41 +33,45 @@ extension ReplicaHost {
     private func reportPressure() {
         var left = Self.reportsMax
         for _ in replicas.indices where left > 0 {
-            reportedPlace = (reportedPlace + 1) % replicas.count
-            guard reviews[reportedPlace].isFollowing else { continue }
-            step(reportedPlace) { $0.reportPressure(&$1, at: $2) }
+            reportedIndex = (reportedIndex + 1) % replicas.count
+            guard reviews[reportedIndex].isFollowing else { continue }
+            step(reportedIndex) { $0.reportPressure(&$1, at: $2) }
             left -= 1
         }
     }
 
     /// Handles the memory use that a follower has reported. If it is too high, this node evicts now or in the next
     /// round.
-    func note(_ pressure: UInt8, of node: NodeID) {
-        guard relief.note(pressure, of: node) else { return }
+    func handlePressure(_ pressure: UInt8, of node: NodeID) {
+        guard relief.recordPressure(pressure, of: node) else { return }
         relieveFollower()
         setTimer(now: ranAt)
     }
 
     func relieveFollower() {
-        guard let node = relief.takeRound(now: loop.monotonicNow) else { return }
-        func underWay(at place: Int) -> Range<UInt64> { ask(place) { $0.unacknowledged(by: node) } }
+        guard let node = relief.takeDueFollower(now: loop.monotonicNow) else { return }
+        func underWay(at localPartition: Int) -> Range<UInt64> {
+            withReplica(localPartition) { $0.unacknowledged(by: node) }
+        }
         let awaited = relief.awaited[node] ?? []
-        if awaited.contains(where: { underWay(at: $0.place).contains($0.sequence) }) {
+        if awaited.contains(where: { underWay(at: $0.localPartition).contains($0.sequence) }) {
             return relief.repeatRound(for: node)
         }
 
-        let followed = replicas.indices.filter { reviews[$0].isServing && ask($0) { $0.isFollowed(by: node) } }
+        let followed = replicas.indices.filter { reviews[$0].isServing && withReplica($0) { $0.isFollowed(by: node) } }
         if shard.evictShare(of: followed.map(partition)) == 0 { relief.repeatRound(for: node) }
         commitDrops()
-        relief.awaited[node] = followed.compactMap { place in underWay(at: place).last.map { (place, $0) } }
+        relief.awaited[node] = followed.compactMap { localPartition in
+            underWay(at: localPartition).last.map { (localPartition, $0) }
+        }
     }
 
     /// Stops keeping tombstones for nodes that are absent, so that their memory can be freed. Those nodes must then
     /// discard their copies when they return (Cache rule 19).
     private func voidAbsent() {
-        for place in replicas.indices where ask(place, { $0.isServing }) {
-            guard shard.store(of: partition(at: place)).tombstoneCount > 0 else { continue }
-            step(place) { $0.voidAbsent(&$1, at: $2) }
+        for localPartition in replicas.indices where withReplica(localPartition, { $0.isServing }) {
+            guard shard.store(of: partition(at: localPartition)).tombstoneCount > 0 else { continue }
+            step(localPartition) { $0.voidAbsent(&$1, at: $2) }
         }
     }
 
@@ -80,13 +86,13 @@ extension ReplicaHost {
 
         let counts = replicas.indices.map { shard.store(of: partition(at: $0)).entryCount }
         var excess = counts.reduce(0, +) * (pressure - 100) / pressure / 2
-        let copies = replicas.indices.filter { counts[$0] > 0 && !ask($0) { $0.isPrimary } }
+        let copies = replicas.indices.filter { counts[$0] > 0 && !withReplica($0) { $0.isPrimary } }
         // The partitions of databases 8 to 15 go last, because applications cannot reload their keys like cached
         // values.
         let ranks = replicas.indices.map { partition(at: $0).database == nil ? counts[$0] : 0 }
-        for place in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
-            step(place) { $0.surrender(&$1, at: $2) }
-            excess -= counts[place]
+        for localPartition in copies.sorted(by: { ranks[$0] > ranks[$1] }) {
+            step(localPartition) { $0.requestDismissal(&$1, at: $2) }
+            excess -= counts[localPartition]
             if excess <= 0 { return }
         }
     }

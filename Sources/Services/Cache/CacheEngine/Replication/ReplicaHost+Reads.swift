@@ -19,7 +19,7 @@ extension ReplicaHost {
     }
 
     package func holdsReadLease(_ partition: PartitionID) -> Bool {
-        guard let giver = reviews[place(of: partition)].leaseGiver else { return false }
+        guard let giver = reviews[localPartition(of: partition)].leaseGiver else { return false }
         let moment = moment
         if let (ask, peer) = readLeases.ask(giver, at: moment) { send(ask, to: peer) }
         return readLeases.holds(partition, from: giver, at: moment) && !isOverfull && !(isNearlyFull && isSampled)
@@ -30,9 +30,9 @@ extension ReplicaHost {
     /// might be picked always or never.
     private var isSampled: Bool { (loop.inputCount &* 0x9E37_79B9_7F4A_7C15) >> 61 == 0 }
 
-    func received(_ message: ReadLeaseMessage, from sender: CopyID) {
+    func handleReadLease(_ message: ReadLeaseMessage, from sender: CopyID) {
         let mayGrant = isTrusted && view?.mayGrantReadLease(to: sender) == true
-        guard let grant = readLeases.received(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
+        guard let grant = readLeases.handleMessage(message, from: sender.node, mayGrant: mayGrant, now: ranAt) else {
             return
         }
         send(grant, to: sender.node)
@@ -49,19 +49,19 @@ extension ReplicaHost {
     package func whenStored(in partition: PartitionID, bytes: Int, _ effect: @escaping () -> Void) {
         guard !partition.isDurable else {
             commitDrops()
-            durableHosts[partition]?.hold(.effect(effect), bytes: bytes)
+            durableHosts[partition]?.holdReply(.effect(effect), bytes: bytes)
             return
         }
         guard Int(partition.rawValue) % loopCount == loop.index, !replicas.isEmpty,
             heldEffects.bytes + bytes <= HeldEffects.bytesMax
         else { return effect() }
         heldEffects.lastToken += 1
-        let place = place(of: partition)
+        let localPartition = localPartition(of: partition)
         let unused = WriteToken(rawValue: heldEffects.lastToken)
-        guard let token = replicas[place].awaitPending(token: unused, at: moment) else { return effect() }
+        guard let token = replicas[localPartition].awaitPending(token: unused, at: moment) else { return effect() }
         heldEffects.byToken[token, default: []].append((effect, bytes))
         heldEffects.bytes += bytes
-        note(dirty: place)
+        note(dirty: localPartition)
     }
 
     /// Runs the effects that wait for `token`. Returns false if the token belongs to a request instead.

@@ -50,7 +50,7 @@ package final class ReplicationHub: ReplicaTransport, @unchecked Sendable {
         inputs = Array(repeating: [], count: hosts.count)
         let timer = LoopTimer(loop: loop) { [unowned self] in
             self.timer?.start(onGrid: ReplicaHost.pulseInterval)
-            look()
+            checkForStall()
             perform(core.tick())
         }
         timer.start(onGrid: ReplicaHost.pulseInterval)
@@ -91,7 +91,7 @@ extension ReplicationHub {
 
     package func stalled(loop index: Int, count: UInt64) {
         loop.executeHereOrThere { [self] in
-            look()
+            checkForStall()
             stallCounts[index] = count
             perform(core.loopStalled())
         }
@@ -104,7 +104,7 @@ extension ReplicationHub {
     /// Takes a new snapshot of the cluster, after its members, links, roster, placement or conditions have changed.
     package func adopt(_ snapshot: ClusterSnapshot) {
         guard !isClosed else { return }
-        look()
+        checkForStall()
         perform(core.adopt(snapshot))
     }
 
@@ -116,31 +116,31 @@ extension ReplicationHub {
     package func beginStopping() { perform(core.beginStopping()) }
 
     /// Handles a `replication`, `records`, `tags` or `state` message.
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+    package func handleMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
         guard !isClosed else { return }
-        look()
+        checkForStall()
         let sender = CopyID(node: peer.id, boot: peer.boot)
         switch type {
         case .replication:
             let ranges = ReplicationCodec.messages(in: payload.span)
-            guard hosts.count > 1 else { return give(.messages(payload, ranges, from: sender), to: 0) }
+            guard hosts.count > 1 else { return queueInput(.messages(payload, ranges, from: sender), to: 0) }
             var byLoop = [[Range<Int>]](repeating: [], count: hosts.count)
             for range in ranges {
-                for place in loops(concernedBy: payload.span.extracting(range)) { byLoop[place].append(range) }
+                for loopIndex in loops(concernedBy: payload.span.extracting(range)) { byLoop[loopIndex].append(range) }
             }
-            for (place, ranges) in byLoop.enumerated() where !ranges.isEmpty {
-                give(.messages(payload, ranges, from: sender), to: place)
+            for (loopIndex, ranges) in byLoop.enumerated() where !ranges.isEmpty {
+                queueInput(.messages(payload, ranges, from: sender), to: loopIndex)
             }
         case .records:
             guard let message = try? RecordMessage(decoding: payload.span) else { return }
-            perform(core.received(message, from: peer.id))
+            perform(core.handleRecordMessage(message, from: peer.id))
         case .state:
             guard let message = try? StateMessage(decoding: payload.span) else { return }
-            perform(core.received(message, from: sender))
+            perform(core.handleStateMessage(message, from: sender))
             noteTags(of: peer.id)
         case .tags:
             guard let message = try? TagMessage(decoding: payload.span) else { return }
-            if let answer = tags.received(message, from: peer.id) { messages.append(answer) }
+            if let answer = tags.handleMessage(message, from: peer.id) { messages.append(answer) }
             noteTags(of: peer.id)
             endTurn()
         case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel, .exchange, .publish, .jobs:
@@ -150,8 +150,8 @@ extension ReplicationHub {
 
     private func loops(concernedBy message: Span<UInt8>) -> Range<Int> {
         if let partition = ReplicationCodec.partition(of: message) {
-            let place = Int(partition.rawValue) % hosts.count
-            return place..<place + 1
+            let loopIndex = Int(partition.rawValue) % hosts.count
+            return loopIndex..<loopIndex + 1
         }
         return switch ReplicationCodec.readLease(in: message) {
         case .ask: hosts.indices
@@ -173,10 +173,10 @@ extension ReplicationHub {
     }
 
     /// Records that this loop is running, and checks for a stall. Call before handling any input.
-    private func look() {
+    private func checkForStall() {
         let moment = Self.moment(on: loop)
         pulse.beat(now: moment.monotonic)
-        perform(core.look(at: moment))
+        perform(core.checkForStall(at: moment))
     }
 
     private func perform(_ directives: [ReplicationCore.Directive]) {
@@ -186,12 +186,14 @@ extension ReplicationHub {
             switch directive {
             case .view(let view):
                 revision += 1
-                for place in hosts.indices { give(.view(view), to: place) }
-            case .show(let partitions): show(partitions)
+                for loopIndex in hosts.indices { queueInput(.view(view), to: loopIndex) }
+            case .show(let partitions): sendRecordsToLoops(partitions)
             // Each loop then reports the stall back to the hub, and may serve again only after that.
-            case .mistrust: for place in hosts.indices { give(.stalled, to: place) }
+            case .mistrust: for loopIndex in hosts.indices { queueInput(.stalled, to: loopIndex) }
             case .trust:
-                for place in hosts.indices { give(.trusted(stall: stallCounts[place] ?? 0), to: place) }
+                for loopIndex in hosts.indices {
+                    queueInput(.trusted(stall: stallCounts[loopIndex] ?? 0), to: loopIndex)
+                }
             case .send(let message): messages.append(message)
             case .readTags(let id): messages.append(tags.begin(with: id))
             }
@@ -199,18 +201,18 @@ extension ReplicationHub {
         endTurn()
     }
 
-    private func show(_ partitions: [PartitionID]) {
+    private func sendRecordsToLoops(_ partitions: [PartitionID]) {
         revision += 1
         var told: [[RecordMessage.Told]] = Array(repeating: [], count: hosts.count)
         for partition in partitions {
             guard let record = core.table[partition] else { continue }
             told[Int(partition.rawValue) % hosts.count].append(.init(partition: partition, record: record))
         }
-        for (place, told) in told.enumerated() where !told.isEmpty { give(.learnt(told), to: place) }
+        for (loopIndex, told) in told.enumerated() where !told.isEmpty { queueInput(.learnt(told), to: loopIndex) }
     }
 
-    private func give(_ input: ReplicaInput, to place: Int) {
-        inputs[place].append(input)
+    private func queueInput(_ input: ReplicaInput, to loopIndex: Int) {
+        inputs[loopIndex].append(input)
         endTurn()
     }
 
@@ -221,7 +223,7 @@ extension ReplicationHub {
     }
 
     private func writeMessages() {
-        let messages = messages + core.news()
+        let messages = messages + core.takeRecordMessages()
         self.messages = []
         if !messages.isEmpty { write(messages) }
     }
@@ -230,11 +232,11 @@ extension ReplicationHub {
         isEnding = false
         guard !isClosed else { return }
         writeMessages()
-        for place in hosts.indices where !inputs[place].isEmpty {
-            let host = hosts[place]
-            let batch = inputs[place]
-            inputs[place] = []
-            host.loop.executeHereOrThere { host.take(batch) }
+        for loopIndex in hosts.indices where !inputs[loopIndex].isEmpty {
+            let host = hosts[loopIndex]
+            let batch = inputs[loopIndex]
+            inputs[loopIndex] = []
+            host.loop.executeHereOrThere { host.handleInputs(batch) }
         }
     }
 }

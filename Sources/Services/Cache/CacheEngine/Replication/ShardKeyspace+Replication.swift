@@ -15,8 +15,8 @@ extension ShardKeyspace: ReplicaShard {
     /// - Parameter leavesTombstones: whether evicted, expired and invalidated entries leave tombstones from now on.
     package func setReign(_ partition: PartitionID, isPrimary: Bool, leavesTombstones: Bool) {
         loop.assertInLoop()
-        let place = box.contents.table.partitions.place(of: partition)
-        box.contents.table.setReign(at: place, isPrimary: isPrimary, leavesTombstones: leavesTombstones)
+        let localPartition = box.contents.table.partitions.localPartition(of: partition)
+        box.contents.table.setReign(at: localPartition, isPrimary: isPrimary, leavesTombstones: leavesTombstones)
         guard !isPrimary else { return }
         moveLeases(of: partition)
         box.contents.waitingRoom?.noteReignLost(partition)

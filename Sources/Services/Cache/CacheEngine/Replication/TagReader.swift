@@ -10,7 +10,7 @@ package protocol TagBook: Sendable {
     func tagExcerpt(besides other: TagDigest, from first: Int) -> TagExcerpt
 
     /// Applies another node's stamps on every loop.
-    func learnTags(_ excerpt: TagExcerpt)
+    func mergeTags(_ excerpt: TagExcerpt)
 }
 
 /// Syncs this node's tag stamps with the other members (Cache rule 24: a member that missed an invalidation must catch
@@ -37,13 +37,13 @@ struct TagReader {
     }
 
     /// Handles a message from `id`, and returns the reply, if any.
-    mutating func received(_ message: TagMessage, from id: NodeID) -> PeerMessage? {
+    mutating func handleMessage(_ message: TagMessage, from id: NodeID) -> PeerMessage? {
         switch message {
         case .ask(let round, let first, let digest):
             let excerpt = book.tagExcerpt(besides: digest, from: first)
             return PeerMessage(.tags, TagMessage.told(round: round, excerpt).encoded(), to: id, over: .bulk)
         case .told(let round, let excerpt):
-            book.learnTags(excerpt)
+            book.mergeTags(excerpt)
             guard rounds[id] == round else { return nil }
             guard excerpt.next < TagDigest.groupCount else {
                 rounds[id] = nil

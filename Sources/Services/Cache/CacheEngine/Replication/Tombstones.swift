@@ -24,7 +24,7 @@ struct Tombstones: ~Copyable {
         return array + index.bytes
     }
 
-    private func place(of keyHash: UInt64) -> Int? {
+    private func findIndex(of keyHash: UInt64) -> Int? {
         var probe = index.probe(PartitionCopy.indexHash(keyHash))
         while true {
             let ref = index.next(&probe)
@@ -35,14 +35,14 @@ struct Tombstones: ~Copyable {
 
     func version(of keyHash: UInt64) -> Version? {
         guard !all.isEmpty else { return nil }
-        return place(of: keyHash).map { all[$0].version }
+        return findIndex(of: keyHash).map { all[$0].version }
     }
 
     /// Sets the tombstone and returns its previous version. The caller must have checked that `version` is later.
     mutating func set(_ keyHash: UInt64, _ version: Version) -> Version? {
-        if let place = place(of: keyHash) {
-            let old = all[place].version
-            all[place].version = version
+        if let existing = findIndex(of: keyHash) {
+            let old = all[existing].version
+            all[existing].version = version
             return old
         }
         all.append(Tombstone(keyHash: keyHash, version: version))
@@ -52,27 +52,27 @@ struct Tombstones: ~Copyable {
 
     /// Removes the tombstone for this key hash and returns its version, or nil if there is none.
     mutating func remove(_ keyHash: UInt64) -> Version? {
-        guard !all.isEmpty, let place = place(of: keyHash) else { return nil }
-        let old = all[place].version
-        remove(at: place)
+        guard !all.isEmpty, let index = findIndex(of: keyHash) else { return nil }
+        let old = all[index].version
+        remove(at: index)
         shrink()
         return old
     }
 
-    /// Removes the tombstone at index `place`, and fills the gap with the last tombstone.
-    private mutating func remove(at place: Int) {
-        index.remove(PartitionCopy.indexHash(all[place].keyHash), UInt32(place + 1))
-        guard let last = all.popLast(), place < all.count else { return }
-        index.replace(PartitionCopy.indexHash(last.keyHash), UInt32(all.count + 1), with: UInt32(place + 1))
-        all[place] = last
+    /// Removes the tombstone at index `removed`, and fills the gap with the last tombstone.
+    private mutating func remove(at removed: Int) {
+        index.remove(PartitionCopy.indexHash(all[removed].keyHash), UInt32(removed + 1))
+        guard let last = all.popLast(), removed < all.count else { return }
+        index.replace(PartitionCopy.indexHash(last.keyHash), UInt32(all.count + 1), with: UInt32(removed + 1))
+        all[removed] = last
     }
 
     /// Removes and returns the tombstones whose versions match `isOld`.
     mutating func forget(where isOld: (Version) -> Bool) -> [Tombstone] {
         var forgotten: [Tombstone] = []
-        for place in all.indices.reversed() where isOld(all[place].version) {
-            forgotten.append(all[place])
-            remove(at: place)
+        for index in all.indices.reversed() where isOld(all[index].version) {
+            forgotten.append(all[index])
+            remove(at: index)
         }
         shrink()
         return forgotten

@@ -13,7 +13,7 @@ extension CacheTable {
         trees: inout [(version: Version, entry: TreeEntry)], bytesMax: Int, visits: inout Int, now: UInt64,
         tags: borrowing Tags
     ) -> ScanCursor? {
-        let next = step(
+        let next = collectRefs(
             from: cursor, .partitions(first: id, last: id), entriesMax: Self.snapshotEntries, visits: &visits)
         let end = things.byteCount + bytesMax
         var last: UInt32?
@@ -42,13 +42,13 @@ extension CacheTable {
     ///
     /// A clear of the partition is written as a tombstone under `clearedHash`, so any other tombstone with that hash is
     /// left out.
-    func writeTombstones(at place: Int, from start: UInt64, to things: inout SnapshotItems) -> UInt64? {
-        let cleared = copies[place].clearedThrough
+    func writeTombstones(at localPartition: Int, from start: UInt64, to things: inout SnapshotItems) -> UInt64? {
+        let cleared = copies[localPartition].clearedThrough
         if start == 0, cleared != .zero { things.append(cleared, tombstone: Self.clearedHash) }
-        guard copies[place].tombstones.count > 0 else { return nil }
-        let steps = UInt64(copies[place].tombstones.count / Self.tombstonesPerBlock + 1)
+        guard copies[localPartition].tombstones.count > 0 else { return nil }
+        let steps = UInt64(copies[localPartition].tombstones.count / Self.tombstonesPerBlock + 1)
         let end = min(PartitionIndex.hashEnd, start + PartitionIndex.hashEnd / steps + 1)
-        copies[place].tombstones.forEach(in: start..<end) { tombstone in
+        copies[localPartition].tombstones.forEach(in: start..<end) { tombstone in
             if tombstone.keyHash != Self.clearedHash { things.append(tombstone.version, tombstone: tombstone.keyHash) }
         }
         return end < PartitionIndex.hashEnd ? end : nil
@@ -81,20 +81,20 @@ extension CacheTable {
     ///
     /// - Parameter elements: the elements of all parts, if `entry` is the last part of a structure.
     mutating func restore(
-        _ entry: Span<UInt8>, elements: Elements? = nil, _ version: Version, at place: Int, now: UInt64
+        _ entry: Span<UInt8>, elements: Elements? = nil, _ version: Version, at localPartition: Int, now: UInt64
     ) -> Restored {
         guard version.milliseconds <= now + HybridClock.aheadMax.milliseconds else { return .ahead }
         guard let parts = try? EntryCodec.Parts(entry) else { return .foreign }
         let key = key(parts.key)
-        guard key.partition == partitions.id(at: place) else { return .foreign }
+        guard key.partition == partitions.id(at: localPartition) else { return .foreign }
         let deadlines = parts.deadlines
         if deadlines.expiresAt != 0, now >= max(deadlines.expiresAt, deadlines.staleUntil) {
-            _ = leaveTombstone(key.sharedHash, version, at: place)
+            _ = leaveTombstone(key.sharedHash, version, at: localPartition)
             return .expired
         }
-        let flushed = flushedThrough(key.database, at: place)
-        let tombstone = copies[place].tombstones.version(of: key.sharedHash) ?? .zero
-        guard version > max(tombstone, flushed, copies[place].clearedThrough) else { return .outdone }
+        let flushed = flushedThrough(key.database, at: localPartition)
+        let tombstone = copies[localPartition].tombstones.version(of: key.sharedHash) ?? .zero
+        guard version > max(tombstone, flushed, copies[localPartition].clearedThrough) else { return .outdone }
         let ref = locate(key)
         guard ref == 0 || arena.record(ref).version < version else { return .outdone }
         let bytes = CacheArena.pageCost + (elements?.footprint ?? entry.count)
@@ -117,11 +117,13 @@ extension CacheTable {
         return .taken
     }
 
-    mutating func restore(tombstone keyHash: UInt64, _ version: Version, at place: Int, now: UInt64) -> Restored {
+    mutating func restore(tombstone keyHash: UInt64, _ version: Version, at localPartition: Int, now: UInt64)
+        -> Restored
+    {
         guard version.milliseconds <= now + HybridClock.aheadMax.milliseconds else { return .ahead }
         let isNew =
             keyHash == Self.clearedHash
-            ? clear(through: version, at: place) : leaveTombstone(keyHash, version, at: place)
+            ? clear(through: version, at: localPartition) : leaveTombstone(keyHash, version, at: localPartition)
         return isNew ? .taken : .outdone
     }
 }

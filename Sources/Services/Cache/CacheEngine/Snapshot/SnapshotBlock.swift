@@ -62,8 +62,8 @@ package struct SnapshotBlock: Hashable, Sendable {
     /// The block's size in the file.
     package var byteCount: Int { Self.headBytes + contents.count }
 
-    /// The head that precedes the contents, for a block at file offset `place`.
-    package func head(at place: Int) -> [UInt8] {
+    /// The head that precedes the contents, for a block at `offset` of the file.
+    package func head(at offset: Int) -> [UInt8] {
         var writer = WireWriter(capacity: Self.headBytes)
         writer.append(Self.magic)
         writer.append(kind.rawValue)
@@ -72,7 +72,7 @@ package struct SnapshotBlock: Hashable, Sendable {
         writer.append(UInt32(contents.count))
         writer.append(UInt32(count))
         writer.append(XXH3.hash(contents.span, seed: 0))
-        writer.append(XXH3.hash(writer.bytes.span, seed: UInt64(place)))
+        writer.append(XXH3.hash(writer.bytes.span, seed: UInt64(offset)))
         return writer.bytes
     }
 
@@ -84,8 +84,8 @@ package struct SnapshotBlock: Hashable, Sendable {
         let count: Int
         let hash: UInt64
 
-        /// Returns nil if no block begins at `place`, or if its head is damaged or from a later version.
-        init?(_ bytes: Span<UInt8>, at place: Int) {
+        /// Returns nil if no block begins at `offset`, or if its head is damaged or from a later version.
+        init?(_ bytes: Span<UInt8>, at offset: Int) {
             guard bytes.count == headBytes else { return nil }
             var reader = WireReader(bytes)
             do throws(WireFault) {
@@ -99,7 +99,7 @@ package struct SnapshotBlock: Hashable, Sendable {
                 count = Int(try reader.number(UInt32.self))
                 hash = try reader.number()
                 let check = try reader.number(UInt64.self)
-                guard check == XXH3.hash(bytes.extracting(..<checkedBytes), seed: UInt64(place)) else { return nil }
+                guard check == XXH3.hash(bytes.extracting(..<checkedBytes), seed: UInt64(offset)) else { return nil }
             } catch {
                 return nil
             }

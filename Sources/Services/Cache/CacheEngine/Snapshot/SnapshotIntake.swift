@@ -52,14 +52,14 @@ final class SnapshotIntake: @unchecked Sendable {
     }
 
     /// Loads one block into the shard. Call on the shard's loop.
-    func take(_ block: SnapshotBlock) {
+    func loadBlock(_ block: SnapshotBlock) {
         switch block.kind {
         case .begin, .end: return
         case .tags: takeTags(block)
         case .savedState: takeSavedState(block)
         case .entries, .tombstones:
             noteSavedState(of: block.partition)
-            takeThings(block)
+            loadItems(block)
         }
     }
 
@@ -67,7 +67,7 @@ final class SnapshotIntake: @unchecked Sendable {
     private func takeTags(_ block: SnapshotBlock) {
         guard case .told(_, let excerpt) = try? TagMessage(decoding: block.contents.span) else { return }
         let latest = (shard.loop.now + HybridClock.aheadMax).milliseconds
-        shard.assumeIsolated { $0.learn(excerpt.upTo(milliseconds: latest)) }
+        shard.assumeIsolated { $0.mergeTags(excerpt.upTo(milliseconds: latest)) }
     }
 
     /// Loads a replica's state without its times in the future, which come from a wrong clock. Such a floor would make
@@ -90,39 +90,45 @@ final class SnapshotIntake: @unchecked Sendable {
 
     /// Loads a block of entries or tombstones. If its contents are malformed despite a valid checksum, which means that
     /// another program wrote them, the block is loaded as far as it can be read.
-    private func takeThings(_ block: SnapshotBlock) {
+    private func loadItems(_ block: SnapshotBlock) {
         var reader = WireReader(block.contents.span)
         var latest: UInt64 = 0
         while reader.remaining > 0 {
-            guard let (version, outcome) = try? takeThing(&reader, block) else { break }
+            guard let (version, outcome) = try? loadItem(&reader, block) else { break }
             if outcome == .taken { latest = max(latest, version.time) }
             if block.kind == .entries { tally.count(outcome) }
         }
         keyspace.merge(time: latest)
     }
 
-    private func takeThing(
+    private func loadItem(
         _ reader: inout WireReader, _ block: SnapshotBlock
     ) throws(WireFault) -> (Version, Restored) {
-        let place = keyspace.box.contents.table.partitions.place(of: block.partition)
+        let localPartition = keyspace.box.contents.table.partitions.localPartition(of: block.partition)
         let now = shard.loop.now.milliseconds
         guard block.kind == .entries else {
             let keyHash = try reader.number(UInt64.self)
             let version = Version(time: try reader.number(), node: try reader.number())
-            return (version, keyspace.box.contents.table.restore(tombstone: keyHash, version, at: place, now: now))
+            return (
+                version, keyspace.box.contents.table.restore(tombstone: keyHash, version, at: localPartition, now: now)
+            )
         }
         let length = Int(try reader.number(UInt32.self))
         let version = Version(time: try reader.number(), node: try reader.number())
         let entry = try reader.span(length)
-        let outcome = take(entry, version, of: block.partition, at: place)
+        let outcome = restoreEntry(entry, version, of: block.partition, at: localPartition)
         if outcome == .full, let parts = try? EntryCodec.Parts(entry), parts.isKept { tally.keptUnfitting += 1 }
         return (version, outcome)
     }
 
-    private func take(_ entry: Span<UInt8>, _ version: Version, of partition: PartitionID, at place: Int) -> Restored {
+    private func restoreEntry(
+        _ entry: Span<UInt8>, _ version: Version, of partition: PartitionID, at localPartition: Int
+    ) -> Restored {
         let box = keyspace.box
         let now = keyspace.now
-        guard EntryCodec.isPart(entry) else { return box.contents.table.restore(entry, version, at: place, now: now) }
+        guard EntryCodec.isPart(entry) else {
+            return box.contents.table.restore(entry, version, at: localPartition, now: now)
+        }
         // A structure that has lost a part to damage is left out.
         var tree = trees.removeValue(forKey: partition) ?? TreeEntry()
         guard tree.add(part: entry) else { return .foreign }
@@ -131,7 +137,7 @@ final class SnapshotIntake: @unchecked Sendable {
             trees[partition] = tree
             return .unfinished
         }
-        return box.contents.table.restore(entry, elements: tree.elements, version, at: place, now: now)
+        return box.contents.table.restore(entry, elements: tree.elements, version, at: localPartition, now: now)
     }
 }
 

@@ -53,7 +53,7 @@ package struct SnapshotLoading: Sendable {
             for shard in cache.shards { shard.loop.wait {} }
             for (index, blocks) in batch.enumerated() where !blocks.isEmpty {
                 let intake = intakes[index]
-                cache.shards[index].loop.execute { for block in blocks { intake.take(block) } }
+                cache.shards[index].loop.execute { for block in blocks { intake.loadBlock(block) } }
             }
         }
         var tally = SnapshotTally()

@@ -50,7 +50,7 @@ package final class SnapshotRun: @unchecked Sendable {
         } then: { [self] file in
             self.file = file
             open = cache.shards.count
-            for shard in cache.shards { SnapshotPart(shard, savedState, self, isHurried: header.isLast).goOn() }
+            for shard in cache.shards { SnapshotPart(shard, savedState, self, isHurried: header.isLast).resumeWalk() }
         }
     }
 
@@ -58,19 +58,19 @@ package final class SnapshotRun: @unchecked Sendable {
     package func cancel() {
         loop.assertInLoop()
         isCancelled = true
-        goOn()
+        writeNextPiece()
     }
 
     /// Queues a piece from one of the loops.
-    fileprivate func received(_ blocks: [SnapshotBlock], from part: SnapshotPart, isLast: Bool) {
+    fileprivate func queueBlocks(_ blocks: [SnapshotBlock], from part: SnapshotPart, isLast: Bool) {
         loop.execute { [self] in
             guard !hasEnded else { return }
             waiting.append(Piece(part: part, blocks: blocks, isLast: isLast))
-            goOn()
+            writeNextPiece()
         }
     }
 
-    private func goOn() {
+    private func writeNextPiece() {
         guard !isBusy, !hasEnded else { return }
         guard !isCancelled else { return end(.cancelled) }
         guard let file else { return }
@@ -78,7 +78,7 @@ package final class SnapshotRun: @unchecked Sendable {
             work { () throws(HostFile.Fault) in
                 try file.append(piece.blocks)
             } then: { [self] in
-                if piece.isLast { open -= 1 } else { piece.part.goOn() }
+                if piece.isLast { open -= 1 } else { piece.part.resumeWalk() }
             }
         } else if open == 0 {
             work { () throws(HostFile.Fault) in
@@ -105,7 +105,7 @@ package final class SnapshotRun: @unchecked Sendable {
             switch result {
             case .success(let value):
                 next(value)
-                goOn()
+                writeNextPiece()
             case .failure(let fault): end(.failed(reason: "\(fault)"))
             }
         }
@@ -129,7 +129,7 @@ package final class SnapshotRun: @unchecked Sendable {
 
 /// Walks one loop's shard for a `SnapshotRun`.
 private final class SnapshotPart: @unchecked Sendable {
-    // Used on the shard's loop only, except for `goOn`.
+    // Used on the shard's loop only, except for `resumeWalk`.
 
     private let shard: CacheShard
     private let savedState: SnapshotRun.SavedStateLookup
@@ -152,16 +152,16 @@ private final class SnapshotPart: @unchecked Sendable {
     }
 
     /// Continues the walk until it has blocks to write.
-    func goOn() {
+    func resumeWalk() {
         shard.loop.execute { [self] in step() }
     }
 
     private func step() {
         shard.lendKeyspace().advance(&walk, savedState: savedState)
         if walk.isReady {
-            run.received(walk.takeBlocks(), from: self, isLast: walk.isDone)
+            run.queueBlocks(walk.takeBlocks(), from: self, isLast: walk.isDone)
         } else if isHurried {
-            goOn()
+            resumeWalk()
         } else {
             rest()
         }

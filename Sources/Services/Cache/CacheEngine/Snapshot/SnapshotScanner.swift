@@ -4,9 +4,9 @@ import Reactor
 /// Reads the blocks of a snapshot in order, skipping damaged regions.
 package struct SnapshotScanner {
     /// Reads `length` bytes at an offset, or fewer at the end of the file.
-    private let read: (_ place: Int, _ length: Int) -> [UInt8]
+    private let read: (_ offset: Int, _ length: Int) -> [UInt8]
     private let byteCount: Int
-    private var place = 0
+    private var offset = 0
     private var blocks: UInt64 = 0
     private var hasEnded = false
     /// Bytes that no block could be read from.
@@ -15,7 +15,7 @@ package struct SnapshotScanner {
     /// The bytes read at a time when searching for the next block.
     private static let windowBytes = 64 << 10
 
-    package init(byteCount: Int, read: @escaping (_ place: Int, _ length: Int) -> [UInt8]) {
+    package init(byteCount: Int, read: @escaping (_ offset: Int, _ length: Int) -> [UInt8]) {
         self.byteCount = byteCount
         self.read = read
     }
@@ -25,17 +25,17 @@ package struct SnapshotScanner {
 
     /// The next intact block, or nil at the end.
     package mutating func next() -> SnapshotBlock? {
-        while place < byteCount {
-            let start = place
-            guard let head = SnapshotBlock.Head(read(place, SnapshotBlock.headBytes).span, at: place) else {
+        while offset < byteCount {
+            let start = offset
+            guard let head = SnapshotBlock.Head(read(offset, SnapshotBlock.headBytes).span, at: offset) else {
                 findHead()
-                damagedBytes += place - start
+                damagedBytes += offset - start
                 continue
             }
-            place = min(byteCount, place + SnapshotBlock.headBytes + head.length)
+            offset = min(byteCount, offset + SnapshotBlock.headBytes + head.length)
             let contents = read(start + SnapshotBlock.headBytes, head.length)
             guard contents.count == head.length, XXH3.hash(contents.span, seed: 0) == head.hash else {
-                damagedBytes += place - start
+                damagedBytes += offset - start
                 continue
             }
             let block = SnapshotBlock(head.kind, head.partition, count: head.count, contents: contents)
@@ -44,26 +44,26 @@ package struct SnapshotScanner {
                 return block
             }
             var reader = WireReader(contents.span)
-            hasEnded = place == byteCount && (try? reader.number(UInt64.self)) == blocks
+            hasEnded = offset == byteCount && (try? reader.number(UInt64.self)) == blocks
         }
         return nil
     }
 
     /// Moves on to the next place where a block begins, or to the end.
     private mutating func findHead() {
-        place += 1
-        while place < byteCount {
-            let window = read(place, Self.windowBytes)
+        offset += 1
+        while offset < byteCount {
+            let window = read(offset, Self.windowBytes)
             let last = window.count - SnapshotBlock.headBytes
             guard last >= 0 else { break }
             for index in 0...last where window[index] == UInt8(truncatingIfNeeded: SnapshotBlock.magic) {
                 let bytes = window.span.extracting(index..<index + SnapshotBlock.headBytes)
-                guard SnapshotBlock.Head(bytes, at: place + index) != nil else { continue }
-                place += index
+                guard SnapshotBlock.Head(bytes, at: offset + index) != nil else { continue }
+                offset += index
                 return
             }
-            place += last + 1
+            offset += last + 1
         }
-        place = byteCount
+        offset = byteCount
     }
 }

@@ -21,7 +21,7 @@ package struct SnapshotWalk: Sendable {
     private var blocks: [SnapshotBlock] = []
     private var finishedBytes = 0
     /// The index of the current partition in the table.
-    private var place = 0
+    private var localPartition = 0
     private var stage: Stage
     /// The contents of the next block.
     private var things = SnapshotItems()
@@ -62,12 +62,12 @@ package struct SnapshotWalk: Sendable {
         var visits = Self.stepVisits
         let bytesMax = finishedBytes + things.byteCount + Self.stepBytes
         while !isReady, visits > 0, finishedBytes + things.byteCount < bytesMax {
-            guard place < contents.table.partitions.cacheCount else {
+            guard localPartition < contents.table.partitions.cacheCount else {
                 isDone = true
                 return
             }
             visits -= 1
-            let id = contents.table.partitions.id(at: place)
+            let id = contents.table.partitions.id(at: localPartition)
             guard trees.isEmpty else {
                 writePart(of: id)
                 continue
@@ -75,8 +75,8 @@ package struct SnapshotWalk: Sendable {
             switch stage {
             case .tags(let first): stage = writeTags(contents.tags, from: first)
             case .savedState:
-                guard !contents.table.partitions[place].isVacant else {
-                    place += 1
+                guard !contents.table.partitions[localPartition].isVacant else {
+                    localPartition += 1
                     continue
                 }
                 if let savedState = savedState(id) { finish(savedState.block(of: id)) }
@@ -88,10 +88,10 @@ package struct SnapshotWalk: Sendable {
                 stage = next.map { .entries($0) } ?? .tombstones(0)
                 close(.entries, id, isLast: next == nil)
             case .tombstones(let start):
-                let next = contents.table.writeTombstones(at: place, from: start, to: &things)
+                let next = contents.table.writeTombstones(at: localPartition, from: start, to: &things)
                 close(.tombstones, id, isLast: next == nil)
                 stage = next.map { .tombstones($0) } ?? .savedState
-                if next == nil { place += 1 }
+                if next == nil { localPartition += 1 }
             }
         }
     }

@@ -41,7 +41,7 @@ package final class WaitingRoom {
             return answer(nil)
         }
         answers[id] = answer
-        settle()
+        updateHookAndTimer()
     }
 
     /// Ends the wait with this id and answers it with nil. Does nothing if the wait has already ended.
@@ -82,11 +82,11 @@ package final class WaitingRoom {
     /// Answers the woken waits. It updates its own state first, because an answer may start another wait.
     private func perform(_ wakes: [WaitTable.Wake]) {
         let due = wakes.map { (answer: answers.removeValue(forKey: $0.id), target: $0.target) }
-        settle()
+        updateHookAndTimer()
         for (answer, target) in due { answer?(target) }
     }
 
-    private func settle() {
+    private func updateHookAndTimer() {
         keyspace.box.contents.waitingRoom = table.isEmpty ? nil : self
         guard let wakeAt = table.wakeAt else {
             timer?.stop()

@@ -62,7 +62,7 @@ package struct BreakerGate: Sendable {
 
     /// Gives back the turns that a lease has not used, and returns the refused workers that should get them now.
     /// Waking all of them would let the same idle worker take every turn.
-    package mutating func settle(_ turns: [String], taken: [LeasedJob]) -> [UInt64] {
+    package mutating func returnUnusedTurns(_ turns: [String], taken: [LeasedJob]) -> [UInt64] {
         var next: [UInt64] = []
         for queue in turns where !taken.contains(where: { $0.queue == queue }) {
             nextAt[queue] = nil

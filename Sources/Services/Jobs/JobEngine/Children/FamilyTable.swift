@@ -50,7 +50,7 @@ final class FamilyTable {
     }
 
     /// Call it before the child's state changes to `state`.
-    func count(_ child: JobRow, as state: JobState) throws(DatabaseFault) {
+    func countStateChange(_ child: JobRow, as state: JobState) throws(DatabaseFault) {
         guard child.state.isSettled || state.isSettled else { return }
         guard let parent = try selectParent.bind(child.id.rawValue).first({ JobID(rawValue: $0.uint(0)) }) else {
             throw JobTables.damaged(child.id)
@@ -67,7 +67,7 @@ final class FamilyTable {
     func remove(_ job: JobRow) throws(DatabaseFault) {
         if job.extras.contains(.parent) { try deleteCounts.bind(job.id.rawValue).run() }
         guard job.extras.contains(.child) else { return }
-        if !job.state.isSettled { try count(job, as: .cancelled) }
+        if !job.state.isSettled { try countStateChange(job, as: .cancelled) }
         try deleteChild.bind(job.id.rawValue).run()
     }
 

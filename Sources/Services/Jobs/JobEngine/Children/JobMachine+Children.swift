@@ -16,11 +16,11 @@ extension JobMachine {
         let answer = try finishStep(request.name, Array(#"{"count":\#(children.count)}"#.utf8), of: parent)
         guard case .steps = answer else { return answer }
 
-        let place = queues.place(of: parent.queue)
+        let queueIndex = queues.index(of: parent.queue)
         let tag = parent.id.parentTag
         for var child in children {
             child.tags.append(tag)
-            _ = try enqueue(child, place, parent.queue, parent: parent.id)
+            _ = try enqueue(child, queueIndex, parent.queue, parent: parent.id)
         }
         counts.unfinished += children.count
         try families.set(counts, of: parent.id)

@@ -45,7 +45,7 @@ package struct DurableFastPath: Sendable {
 
     mutating func add(_ append: Append) { uncommitted.append(append) }
 
-    mutating func note(_ write: RaftWrite) {
+    mutating func trackOtherEntries(_ write: RaftWrite) {
         let other = write.entries.last { entry in !uncommitted.contains { $0.position.index == entry.index } }
         lastOther = other?.index ?? lastOther
     }

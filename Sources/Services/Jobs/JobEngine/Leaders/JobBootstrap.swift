@@ -17,7 +17,7 @@ package import Reactor
 // more nodes. The other is given up if it never had a job; otherwise its nodes refuse jobs (Job rule 44).
 
 package enum JobBootstrapDirective: Hashable, Sendable {
-    /// Write `record` to disk, then call `kept`.
+    /// Write `record` to disk, then call `handleSaved`.
     case keep
     case ask(NodeID, JobManifestQuestion)
     /// `manifest` has changed.
@@ -122,7 +122,7 @@ extension JobBootstrap {
         let wasAlone = isAlone
         self.roster = roster
         self.linked = linked
-        // For a node with data, the next `weigh` takes this back before any request is refused.
+        // For a node with data, the next `resolveRivals` takes this back before any request is refused.
         if wasAlone, !isAlone, manifest != nil { isUnconfirmed = true }
         asked = asked.filter { linked[$0] != nil }
         manifests = manifests.filter { linked[$0.key] != nil }
@@ -133,12 +133,12 @@ extension JobBootstrap {
 
     /// To be called every second until jobs have begun, and when `keep` is done.
     package mutating func advance(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
-        guard isKept, isProposing else { return learn(using: &random) }
+        guard isKept, isProposing else { return requestManifest(using: &random) }
         guard others.allSatisfy({ linked[$0] != nil }) else { return [] }
         guard let draft = record.draft else {
             record.draft = makeDraft(above: manifest?.revision ?? 0, using: &random)
             agreed = []
-            return keep()
+            return requestSave()
         }
         guard !others.allSatisfy(agreed.contains) else { return begin(draft) }
         let open = others.filter { !agreed.contains($0) && !asked.contains($0) }
@@ -146,7 +146,7 @@ extension JobBootstrap {
         return open.map { .ask($0, .agree(draft, roster: roster.version)) }
     }
 
-    private func learn(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
+    private func requestManifest(using random: inout some RandomNumberGenerator) -> [JobBootstrapDirective] {
         guard rivals.isEmpty, !isUnconfirmed else { return askAll() }
         guard manifest == nil, let id = linked.keys.sorted().randomElement(using: &random) else { return [] }
         return [.ask(id, .know(above: 0))]
@@ -164,16 +164,16 @@ extension JobBootstrap {
         renewed = [:]
         agreed = []
         asked = []
-        return keep() + [.changed]
+        return requestSave() + [.changed]
     }
 
-    private mutating func keep() -> [JobBootstrapDirective] {
+    private mutating func requestSave() -> [JobBootstrapDirective] {
         isKept = false
         return [.keep]
     }
 
     /// The record is on the disk.
-    package mutating func kept(_ record: Record) { isKept = record == self.record }
+    package mutating func handleSaved(_ record: Record) { isKept = record == self.record }
 
     private func makeDraft(
         above revision: UInt32, using random: inout some RandomNumberGenerator
@@ -228,7 +228,7 @@ extension JobBootstrap {
         case .know(let revision):
             guard let manifest, manifest.revision > revision else { return (.no, []) }
             return (.begun(manifest), [])
-        case .begun(let other): return (.agreed, note(other, at: node))
+        case .begun(let other): return (.agreed, handleManifest(other, at: node))
         case .agree(let other, let version):
             guard other.partitions.count == partitions, version == roster.version else { return (.no, []) }
             if let manifest, other.id != manifest.id || other.revision <= manifest.revision {
@@ -237,31 +237,31 @@ extension JobBootstrap {
             guard other != record.draft else { return (.agreed, isKept ? [] : [.keep]) }
             if let draft = record.draft, draft.revision >= other.revision { return (.promised(draft.revision), []) }
             record.draft = other
-            return (.agreed, keep())
+            return (.agreed, requestSave())
         }
     }
 
-    private mutating func note(_ manifest: JobManifest, at node: NodeID) -> [JobBootstrapDirective] {
+    private mutating func handleManifest(_ manifest: JobManifest, at node: NodeID) -> [JobBootstrapDirective] {
         let hadRivals = !rivals.isEmpty
         if linked[node] != nil { manifests[node] = manifest }
-        let directives = take(manifest)
+        let directives = adoptManifest(manifest)
         // Nodes that had no manifest when they were linked count too.
         return hadRivals || rivals.isEmpty ? directives : directives + askAll()
     }
 
     /// Adopts a manifest that is in force elsewhere, if this node has none or an earlier revision of it.
-    private mutating func take(_ other: JobManifest) -> [JobBootstrapDirective] {
+    private mutating func adoptManifest(_ other: JobManifest) -> [JobBootstrapDirective] {
         guard other.partitions.count == partitions else { return [] }
         guard manifest.map({ $0.id == other.id && $0.revision < other.revision }) ?? true else { return [] }
         return adopt(other)
     }
 
     /// - Parameter answer: nil if the node did not answer.
-    package mutating func answered(
+    package mutating func handleAnswer(
         _ node: NodeID, _ question: JobManifestQuestion, _ answer: JobManifestAnswer?,
         using random: inout some RandomNumberGenerator
     ) -> [JobBootstrapDirective] {
-        if case .begun(let manifest) = answer { return note(manifest, at: node) }
+        if case .begun(let manifest) = answer { return handleManifest(manifest, at: node) }
         guard case .agree(let draft, _) = question else { return [] }
         asked.remove(node)
         guard draft == record.draft else { return [] }
@@ -272,7 +272,7 @@ extension JobBootstrap {
         case .promised(let revision):
             record.draft = makeDraft(above: max(revision, draft.revision), using: &random)
             agreed = []
-            return keep()
+            return requestSave()
         // The node has a different roster, or did not answer. It is asked again within a second.
         case .no, .begun, nil: return []
         }
@@ -291,7 +291,7 @@ extension JobBootstrap {
     /// - Parameters:
     ///   - use: the use that each node reports, including this one.
     ///   - holders: the nodes that have copies under this node's manifest.
-    package mutating func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: MonotonicTime)
+    package mutating func resolveRivals(_ use: [NodeID: JobUse], holders: Set<NodeID>, at now: MonotonicTime)
         -> [JobBootstrapDirective]
     {
         let rivals = rivals

@@ -44,14 +44,14 @@ extension JobPartitionView {
         let staying = peers.keys.filter { $0 != own && report(of: $0)?.mayLead == true }
         guard staying.contains(node) else { return [] }
         return staying.filter { other in
-            other != node && !hearEachOther(node, other)
+            other != node && !areConnected(node, other)
                 && !staying.contains {
-                    $0 != node && $0 != other && hearEachOther($0, node) && hearEachOther($0, other)
+                    $0 != node && $0 != other && areConnected($0, node) && areConnected($0, other)
                 }
         }
     }
 
-    private func hearEachOther(_ one: NodeID, _ other: NodeID) -> Bool {
+    private func areConnected(_ one: NodeID, _ other: NodeID) -> Bool {
         report(of: one)?.notes.unheard.contains(other) == false
             && report(of: other)?.notes.unheard.contains(one) == false
     }

@@ -19,9 +19,9 @@ package struct JobPaths: Sendable {
     package init() {}
 
     /// Whether reports of that node arrive over its link.
-    package func hears(_ node: NodeID) -> Bool { (silence[node] ?? .max) < Self.silenceMax }
+    package func hasDirectContact(_ node: NodeID) -> Bool { (silence[node] ?? .max) < Self.silenceMax }
 
-    package mutating func heard(_ node: NodeID) { silence[node] = 0 }
+    package mutating func recordContact(_ node: NodeID) { silence[node] = 0 }
 
     /// Once a second.
     package mutating func tick() { silence = silence.mapValues { min($0 + 1, Self.silenceMax) } }
@@ -35,8 +35,10 @@ package struct JobPaths: Sendable {
         silence = Dictionary(uniqueKeysWithValues: linked.map { ($0, silence[$0] ?? 0) })
         let before = paths
         paths = Dictionary(uniqueKeysWithValues: linked.map { ($0, .direct) })
-        for node in present where !hears(node) {
-            let relays = unheard.filter { hears($0.key) && !$0.value.contains(node) }.map { Path.through($0.key) }
+        for node in present where !hasDirectContact(node) {
+            let relays = unheard.filter { hasDirectContact($0.key) && !$0.value.contains(node) }.map {
+                Path.through($0.key)
+            }
             if let path = before[node], relays.contains(path) {
                 paths[node] = path
             } else if let relay = unheard.keys.filter({ relays.contains(.through($0)) }).min() {

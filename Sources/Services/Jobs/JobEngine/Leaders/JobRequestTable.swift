@@ -17,7 +17,7 @@ package enum JobRequestEnd: Hashable, Sendable {
 }
 
 package enum JobRequestDirective: Hashable, Sendable {
-    /// Send the request, and call `unsent` if that fails.
+    /// Send the request, and call `handleUnsent` if that fails.
     case send(UInt64, to: NodeID)
     /// Tell the node that the answer is no longer needed.
     case recall(UInt64, from: NodeID)
@@ -81,14 +81,14 @@ extension JobRequestTable {
     }
 
     /// Notes a node's answer. Returns false if the request has already ended, or has gone to another leader.
-    package mutating func answered(_ number: UInt64, by node: NodeID) -> Bool {
+    package mutating func acceptAnswer(_ number: UInt64, by node: NodeID) -> Bool {
         (requests[number]?.sentTo ?? node) == node && remove(number) != nil
     }
 
     /// The node doesn't lead, or has stopped leading with the request in its log.
     package mutating func turnedDown(_ number: UInt64, by node: NodeID, at now: MonotonicTime) {
         guard requests[number]?.sentTo == node else { return }
-        takeBack(number)
+        markForResend(number)
         retryAt = retryAt ?? now + Self.retryTime
     }
 
@@ -98,7 +98,7 @@ extension JobRequestTable {
     }
 
     /// Schedules a retry for a request that could not be sent.
-    package mutating func unsent(_ number: UInt64, at now: MonotonicTime) {
+    package mutating func handleUnsent(_ number: UInt64, at now: MonotonicTime) {
         guard requests[number] != nil else { return }
         requests[number]?.sentTo = nil
         retryAt = retryAt ?? now + Self.retryTime
@@ -145,19 +145,19 @@ extension JobRequestTable {
         guard routes != self.routes else { return [] }
         self.routes = routes
         for (number, request) in requests where request.sentTo != nil {
-            if request.sentTo != route(of: request.partition).leader { takeBack(number) }
+            if request.sentTo != route(of: request.partition).leader { markForResend(number) }
         }
         pushAll()
         return takeOutbox()
     }
 
     /// A link to that node has broken: answers may have been lost with it.
-    package mutating func lost(_ node: NodeID, at now: MonotonicTime) {
-        for (number, request) in requests where request.sentTo == node { takeBack(number) }
+    package mutating func handleLinkLost(_ node: NodeID, at now: MonotonicTime) {
+        for (number, request) in requests where request.sentTo == node { markForResend(number) }
         retryAt = retryAt ?? now + Self.retryTime
     }
 
-    private mutating func takeBack(_ number: UInt64) {
+    private mutating func markForResend(_ number: UInt64) {
         requests[number]?.sentTo = nil
         requests[number]?.mayStand = true
     }

@@ -8,7 +8,7 @@ extension JobMachine {
     /// - Parameter leasesMayEnd: false in a leader's first seconds, or all running jobs would go to a second worker
     ///   after an outage (Job rule 22).
     func advance(to time: WallTime, leasesMayEnd: Bool) throws(DatabaseFault) -> Bool {
-        enter(time)
+        advanceTime(time)
         var left = JobLimits.jobsPerEntryMax
         for state in [JobState.retrying, .scheduled, .leased] where state != .leased || leasesMayEnd {
             let ids = try tables.due(left, state, at: time)
@@ -66,7 +66,7 @@ extension JobMachine {
 
     /// Deletes a bounded number of jobs that are over their queue's limits, beginning with the queue at `start`.
     func dropOld(from start: Int = 0, at time: WallTime) throws(DatabaseFault) {
-        enter(time)
+        advanceTime(time)
         var left = Self.dropsPerStep
         for step in 0..<min(queues.rows.count, Self.queuesPerStep) {
             while left > 0, let id = try nextToDrop((start + step) % queues.rows.count, at: time) {
@@ -82,10 +82,11 @@ extension JobMachine {
         try requests.forget(Self.dropsPerStep, at: time)
     }
 
-    private func nextToDrop(_ place: Int, at time: WallTime) throws(DatabaseFault) -> JobID? {
-        let row = queues.rows[place]
+    private func nextToDrop(_ queueIndex: Int, at time: WallTime) throws(DatabaseFault) -> JobID? {
+        let row = queues.rows[queueIndex]
         let age = min((row.retention ?? defaultRetention).age, JobLimits.waitMax)
-        if let oldest = try oldestSettled(place), isOverfull(place) || oldest.rank < (time - age).milliseconds {
+        if let oldest = try oldestSettled(queueIndex), isOverfull(queueIndex) || oldest.rank < (time - age).milliseconds
+        {
             return oldest.id
         }
         guard row[.dead] > 0, let oldest = try tables.first(1, .dead, in: row.id).first else { return nil }
@@ -93,20 +94,20 @@ extension JobMachine {
     }
 
     /// Called when a job settles. Drops up to two old jobs, so that an overfull queue shrinks back to its limit.
-    func makeRoom(_ place: Int) throws(DatabaseFault) {
-        for _ in 0..<2 where isOverfull(place) {
-            if let oldest = try oldestSettled(place) { try drop(oldest.id) }
+    func makeRoom(_ queueIndex: Int) throws(DatabaseFault) {
+        for _ in 0..<2 where isOverfull(queueIndex) {
+            if let oldest = try oldestSettled(queueIndex) { try drop(oldest.id) }
         }
     }
 
-    private func isOverfull(_ place: Int) -> Bool {
-        let row = queues.rows[place]
+    private func isOverfull(_ queueIndex: Int) -> Bool {
+        let row = queues.rows[queueIndex]
         let limit = row.retention ?? defaultRetention
         return row.settledCount > limit.count || row.settledBytes > limit.bytes
     }
 
-    private func oldestSettled(_ place: Int) throws(DatabaseFault) -> JobPosition? {
-        let row = queues.rows[place]
+    private func oldestSettled(_ queueIndex: Int) throws(DatabaseFault) -> JobPosition? {
+        let row = queues.rows[queueIndex]
         var oldest: JobPosition?
         for state in [JobState.completed, .cancelled] where row[state] > 0 {
             guard let first = try tables.first(1, state, in: row.id).first else { continue }

@@ -28,8 +28,8 @@ extension QueueLeftovers {
 extension JobMachine {
     /// Leaves no row with the queue's id, because the next new queue may get that id.
     func deleteQueue(_ name: String, _ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer {
-        guard let place = queues.place(of: name) else { return .refused(.notFound) }
-        let queue = queues.rows[place]
+        guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
+        let queue = queues.rows[queueIndex]
         let leftovers = try leftovers(of: queue)
         guard leftovers.isEmpty else { return .leftovers(leftovers) }
 

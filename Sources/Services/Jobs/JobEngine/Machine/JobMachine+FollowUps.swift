@@ -16,7 +16,7 @@ extension JobMachine {
             var new = followUp.job
             new.payload = Self.payload(new.payload, parent: job, result, error)
             new.tags.append(job.id.parentTag)
-            _ = try enqueue(new, queues.place(of: job.queue), job.queue)
+            _ = try enqueue(new, queues.index(of: job.queue), job.queue)
         }
     }
 

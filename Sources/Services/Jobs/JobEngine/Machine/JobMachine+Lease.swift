@@ -6,20 +6,20 @@ extension JobMachine {
     func lease(_ request: LeaseRequest) throws(DatabaseFault) -> JobAnswer {
         var grant = Grant(request)
         for name in request.queues {
-            guard let place = queues.place(of: name), !queues.rows[place].isPaused else { continue }
-            let queue = queues.rows[place].id
+            guard let queueIndex = queues.index(of: name), !queues.rows[queueIndex].isPaused else { continue }
+            let queue = queues.rows[queueIndex].id
             let room = turns(of: queue).room
             let before = grant.jobs.count
             // Loop, so that further jobs make up for any damaged ones.
-            while grant.hasRoom, grant.jobs.count - before < room, queues.rows[place][.ready] > 0 {
+            while grant.hasRoom, grant.jobs.count - before < room, queues.rows[queueIndex][.ready] > 0 {
                 let found = try candidates(queue, request, min(grant.countLeft, room - (grant.jobs.count - before)))
                 guard !found.isEmpty else { break }
-                let readyBefore = queues.rows[place][.ready]
+                let readyBefore = queues.rows[queueIndex][.ready]
                 let lastJobBefore = last.job
                 for candidate in found where grant.hasRoom { try lease(candidate.id, &grant) }
                 // A pass that changes no job would repeat for ever: the index disagrees with the rows. The follow-up of
                 // a damaged job can leave the count as it was.
-                guard queues.rows[place][.ready] != readyBefore || last.job != lastJobBefore else {
+                guard queues.rows[queueIndex][.ready] != readyBefore || last.job != lastJobBefore else {
                     throw JobTables.damaged(found[0].id)
                 }
             }
@@ -31,8 +31,8 @@ extension JobMachine {
     /// Returns false if `lease` would hand out nothing, and the request has no stored outcome to repeat.
     func mayGrant(_ request: LeaseRequest, id: WriteID?) throws(DatabaseFault) -> Bool {
         if let id, try requests.outcome(of: id, at: time) != nil { return true }
-        for place in request.queues.compactMap(queues.place) where turns(of: queues.rows[place].id).room > 0 {
-            let row = queues.rows[place]
+        for queueIndex in request.queues.compactMap(queues.index) where turns(of: queues.rows[queueIndex].id).room > 0 {
+            let row = queues.rows[queueIndex]
             if !row.isPaused, row[.ready] > 0, try !candidates(row.id, request, 1).isEmpty { return true }
         }
         return false

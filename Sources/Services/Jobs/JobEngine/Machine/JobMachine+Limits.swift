@@ -9,16 +9,16 @@ import Reactor
 extension JobMachine {
     func setRules(_ name: String, _ change: RulesChange, _ tables: AutomationTables) throws(DatabaseFault) -> JobAnswer
     {
-        guard let place = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
+        guard let queueIndex = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
         beginChange()
-        let queue = queues.rows[place]
+        let queue = queues.rows[queueIndex]
         try tables.rules.set(change.applied(to: tables.rules[queue.id] ?? QueueRules()), of: queue, at: time)
-        return .queues([try figures(place)])
+        return .queues([try figures(queueIndex)])
     }
 
     /// Gives a queue the rules that come with its first message or schedule.
-    func adopt(_ rules: QueueRules?, for place: Int) throws(DatabaseFault) {
-        let queue = queues.rows[place]
+    func adopt(_ rules: QueueRules?, for queueIndex: Int) throws(DatabaseFault) {
+        let queue = queues.rows[queueIndex]
         guard let rules, let table = automation?.rules, table[queue.id]?.takesMessages != true else { return }
         beginChange()
         try table.set(table[queue.id].map(RulesChange(rules, [.messages]).applied) ?? rules, of: queue, at: time)
@@ -28,7 +28,7 @@ extension JobMachine {
         guard let rules = automation?.rules, !rules.rows.isEmpty, let row = rules.rows[queue] else {
             return Turns(isStrict: hasStrictTurns)
         }
-        let counts = queues.rows[queues.place(of: queue)]
+        let counts = queues.rows[queues.index(of: queue)]
         return Turns(row.setup.rules, row.window, counts: counts, isStrict: hasStrictTurns, at: time)
     }
 
@@ -143,20 +143,20 @@ extension JobMachine {
         guard let rules = automation?.rules else { return }
         if ready.all.count > 1, !rules.rows.isEmpty { try arrangeReadyTypes() }
         guard !rules.freed.isEmpty else { return }
-        let places = rules.freed.map(queues.place).sorted()
+        let queueIndexes = rules.freed.map(queues.index).sorted()
         rules.freed = []
-        for place in places where !queues.rows[place].isPaused && queues.rows[place][.ready] > 0 {
-            try noteReadyJobs(of: place)
+        for queueIndex in queueIndexes where !queues.rows[queueIndex].isPaused && queues.rows[queueIndex][.ready] > 0 {
+            try noteReadyJobs(of: queueIndex)
         }
     }
 
     /// Orders the announced types of each queue in which they compete for room.
     private func arrangeReadyTypes() throws(DatabaseFault) {
         for (name, announced) in Dictionary(grouping: ready.all, by: \.queue) where announced.count > 1 {
-            guard automation?.rules.byName[name] != nil, let place = queues.place(of: name) else { continue }
+            guard automation?.rules.byName[name] != nil, let queueIndex = queues.index(of: name) else { continue }
             var firsts: [(type: String, job: JobPosition)] = []
             for type in announced.map(\.type) {
-                let first = try tables.first(1, .ready, in: queues.rows[place].id, type: type)
+                let first = try tables.first(1, .ready, in: queues.rows[queueIndex].id, type: type)
                 firsts += first.map { (type, $0) }
             }
             ready.arrange(Turns.wakeOrder(firsts), of: name)
@@ -164,8 +164,8 @@ extension JobMachine {
     }
 
     func figures(of name: String, in queue: String) throws(DatabaseFault) -> JobAnswer {
-        guard let keys = automation?.keys, let place = queues.place(of: queue) else { return .refused(.notFound) }
-        let key = KeyTable.Key(queue: queues.rows[place].id, name: name)
+        guard let keys = automation?.keys, let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
+        let key = KeyTable.Key(queue: queues.rows[queueIndex].id, name: name)
         guard let row = try keys.row(of: key) else { return .refused(.notFound) }
         return .key(
             KeyFigures(

@@ -17,7 +17,7 @@ extension JobMachine {
         try move(&job, to: .cancelled, at: time)
         try tables.update(job)
         let answer = try details(of: id)
-        try makeRoom(queues.place(of: job.queue))
+        try makeRoom(queues.index(of: job.queue))
         return answer
     }
 
@@ -68,18 +68,18 @@ extension JobMachine {
     }
 
     func configure(_ name: String, _ change: QueueChange) throws(DatabaseFault) -> JobAnswer {
-        guard let place = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
+        guard let queueIndex = try findOrAddQueue(name) else { return .refused(.tooManyQueues) }
         beginChange()
-        let wasPaused = queues.rows[place].isPaused
-        if let isPaused = change.isPaused { queues[place].isPaused = isPaused }
-        if let retention = change.retention { queues[place].retention = retention }
-        if wasPaused && !queues.rows[place].isPaused { try noteReadyJobs(of: place) }
-        return .queues([try figures(place)])
+        let wasPaused = queues.rows[queueIndex].isPaused
+        if let isPaused = change.isPaused { queues[queueIndex].isPaused = isPaused }
+        if let retention = change.retention { queues[queueIndex].retention = retention }
+        if wasPaused && !queues.rows[queueIndex].isPaused { try noteReadyJobs(of: queueIndex) }
+        return .queues([try figures(queueIndex)])
     }
 
     /// Announces the ready jobs of a queue that was paused or full: for each type, as many as the queue has room for.
-    func noteReadyJobs(of place: Int) throws(DatabaseFault) {
-        let row = queues.rows[place]
+    func noteReadyJobs(of queueIndex: Int) throws(DatabaseFault) {
+        let row = queues.rows[queueIndex]
         let room = min(turns(of: row.id).room, JobLimits.jobsPerEntryMax)
         guard room > 0 else { return }
         let line = try line(of: row.id)
@@ -98,24 +98,24 @@ extension JobMachine {
     }
 
     func purge(_ name: String, _ states: [JobState]) throws(DatabaseFault) -> JobAnswer {
-        guard let place = queues.place(of: name) else { return .refused(.notFound) }
+        guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
         // Leased jobs stay, because workers are running them.
         let states = states.filter { $0 != .leased }
         var count = 0
-        for state in states where queues.rows[place][state] > 0 {
-            for position in try tables.first(JobLimits.jobsPerEntryMax - count, state, in: queues.rows[place].id) {
+        for state in states where queues.rows[queueIndex][state] > 0 {
+            for position in try tables.first(JobLimits.jobsPerEntryMax - count, state, in: queues.rows[queueIndex].id) {
                 try drop(position.id)
                 count += 1
             }
         }
-        let hasMore = states.contains { queues.rows[place][$0] > 0 }
+        let hasMore = states.contains { queues.rows[queueIndex][$0] > 0 }
         guard count > 0 || !hasMore else { throw DatabaseFault(.corrupt, "a queue counts jobs that it does not have") }
         return .changed(count: count, hasMore: hasMore)
     }
 
     func redrive(_ name: String, _ type: String?, _ max: Int) throws(DatabaseFault) -> JobAnswer {
-        guard let place = queues.place(of: name) else { return .refused(.notFound) }
-        let queue = queues.rows[place].id
+        guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
+        let queue = queues.rows[queueIndex].id
         let max = min(max, JobLimits.jobsPerEntryMax)
         let dead = try firstDead(max, type, in: queue)
         if !dead.isEmpty { beginChange() }

@@ -9,11 +9,11 @@ extension JobMachine {
             return try list(filter, after: position, limit: min(max(limit, 1), JobLimits.rowsPerPageMax))
         case .queues:
             var all: [QueueFigures] = []
-            for place in queues.rows.indices { all.append(try figures(place)) }
+            for queueIndex in queues.rows.indices { all.append(try figures(queueIndex)) }
             return .queues(all.sorted { $0.name < $1.name })
         case .queue(let name):
-            guard let place = queues.place(of: name) else { return .refused(.notFound) }
-            return .queues([try figures(place)])
+            guard let queueIndex = queues.index(of: name) else { return .refused(.notFound) }
+            return .queues([try figures(queueIndex)])
         // `JobStore` reads the file, once this answer shows that the copy has all that was acknowledged.
         case .filePart: return .filePart(JobFilePart())
         case .schedules(let filter): return .schedules(try automation?.schedules.page(filter) ?? [])
@@ -26,8 +26,8 @@ extension JobMachine {
         }
     }
 
-    func figures(_ place: Int) throws(DatabaseFault) -> QueueFigures {
-        let row = queues.rows[place]
+    func figures(_ queueIndex: Int) throws(DatabaseFault) -> QueueFigures {
+        let row = queues.rows[queueIndex]
         // A copy, because the figures go to another thread and ThreadSanitizer cannot see copy-on-write at work.
         let counts = row.counts.map(\.self)
         var figures = QueueFigures(name: row.name, retention: row.retention ?? defaultRetention, counts: counts)
@@ -104,9 +104,9 @@ extension JobMachine {
             return try lists.latest(max, before: before, from: lowest)
         }
         if let queue = filter.queue {
-            guard let place = queues.place(of: queue) else { return [] }
+            guard let queueIndex = queues.index(of: queue) else { return [] }
             let type = state == .ready || state == .dead ? filter.type : nil
-            return try lists.next(max, state, in: queues.rows[place].id, type: type, after: position)
+            return try lists.next(max, state, in: queues.rows[queueIndex].id, type: type, after: position)
         }
         return try merged(filter, state, after: position, max: max)
     }

@@ -6,8 +6,8 @@ extension JobMachine {
         switch (request.change, row) {
         case (.put(let schedule, let isPaused, let rules), _):
             if row == nil, try table.count >= JobLimits.schedulesMax { return .refused(.tooManySchedules) }
-            guard let place = try findOrAddQueue(request.name.queue) else { return .refused(.tooManyQueues) }
-            try adopt(rules, for: place)
+            guard let queueIndex = try findOrAddQueue(request.name.queue) else { return .refused(.tooManyQueues) }
+            try adopt(rules, for: queueIndex)
             let details = ScheduleDetails(
                 name: request.name, schedule: schedule, isPaused: isPaused ?? row?.details.isPaused ?? false,
                 createdAt: row?.details.createdAt ?? request.now, lastTick: row?.details.lastTick)
@@ -60,13 +60,13 @@ extension JobMachine {
 
     /// Tags the job with its schedule and tick. Those tags serve as the schedule's history.
     private func enqueueJob(of details: ScheduleDetails, tick: WallTime?) throws(DatabaseFault) -> Enqueued? {
-        guard let place = try findOrAddQueue(details.name.queue) else { return nil }
+        guard let queueIndex = try findOrAddQueue(details.name.queue) else { return nil }
         var job = details.schedule.job
         job.tags.append("schedule:\(details.name.id)")
         if let tick {
             let text = Timestamp(tick).rfc3339
             job.tags.append("tick:" + String(decoding: Array(span: text.span), as: UTF8.self))
         }
-        return try enqueue(job, place, queues.rows[place].id)
+        return try enqueue(job, queueIndex, queues.rows[queueIndex].id)
     }
 }

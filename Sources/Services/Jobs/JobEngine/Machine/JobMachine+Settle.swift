@@ -43,16 +43,16 @@ extension JobMachine {
         switch outcome {
         case .complete(let result):
             if hasStrictTurns, job.state == .dead, try hasFollowUpForDeath(job) { return .leaseLost }
-            try takeBackLoss(&job)
+            try undoLeaseExpiry(&job)
             return try complete(&job, result)
         case .extend(let lease, let progress):
             // The unique key may have gone to another job when this one died.
             guard job.state != .dead else { return .leaseLost }
             if hasStrictTurns, try !hasSlot(for: job) { return .leaseLost }
-            try takeBackLoss(&job)
+            try undoLeaseExpiry(&job)
             return try extend(&job, lease, progress)
         case .fail(let error, _, isFinal: true) where hasStrictTurns && job.state != .dead:
-            try takeBackLoss(&job)
+            try undoLeaseExpiry(&job)
             return try fail(&job, error, nil, true)
         case .fail(let error, _, _):
             try notes.set(error, of: job.id, job.token)
@@ -73,7 +73,7 @@ extension JobMachine {
     }
 
     /// Undoes a lease's expiry when its worker reports after all, so the lease counts as an attempt again.
-    private func takeBackLoss(_ job: inout JobRow) throws(DatabaseFault) {
+    private func undoLeaseExpiry(_ job: inout JobRow) throws(DatabaseFault) {
         try notes.deleteAttempt(of: job.id, job.token)
         job.attempt += 1
         job.lostCount -= min(job.lostCount, 1)
@@ -91,11 +91,11 @@ extension JobMachine {
         try move(&job, to: .completed, at: time)
         try tables.update(job)
 
-        let place = queues.place(of: job.queue)
-        queues[place].completed += 1
+        let queueIndex = queues.index(of: job.queue)
+        queues[queueIndex].completed += 1
         try noteSuccess(of: job)
         try followUp(job, result: result)
-        try makeRoom(place)
+        try makeRoom(queueIndex)
         return .done(.completed, expiresAt: nil)
     }
 
@@ -104,7 +104,7 @@ extension JobMachine {
     ) throws(DatabaseFault) -> Settled {
         try endAttempt(&job, .failed, error)
         job.lostCount = 0
-        queues[queues.place(of: job.queue)].failed += 1
+        queues[queues.index(of: job.queue)].failed += 1
         // A final failure is the worker's deliberate choice, and no sign of a broken handler.
         if !isFinal { try noteFailure(of: job, error) }
         if isFinal || job.attempt >= job.head.attemptsMax {

@@ -33,8 +33,8 @@ struct QueueRow {
 /// transaction writes a queue's row once, however many of its jobs it changes.
 struct QueueTable {
     private(set) var rows: [QueueRow] = []
-    private var places: [String: Int] = [:]
-    private var placesByID: [QueueID: Int] = [:]
+    private var indexes: [String: Int] = [:]
+    private var indexesByID: [QueueID: Int] = [:]
     private var changed: [Int] = []
     private var isChanged: [Bool] = []
 
@@ -77,15 +77,15 @@ struct QueueTable {
     }
 
     /// Returns the queue's index in `rows`, or nil if it does not exist.
-    func place(of name: String) -> Int? { places[name] }
+    func index(of name: String) -> Int? { indexes[name] }
 
-    func holds(_ id: QueueID) -> Bool { placesByID[id] != nil }
+    func holds(_ id: QueueID) -> Bool { indexesByID[id] != nil }
 
-    func name(of id: QueueID) -> String { rows[place(of: id)].name }
+    func name(of id: QueueID) -> String { rows[index(of: id)].name }
 
-    func place(of id: QueueID) -> Int {
-        guard let place = placesByID[id] else { preconditionFailure("a job of queue \(id.rawValue), which is gone") }
-        return place
+    func index(of id: QueueID) -> Int {
+        guard let index = indexesByID[id] else { preconditionFailure("a job of queue \(id.rawValue), which is gone") }
+        return index
     }
 
     /// Makes a queue. Its name must be new.
@@ -97,20 +97,20 @@ struct QueueTable {
     }
 
     /// Changing a row through this subscript schedules it for the next `save`.
-    subscript(place: Int) -> QueueRow {
-        get { rows[place] }
+    subscript(index: Int) -> QueueRow {
+        get { rows[index] }
         _modify {
-            if !isChanged[place] {
-                isChanged[place] = true
-                changed.append(place)
+            if !isChanged[index] {
+                isChanged[index] = true
+                changed.append(index)
             }
-            yield &rows[place]
+            yield &rows[index]
         }
     }
 
     mutating func save() throws(DatabaseFault) {
-        for place in changed {
-            let row = rows[place]
+        for index in changed {
+            let row = rows[index]
             update.bind(row.isPaused ? 1 : 0)
             if let retention = row.retention {
                 update.bind(retention.count).bind(retention.age).bind(retention.bytes)
@@ -120,14 +120,14 @@ struct QueueTable {
             for count in row.counts { update.bind(count) }
             update.bind(row.settledBytes).bind(row.enqueued).bind(row.completed).bind(row.failed)
             try update.bind(row.id.rawValue).run()
-            isChanged[place] = false
+            isChanged[index] = false
         }
         changed.removeAll(keepingCapacity: true)
     }
 
     private mutating func append(_ row: QueueRow) {
-        places[row.name] = rows.count
-        placesByID[row.id] = rows.count
+        indexes[row.name] = rows.count
+        indexesByID[row.id] = rows.count
         rows.append(row)
         isChanged.append(false)
     }

@@ -25,16 +25,16 @@ struct ReadyList {
     }
 
     private(set) var all: [ReadyJobs] = []
-    private var places: [Key: Int] = [:]
+    private var indexes: [Key: Int] = [:]
 
     /// Puts these types of a queue, which are all listed, into the given order.
     mutating func arrange(_ types: [String], of queue: String) {
         // Swift takes two encodings of one name as equal, where the tables have two types.
         var seen: Set<Int> = []
-        let old = types.compactMap { places[Key(queue: queue, type: $0)] }.filter { seen.insert($0).inserted }
-        for (place, jobs) in zip(old.sorted(), old.map { all[$0] }) {
-            all[place] = jobs
-            places[Key(queue: queue, type: jobs.type)] = place
+        let old = types.compactMap { indexes[Key(queue: queue, type: $0)] }.filter { seen.insert($0).inserted }
+        for (index, jobs) in zip(old.sorted(), old.map { all[$0] }) {
+            all[index] = jobs
+            indexes[Key(queue: queue, type: jobs.type)] = index
         }
     }
 
@@ -45,10 +45,10 @@ struct ReadyList {
             return
         }
         let key = Key(queue: queue, type: type)
-        if let place = places[key] {
-            all[place].count += count
+        if let index = indexes[key] {
+            all[index].count += count
         } else {
-            places[key] = all.count
+            indexes[key] = all.count
             all.append(ReadyJobs(queue: queue, type: type, count: count))
         }
     }

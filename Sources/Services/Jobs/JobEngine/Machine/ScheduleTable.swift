@@ -64,7 +64,8 @@ final class ScheduleTable {
     }
 
     func timings(after revision: UInt64) throws(DatabaseFault) -> [ScheduleTiming] {
-        try Self.whole(try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) })
+        try Self.requireReadable(
+            try selectChanged.bind(revision).bind(JobLimits.rowsPerPageMax).all { ScheduleTiming($0) })
     }
 
     func save(_ details: ScheduleDetails, number: UInt64, revision: UInt64, last: WallTime) throws(DatabaseFault) {
@@ -88,7 +89,7 @@ final class ScheduleTable {
     }
 
     private func read(_ select: Statement) throws(DatabaseFault) -> [Row] {
-        try Self.whole(try select.all { Self.decode($0) })
+        try Self.requireReadable(try select.all { Self.decode($0) })
     }
 
     private static func decode(_ row: borrowing DatabaseRow) -> Row? {
@@ -104,7 +105,7 @@ final class ScheduleTable {
         return Row(timing: timing, details: details)
     }
 
-    private static func whole<Value>(_ rows: [Value?]) throws(DatabaseFault) -> [Value] {
+    private static func requireReadable<Value>(_ rows: [Value?]) throws(DatabaseFault) -> [Value] {
         guard rows.allSatisfy({ $0 != nil }) else { throw DatabaseFault(.corrupt, "a schedule can't be read") }
         return rows.compactMap(\.self)
     }

@@ -17,7 +17,7 @@ package struct RedoCore: Sendable {
         /// With a redo checkpoint, the transaction stays open unless `commits`. Without one, every write is committed.
         case tasks([JobTask], commits: Bool)
         /// Remove any old redo checkpoint, rename the draft, sync its header, and commit with this checkpoint. Then
-        /// call `checkpointed`.
+        /// call `handleCheckpoint`.
         case checkpoint(RedoCheckpoint)
         /// Commit without a redo checkpoint. Only then may the ring be deleted.
         case removeCheckpoint
@@ -94,14 +94,14 @@ package struct RedoCore: Sendable {
 
 extension RedoCore {
     /// - Parameter isAwaited: whether a request is waiting for the entries that these tasks apply.
-    package mutating func take(_ tasks: [JobTask], isAwaited: Bool) {
+    package mutating func addTasks(_ tasks: [JobTask], isAwaited: Bool) {
         guard !tasks.isEmpty else { return }
         var isUrgent = isAwaited
         var commits = !isArmed
         var isTick = false
         for task in tasks {
             switch task {
-            case .write(let write): if !gather(write) { commits = true }
+            case .write(let write): if !addToBatch(write) { commits = true }
             case .apply, .release: break
             case .read, .fetch, .checksum: isUrgent = true
             case .tidy:
@@ -134,14 +134,14 @@ extension RedoCore {
     }
 
     /// The answer to `DraftTask.make`.
-    package mutating func drafted(isMade: Bool) {
+    package mutating func handleDraftResult(isMade: Bool) {
         precondition(phase == .drafting, "no draft is being made")
         phase = .drafted
         if isMade { maybeArm() } else { dropRing(resting: limits.failureTicks) }
     }
 
     /// The answer to `Order.checkpoint`.
-    package mutating func checkpointed(_ generation: UInt64, isStored: Bool) {
+    package mutating func handleCheckpoint(_ generation: UInt64, isStored: Bool) {
         awaitsCheckpoint = false
         guard phase == .arming(generation: generation) else { return }
         guard isStored else { return dropRing(resting: limits.failureTicks) }
@@ -210,7 +210,7 @@ extension RedoCore {
     }
 
     /// True once for each batch that hangs.
-    package mutating func takeHang() -> Bool {
+    package mutating func takeHangReport() -> Bool {
         defer { isHangUntold = false }
         return isHangUntold
     }
@@ -226,7 +226,7 @@ extension RedoCore {
 
 extension RedoCore {
     /// Returns false if the write needs a commit instead.
-    private mutating func gather(_ write: RaftWrite) -> Bool {
+    private mutating func addToBatch(_ write: RaftWrite) -> Bool {
         precondition(write.number == lastWrite + 1, "write \(write.number) after \(lastWrite) would look like damage")
         lastWrite = write.number
         demand.note(write)

@@ -11,7 +11,7 @@ package final class JobDatabase {
     /// The next commit must save the log's state, even if no job has changed.
     private var needsSave = false
     /// The queue at which the search for old jobs goes on.
-    private var oldPlace = 0
+    private var retentionCursor = 0
     /// A checksum request that is waiting for its entry to be applied.
     private var probe: StateProbe?
     /// The redo checkpoint that the next commit stores. If nil, there is no ring, and only commits make writes durable.
@@ -44,7 +44,7 @@ package final class JobDatabase {
 
     package var database: Database { machine.database }
 
-    package func stored() throws(DatabaseFault) -> RaftStored { try log.stored() }
+    package func storedRaftState() throws(DatabaseFault) -> RaftStored { try log.stored() }
 
     /// Reads the logs of all durable databases, and throws if one is not whole. A page would not notice a lost chunk.
     package func checkDurableLogs() throws(DatabaseFault) {
@@ -97,7 +97,7 @@ extension JobDatabase {
         let wasAlone = isAlone(with: tasks)
         for task in tasks {
             switch task {
-            case .write(let write): try keep(write, admission, &results)
+            case .write(let write): try storeWrite(write, admission, &results)
             case .apply(let index): try apply(through: index, admission, &results)
             case .release(let index): try log.drop(through: index)
             case .read(let ticket, let read): results.reads.append((ticket, try answer(read)))
@@ -107,7 +107,7 @@ extension JobDatabase {
             case .checksum(let probe):
                 self.probe = probe
                 try answerProbe(&results)
-            case .tidy(let time): if admission != .nothing { try tidy(at: time, &results) }
+            case .tidy(let time): if admission != .nothing { try runUpkeep(at: time, &results) }
             }
         }
 
@@ -166,7 +166,9 @@ extension JobDatabase {
             hasFamilies: machine.families != nil)
     }
 
-    private func keep(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults) throws(DatabaseFault) {
+    private func storeWrite(_ write: RaftWrite, _ admission: Admission, _ results: inout JobResults)
+        throws(DatabaseFault)
+    {
         results.write = write.number
         if let old = redoCheckpoint { redoCheckpoint = RedoCheckpoint(generation: old.generation, write: write.number) }
         if let hardState = write.hardState { log.state.hardState = hardState }
@@ -177,10 +179,10 @@ extension JobDatabase {
         if !isKept { try log.clear() }
     }
 
-    private func tidy(at time: WallTime?, _ results: inout JobResults) throws(DatabaseFault) {
+    private func runUpkeep(at time: WallTime?, _ results: inout JobResults) throws(DatabaseFault) {
         results.needsCommit = true
         try machine.forgetExpired()
-        if let time { results.oldPlace = try machine.findOld(from: &oldPlace, at: time) }
+        if let time { results.retentionCursor = try machine.findOld(from: &retentionCursor, at: time) }
         guard log.bytes > Self.logBytesMax else { return }
         let limit = max(Self.logBytesMax, try database.usedBytes / 2)
         while log.bytes > limit, log.state.base != log.state.applied { try log.drop(through: log.state.applied.index) }
@@ -231,8 +233,8 @@ extension JobDatabase {
     {
         for write in writes {
             let applied = log.state.applied.index
-            let places = applied.next...(log.unapplied.last?.index ?? applied).next
-            if let first = write.entries.first, !places.contains(first.index) { return false }
+            let indexes = applied.next...(log.unapplied.last?.index ?? applied).next
+            if let first = write.entries.first, !indexes.contains(first.index) { return false }
             try run(.write(write))
         }
         return true
@@ -264,8 +266,8 @@ extension JobDatabase {
         if bytes[1] == JobTick.kind, let tick = try? JobTick(reading: bytes.span) {
             log.state.retention = tick.retention
             machine.defaultRetention = tick.retention
-            let hasMore = try machine.advance(to: step(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
-            if let place = tick.oldPlace { try machine.dropOld(from: place, at: machine.time) }
+            let hasMore = try machine.advance(to: nextEntryTime(to: tick.time), leasesMayEnd: tick.leasesMayEnd)
+            if let index = tick.retentionCursor { try machine.dropOld(from: index, at: machine.time) }
             return .changed(count: 0, hasMore: hasMore)
         }
         if bytes[1] == JobRewind.kind, let rewind = try? JobRewind(reading: bytes.span) {
@@ -276,11 +278,11 @@ extension JobDatabase {
         }
         if JobEntry.raises.contains(bytes) {
             switch bytes {
-            case JobEntry.raise: try machine.raise()
-            case JobEntry.raiseSteps: try machine.raiseSteps()
-            case JobEntry.raiseTurns: try machine.raiseTurns()
-            case JobEntry.raiseOrder: try machine.raiseOrder()
-            default: try machine.raiseFamilies()
+            case JobEntry.raise: try machine.migrateToVersion3()
+            case JobEntry.raiseSteps: try machine.migrateToVersion6()
+            case JobEntry.raiseTurns: try machine.migrateToVersion7()
+            case JobEntry.raiseOrder: try machine.migrateToVersion8()
+            default: try machine.migrateToVersion9()
             }
             return .changed(count: 0, hasMore: false)
         }
@@ -288,11 +290,11 @@ extension JobDatabase {
         // Every copy refuses an unreadable entry. If they stopped instead, one bad command would halt the partition.
         guard let entry = try? JobEntry(reading: bytes.span) else { return .refused(.conflict) }
         if admission == .noNewJobs, entry.command.addsJobs { return .refused(.storageFull) }
-        return try machine.apply(entry.command, id: entry.id, at: step(to: entry.time))
+        return try machine.apply(entry.command, id: entry.id, at: nextEntryTime(to: entry.time))
     }
 
     /// The time of the next entry. It never goes back, though a new leader's clock may be behind (Job rule 19).
-    private func step(to time: WallTime) -> WallTime {
+    private func nextEntryTime(to time: WallTime) -> WallTime {
         if time > machine.time + JobOutcomeTable.stepMax {
             log.state.skippedTime += time.since(machine.time) - JobOutcomeTable.stepMax
             adoptState()

@@ -34,7 +34,7 @@ package struct JobResults: Sendable {
     package var fetched: [(member: RaftMember, entries: [RaftEntry])] = []
     package var ready: [ReadyJobs] = []
     /// The index of a queue that has jobs to drop.
-    package var oldPlace: Int?
+    package var retentionCursor: Int?
     /// `next` is where the next checksum should begin.
     package var checksum: (value: StateChecksum, next: JobID)?
     package var status = JobDatabaseStatus()

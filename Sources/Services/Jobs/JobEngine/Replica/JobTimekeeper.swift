@@ -50,7 +50,7 @@ struct JobTimekeeper: Sendable {
     private var leasesFrom: MonotonicTime
     /// The retention that this leader last put into the log.
     private var retention: JobRetention?
-    private var oldPlace: Int?
+    private var retentionCursor: Int?
     /// The entry that is not applied yet. There is one at a time.
     private var pending: LogIndex?
     private var pauseUntil = MonotonicTime.zero
@@ -112,7 +112,7 @@ struct JobTimekeeper: Sendable {
 
     private func translate(_ jobs: [NewJob], time: WallTime, wall: WallTime) -> [NewJob] {
         var jobs = jobs
-        for place in jobs.indices { jobs[place].start = translate(jobs[place].start, time: time, wall: wall) }
+        for index in jobs.indices { jobs[index].start = translate(jobs[index].start, time: time, wall: wall) }
         return jobs
     }
 
@@ -147,11 +147,13 @@ extension JobTimekeeper {
 
         if let ready = status.nextReady { deadline = now + ready.since(time) }
         if let end = status.nextLeaseEnd { deadline = min(deadline, max(now + end.since(time), leasesFrom)) }
-        if oldPlace != nil || retention != settings.retention { deadline = now }
+        if retentionCursor != nil || retention != settings.retention { deadline = now }
         deadline = max(deadline, pauseUntil)
         guard deadline <= now else { return nil }
         return .tick(
-            JobTick(time: time, leasesMayEnd: now >= leasesFrom, retention: settings.retention, oldPlace: oldPlace))
+            JobTick(
+                time: time, leasesMayEnd: now >= leasesFrom, retention: settings.retention,
+                retentionCursor: retentionCursor))
     }
 
     /// Tracks the gap, and jumps forward if the partition stays behind the cluster's time. A lone clock that jumps
@@ -185,13 +187,13 @@ extension JobTimekeeper {
         switch entry {
         case .tick(let tick):
             retention = tick.retention
-            oldPlace = nil
+            retentionCursor = nil
         case .rewind: isRewinding = true
         }
     }
 
-    mutating func take(_ results: JobResults, _ cluster: ClusterClock, at moment: Moment) {
-        oldPlace = results.oldPlace ?? oldPlace
+    mutating func handleResults(_ results: JobResults, _ cluster: ClusterClock, at moment: Moment) {
+        retentionCursor = results.retentionCursor ?? retentionCursor
         guard let index = pending, index <= results.status.applied else { return }
         pending = nil
         if isRewinding {

@@ -48,7 +48,7 @@ struct StateComparison: Sendable {
     }
 
     /// Returns the members that differ from most voters, each with its own checksum.
-    mutating func take(
+    mutating func compareChecksum(
         _ checksum: StateChecksum, from member: RaftMember, of members: RaftMembers
     ) -> [(member: RaftMember, checksum: StateChecksum)] {
         guard checksum.probe == probe else { return [] }

@@ -65,12 +65,12 @@ struct YearlyRule: Sendable {
         guard text.skipName(),
             let summerWest = text.first == UInt8(ascii: ",")
                 ? west - 3_600 : text.takeClock(hoursMax: Self.offsetHoursMax),
-            let start = Self.change(&text), let end = Self.change(&text), text.isEmpty
+            let start = Self.parseChange(&text), let end = Self.parseChange(&text), text.isEmpty
         else { return nil }
         summer = (-summerWest, start, end)
     }
 
-    private static func change(_ text: inout ArraySlice<UInt8>) -> Change? {
+    private static func parseChange(_ text: inout ArraySlice<UInt8>) -> Change? {
         guard text.skip(",") else { return nil }
         let day: Day?
         if text.skip("M") {

@@ -56,9 +56,9 @@ extension JobMachine {
     /// The run times of the most recently completed jobs, by type. They are read from the table, so the figures survive
     /// a failover.
     func runTimes(in queue: String) throws(DatabaseFault) -> JobAnswer {
-        guard let place = queues.place(of: queue) else { return .refused(.notFound) }
+        guard let queueIndex = queues.index(of: queue) else { return .refused(.notFound) }
         let latest = try lists.next(
-            JobLimits.rowsPerPageMax, .completed, in: queues.rows[place].id, type: nil, after: nil)
+            JobLimits.rowsPerPageMax, .completed, in: queues.rows[queueIndex].id, type: nil, after: nil)
         var times: [String: [Interval]] = [:]
         for position in latest {
             let job = try namedJob(position.id)

@@ -15,7 +15,7 @@ struct SearchText {
         precondition(!text.isEmpty, "a search for nothing")
         pattern = text.utf8.map(Self.folded)
         borders = [Int](repeating: 0, count: pattern.count)
-        for place in pattern.indices.dropFirst() { borders[place] = advance(borders[place - 1], pattern[place]) }
+        for index in pattern.indices.dropFirst() { borders[index] = advance(borders[index - 1], pattern[index]) }
     }
 
     func occurs(in text: String) -> Bool { occurs(in: text.utf8.span) }
@@ -24,23 +24,23 @@ struct SearchText {
     func occurs(inJSON json: Span<UInt8>) -> Bool {
         if pattern.contains(Self.backslash), occurs(in: json) { return true }
         var matched = 0
-        var place = 0
-        while place < json.count, matched < pattern.count {
-            guard json[place] == Self.backslash, let (scalar, length) = Self.escape(in: json, at: place) else {
-                matched = advance(matched, json[place])
-                place += 1
+        var index = 0
+        while index < json.count, matched < pattern.count {
+            guard json[index] == Self.backslash, let (scalar, length) = Self.escape(in: json, at: index) else {
+                matched = advance(matched, json[index])
+                index += 1
                 continue
             }
             for byte in scalar.utf8 where matched < pattern.count { matched = advance(matched, byte) }
-            place += length
+            index += length
         }
         return matched == pattern.count
     }
 
     private func occurs(in bytes: Span<UInt8>) -> Bool {
         var matched = 0
-        for place in bytes.indices {
-            matched = advance(matched, bytes[place])
+        for index in bytes.indices {
+            matched = advance(matched, bytes[index])
             if matched == pattern.count { return true }
         }
         return false
@@ -58,19 +58,19 @@ struct SearchText {
         byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z") ? byte | 0x20 : byte
     }
 
-    /// The character of the escape at `place`, and the length of the escape. Nil for half of a surrogate pair.
-    private static func escape(in json: Span<UInt8>, at place: Int) -> (Unicode.Scalar, Int)? {
-        guard place + 1 < json.count else { return nil }
-        switch Unicode.Scalar(json[place + 1]) {
+    /// The character of the escape at `index`, and the length of the escape. Nil for half of a surrogate pair.
+    private static func escape(in json: Span<UInt8>, at index: Int) -> (Unicode.Scalar, Int)? {
+        guard index + 1 < json.count else { return nil }
+        switch Unicode.Scalar(json[index + 1]) {
         case "n": return ("\n", 2)
         case "r": return ("\r", 2)
         case "t": return ("\t", 2)
         case "b": return ("\u{8}", 2)
         case "f": return ("\u{C}", 2)
         case "u":
-            guard let high = codeUnit(in: json, at: place) else { return nil }
+            guard let high = codeUnit(in: json, at: index) else { return nil }
             if let scalar = Unicode.Scalar(high) { return (scalar, 6) }
-            guard high < 0xDC00, let low = codeUnit(in: json, at: place + 6), (0xDC00...0xDFFF).contains(low) else {
+            guard high < 0xDC00, let low = codeUnit(in: json, at: index + 6), (0xDC00...0xDFFF).contains(low) else {
                 return nil
             }
             return Unicode.Scalar(0x10000 + (high - 0xD800) << 10 + (low - 0xDC00)).map { ($0, 12) }
@@ -79,12 +79,12 @@ struct SearchText {
     }
 
     /// The number of an escape such as `\u00fc`.
-    private static func codeUnit(in json: Span<UInt8>, at place: Int) -> UInt32? {
-        guard place + 6 <= json.count, json[place] == backslash, json[place + 1] == UInt8(ascii: "u") else {
+    private static func codeUnit(in json: Span<UInt8>, at offset: Int) -> UInt32? {
+        guard offset + 6 <= json.count, json[offset] == backslash, json[offset + 1] == UInt8(ascii: "u") else {
             return nil
         }
         var unit: UInt32 = 0
-        for index in place + 2..<place + 6 {
+        for index in offset + 2..<offset + 6 {
             guard let digit = Hex.value(folded(json[index])) else { return nil }
             unit = unit << 4 | UInt32(digit)
         }

@@ -6,8 +6,8 @@ extension JobMachine {
     func perform(_ request: StepRequest) throws(DatabaseFault) -> JobAnswer {
         switch request.action {
         case .save(let token, let result): try save(request.name, result, of: request.id, token)
-        case .wait(let token, let start): try wait(request, until: dueTime(of: start), token)
-        case .notify(let result): try notify(request.name, result, of: request.id)
+        case .wait(let token, let start): try beginWait(request, until: dueTime(of: start), token)
+        case .notify(let result): try deliverEvent(request.name, result, of: request.id)
         case .spawn(let token, let jobs, let queue): try spawn(jobs, in: queue, request, token)
         }
     }
@@ -57,7 +57,9 @@ extension JobMachine {
         return try store(JobStep(name: name, state: .done, at: time, result: result), in: job, isProgress: true)
     }
 
-    private func wait(_ request: StepRequest, until: WallTime, _ token: JobToken) throws(DatabaseFault) -> JobAnswer {
+    private func beginWait(_ request: StepRequest, until: WallTime, _ token: JobToken) throws(DatabaseFault)
+        -> JobAnswer
+    {
         let id = request.id
         guard request.events.isEmpty || steps?.hasChecksums == true else { return .refused(.upgradePending) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
@@ -104,7 +106,7 @@ extension JobMachine {
         waits.filter { $0.event != nil }.reduce(0) { $0 + ($1.withResultOfEvent(among: waits).result?.count ?? 0) }
     }
 
-    private func notify(_ name: String, _ result: [UInt8]?, of id: JobID) throws(DatabaseFault) -> JobAnswer {
+    private func deliverEvent(_ name: String, _ result: [UInt8]?, of id: JobID) throws(DatabaseFault) -> JobAnswer {
         guard let job = try findJob(id) else { return .settled([.notFound]) }
         guard let rows = try soundWaits(of: id) else { return .refused(.damagedSteps) }
         let known = rows.first { $0.step.isNamed(name) }

@@ -33,7 +33,7 @@ package final class BackupInspection {
     }
 
     /// A piece at offset 0 begins the file anew. `size` is that of the whole file.
-    package func take(_ bytes: [UInt8], of partition: JobPartitionID, at offset: UInt64, size: UInt64) {
+    package func appendPiece(_ bytes: [UInt8], of partition: JobPartitionID, at offset: UInt64, size: UInt64) {
         guard size > 0 else { return }
         do throws(JobStoreFault) {
             try JobStoreFault.catching {

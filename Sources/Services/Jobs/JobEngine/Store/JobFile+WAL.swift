@@ -32,7 +32,7 @@ extension JobFile {
         var scanner = WALScanner(header: header.span)
         for offset in stride(from: header.count, through: stored.count - scanner.frameBytes, by: scanner.frameBytes) {
             let frame = try readWAL(stored, at: offset, count: scanner.frameBytes)
-            scanner.take(frame: frame.span)
+            scanner.scan(frame: frame.span)
         }
         return scanner
     }

@@ -48,10 +48,10 @@ package struct JobFile: Sendable {
     var compacted: JobFile { JobFile(path: path + ".compacted") }
 
     /// The file that was last set aside as damaged.
-    package var damaged: String? { last(.damaged) }
+    package var damaged: String? { lastAsidePath(.damaged) }
 
     /// The file that was last set aside because it differed from the other copies.
-    package var diverged: String? { last(.diverged) }
+    package var diverged: String? { lastAsidePath(.diverged) }
 
     /// Bytes that the write-ahead log takes on the disk.
     var walBytes: Int { (try? StoredFile(walPath).count) ?? 0 }
@@ -121,7 +121,7 @@ package struct JobFile: Sendable {
         return fault.isDamage ? .setAside(setAside(as: .damaged)) : fault
     }
 
-    private func last(_ reason: Aside) -> String? {
+    private func lastAsidePath(_ reason: Aside) -> String? {
         let number = highestNumber(reason)
         return number == 0 ? nil : path(reason, number)
     }
@@ -141,7 +141,7 @@ package struct JobFile: Sendable {
 }
 
 extension JobStoreSettings {
-    func database(isInMemory: Bool) -> Database.Settings {
+    func databaseSettings(isInMemory: Bool) -> Database.Settings {
         var settings = Database.Settings()
         settings.cacheBytes = cacheBytes
         settings.bytesMax = bytesMax ?? (isInMemory ? Self.bytesInMemoryMax : nil)

@@ -33,7 +33,7 @@ package struct JobOpening: Sendable {
     /// Blocking.
     func open(_ settings: JobStoreSettings) throws(JobStoreFault) -> JobDatabase {
         guard purpose == .found || file?.exists == true else { throw file?.damaged.map { .setAside($0) } ?? .missing }
-        if purpose == .found, let file, file.restored.exists { try takeRestored(file) }
+        if purpose == .found, let file, file.restored.exists { try adoptRestored(file) }
         var wasUsed = true
         if let copy = try openIfFitting(settings, &wasUsed) { return copy }
         guard let file else { throw .missing }
@@ -52,7 +52,7 @@ package struct JobOpening: Sendable {
     }
 
     /// A restored file of another log is left over from a restore that was cut short.
-    private func takeRestored(_ file: JobFile) throws(JobStoreFault) {
+    private func adoptRestored(_ file: JobFile) throws(JobStoreFault) {
         do throws(DatabaseFault) {
             guard try JobLogState(in: try Database(file.restored.path)).logID == logID else { return }
         } catch {
@@ -70,7 +70,8 @@ package struct JobOpening: Sendable {
     {
         try JobStoreFault.catching {
             try file?.prepare()
-            let copy = try JobDatabase(try Database(file?.path, settings.database(isInMemory: file == nil)), partition)
+            let copy = try JobDatabase(
+                try Database(file?.path, settings.databaseSettings(isInMemory: file == nil)), partition)
             // A damaged job is reported when it is used. It must not keep the others from being served.
             try? copy.machine.rebuildFailures()
             if let file, copy.storedCheckpoint != nil { try copy.replay(try file.readRing()) }

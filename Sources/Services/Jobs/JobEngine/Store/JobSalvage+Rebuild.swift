@@ -50,7 +50,7 @@ extension JobSalvage {
         var tables = ["meta", "queues", "jobs", "bodies", "notes", "attempts", "tags", "keys"]
         let version = try JobSchema.evidentVersion(of: old)
         if version > JobSchema.openingVersion {
-            try machine.raise()
+            try machine.migrateToVersion3()
             tables += ["rules", "plans", "suspension", "schedules"]
         }
         if version >= JobSchema.durableVersion {
@@ -61,11 +61,11 @@ extension JobSalvage {
             _ = try machine.stepsForWriting()
             tables.append("steps")
         }
-        if version > JobSchema.stepsVersion { try machine.raiseSteps() }
-        if version >= JobSchema.turnsVersion { try machine.raiseTurns() }
-        if version >= JobSchema.orderVersion { try machine.raiseOrder() }
+        if version > JobSchema.stepsVersion { try machine.migrateToVersion6() }
+        if version >= JobSchema.turnsVersion { try machine.migrateToVersion7() }
+        if version >= JobSchema.orderVersion { try machine.migrateToVersion8() }
         if version >= JobSchema.familiesVersion {
-            try machine.raiseFamilies()
+            try machine.migrateToVersion9()
             tables.append("families")
         }
 

@@ -47,7 +47,7 @@ struct WALScanner {
         isPastBadPlace = !isSound
     }
 
-    mutating func take(frame: Span<UInt8>) {
+    mutating func scan(frame: Span<UInt8>) {
         precondition(frame.count == frameBytes, "a frame of \(frame.count) bytes")
         let salts = Self.pair(frame, at: 8)
         let isSound = salts == (headerSalts ?? salts) && followsPrevious(frame)

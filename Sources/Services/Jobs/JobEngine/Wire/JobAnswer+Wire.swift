@@ -167,8 +167,8 @@ extension JobAnswer {
             self = .jobs(jobs, next: try reader.optional(JobPosition.init(reading:)))
         case .queues, .queuesWithRules:
             var queues = try reader.list(max: JobLimits.queuesMax, QueueFigures.init(reading:))
-            for place in queues.indices where kind == .queuesWithRules {
-                queues[place].setup = try reader.optional(QueueSetup.init(reading:))
+            for index in queues.indices where kind == .queuesWithRules {
+                queues[index].setup = try reader.optional(QueueSetup.init(reading:))
             }
             guard kind == .queues || queues.contains(where: { $0.setup != nil }) else { throw .invalid }
             self = .queues(queues)
@@ -197,7 +197,7 @@ extension JobAnswer {
         case .steps: self = .steps(try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:)))
         case .stepsWithEvents:
             var steps = try reader.list(max: JobLimits.stepsMax, JobStep.init(reading:))
-            for place in steps.indices { try steps[place].readEvents(&reader) }
+            for index in steps.indices { try steps[index].readEvents(&reader) }
             guard steps.contains(where: { !$0.events.isEmpty }) else { throw .invalid }
             self = .steps(steps)
         case .many:

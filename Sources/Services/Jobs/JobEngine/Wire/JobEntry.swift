@@ -197,8 +197,8 @@ extension JobCommand {
         case .enqueueWithPlans, .enqueueDebounced:
             var request = try EnqueueRequest(reading: &reader)
             request.rules = try reader.optionalRules()
-            for place in request.jobs.indices where try reader.flag() {
-                request.jobs[place].plan = try JobPlan(reading: &reader)
+            for index in request.jobs.indices where try reader.flag() {
+                request.jobs[index].plan = try JobPlan(reading: &reader)
             }
             self = .enqueue(request)
         case .setRules:

@@ -11,7 +11,7 @@ package struct JobTick: Hashable, Sendable {
     /// The default for queues that have no retention of their own, from this entry on.
     package var retention: JobRetention
     /// The index of the first queue from which to drop old jobs. If nil, none are dropped.
-    package var oldPlace: Int?
+    package var retentionCursor: Int?
 
     /// Follows the kinds of `JobEntry`.
     static let kind: UInt8 = 9
@@ -23,7 +23,7 @@ package struct JobTick: Hashable, Sendable {
         writer.append(time)
         writer.append(leasesMayEnd)
         retention.write(to: &writer)
-        writer.append(optional: oldPlace) { $0.append(UInt32($1)) }
+        writer.append(optional: retentionCursor) { $0.append(UInt32($1)) }
         return writer.bytes
     }
 }
@@ -35,7 +35,7 @@ extension JobTick {
         time = try reader.time()
         leasesMayEnd = try reader.flag()
         retention = try JobRetention(reading: &reader)
-        oldPlace = try reader.flag() ? Int(try reader.number(UInt32.self)) : nil
+        retentionCursor = try reader.flag() ? Int(try reader.number(UInt32.self)) : nil
         try reader.finish()
     }
 }

@@ -10,9 +10,9 @@ package struct LeaseCall: Hashable, Sendable {
     package var waits: Bool
     /// Milliseconds that the worker has waited.
     package var waited: UInt32
-    /// The number of nodes that the call is sent to. `place` is the receiver's index among them.
+    /// The number of nodes that the call is sent to. `nodeIndex` is the receiver's index among them.
     package var nodes: UInt16
-    package var place: UInt16
+    package var nodeIndex: UInt16
     /// The partitions to try, in order.
     package var parts: [Part]
     /// Whether the leader answers `JobAnswer.hasReadyJobs` instead of granting jobs. The message's kind carries it.
@@ -29,13 +29,13 @@ package struct LeaseCall: Hashable, Sendable {
     }
 
     package init(
-        id: WriteID, waits: Bool, waited: UInt32 = 0, nodes: UInt16 = 1, place: UInt16 = 0, parts: [Part]
+        id: WriteID, waits: Bool, waited: UInt32 = 0, nodes: UInt16 = 1, nodeIndex: UInt16 = 0, parts: [Part]
     ) {
         self.id = id
         self.waits = waits
         self.waited = waited
         self.nodes = nodes
-        self.place = place
+        self.nodeIndex = nodeIndex
         self.parts = parts
     }
 
@@ -45,7 +45,7 @@ package struct LeaseCall: Hashable, Sendable {
         writer.append(id.low)
         writer.append(waits)
         writer.append(waited)
-        writer.append(place)
+        writer.append(nodeIndex)
         writer.append(nodes)
         writer.append(list: parts) { writer, part in
             writer.append(part.partition.rawValue)
@@ -59,12 +59,12 @@ package struct LeaseCall: Hashable, Sendable {
         id = WriteID(high: try reader.number(), low: try reader.number())
         waits = try reader.flag()
         waited = try reader.number()
-        place = try reader.number()
+        nodeIndex = try reader.number()
         nodes = try reader.number()
         parts = try reader.list(max: JobLimits.queuesPerLeaseMax) { reader throws(WireFault) in
             try Part(reading: &reader)
         }
-        guard nodes > 0, place < nodes, !parts.isEmpty else { throw .invalid }
+        guard nodes > 0, nodeIndex < nodes, !parts.isEmpty else { throw .invalid }
         try reader.finish()
     }
 }

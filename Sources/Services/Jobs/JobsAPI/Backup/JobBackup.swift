@@ -28,7 +28,7 @@ package final class JobBackup: BackupSource {
 
     /// The cluster is known to be empty, and its backup must not replace a real one.
     private var restoreRefusal: Problem? {
-        guard parts.held.isFenced || parts.held.isRestoring else { return nil }
+        guard parts.partitions.isFenced || parts.partitions.isRestoring else { return nil }
         return Problem(.conflict, "A restore is under way, or awaited (jobs.awaitRestore). Make the backup afterwards.")
     }
 
@@ -37,7 +37,7 @@ package final class JobBackup: BackupSource {
         guard let partition = left.first else { return completion(.success(nil)) }
         if offset == 0 { transfer = random.next() }
         let query = JobQuery.filePart(transfer: transfer, offset: offset)
-        parts.calls.begin(.query(query), in: partition, time: Self.pieceTime) { [self] reply in
+        parts.forwarder.begin(.query(query), in: partition, time: Self.pieceTime) { [self] reply in
             guard case .answer(.filePart(let part)) = reply else { return tryAgain(after: reply, completion) }
             var piece = BackupBlock.JobPiece()
             piece.partition = partition.rawValue
@@ -58,7 +58,7 @@ package final class JobBackup: BackupSource {
     }
 
     private func tryAgain(after reply: JobReply, _ completion: @escaping (Result<BackupBlock?, Problem>) -> Void) {
-        let loop = parts.held.loop
+        let loop = parts.partitions.loop
         let since = troubleSince ?? loop.monotonicNow
         troubleSince = since
         let problem: Problem? =

@@ -26,14 +26,14 @@ package final class JobRestore: RestoreSink {
     package init(_ node: NodeContext, pausesQueues: Bool) throws(Problem) {
         parts = try JobService.of(node).partsForBackup()
         self.pausesQueues = pausesQueues
-        let all = parts.held.all
+        let all = parts.partitions.all
         files = all.compactMap { partition in partition.file.map { RestoredFile($0, partition.id, of: all.count) } }
     }
 
-    private var held: HeldPartitions { parts.held }
+    private var held: HeldPartitions { parts.partitions }
     private var hasDurableDatabases: Bool { (parts.cluster.protocolFloor ?? 0) >= Hello.versionWithDurableDatabases }
 
-    package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
+    package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) {
         switch block {
         case .header(let header):
             guard header.jobPartitions == files.count else {
@@ -111,7 +111,7 @@ package final class JobRestore: RestoreSink {
         }
 
         for (partition, query) in queries {
-            parts.calls.begin(.query(query), in: partition, time: Self.answerTime) { reply in
+            parts.forwarder.begin(.query(query), in: partition, time: Self.answerTime) { reply in
                 problem = problem ?? Problem(reply)
                 if case .answer(.queues(let queues)) = reply { count += queues.flatMap(\.counts).reduce(0, +) }
                 if case .answer(.durable(let log)) = reply { keys += log.state.size.keys }

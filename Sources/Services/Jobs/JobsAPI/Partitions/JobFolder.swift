@@ -74,7 +74,7 @@ final class JobFolder {
 
     // MARK: The manifest
 
-    func keep(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
+    func saveRecord(_ record: JobBootstrap.Record, completion: @escaping (HostFile.Fault?) -> Void) {
         if let manifest = record.manifest {
             for id in contents.record.forgotten(in: manifest, by: own) {
                 contents.founded[id.rawValue] = manifest[id].logID

@@ -106,13 +106,13 @@ final class JobForwarder {
 extension JobForwarder {
     /// `completion` is called on this loop within `time`.
     func begin(_ work: Work, in partition: JobPartitionID, time: Interval, completion: @escaping (JobReply) -> Void) {
-        let place = Int(partition.rawValue)
-        if case .command(let command, let id) = work, place < gathered.count {
-            if gathered[place]?.add(command, time: time, completion) == true { return }
+        let index = Int(partition.rawValue)
+        if case .command(let command, let id) = work, index < gathered.count {
+            if gathered[index]?.add(command, time: time, completion) == true { return }
             sendGathered(to: partition)
             var new = Gathered(id: id, time: time)
             if new.add(command, time: time, completion) {
-                gathered[place] = new
+                gathered[index] = new
                 return loop.atEndOfTurn { [self] in sendGathered(to: partition) }
             }
         }
@@ -232,7 +232,7 @@ extension JobForwarder {
         }
 
         guard bytes.count - JobMessage.size <= JobMessage.entryBytesMax else {
-            if table.answered(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
+            if table.acceptAnswer(number, by: node) { calls.removeValue(forKey: number)?.completion(.full) }
             return
         }
         send([Self.message(bytes, to: node)])
@@ -243,7 +243,7 @@ extension JobForwarder {
     }
 
     private func runHere(_ number: UInt64, _ call: Call) {
-        let completion: JobStore.Completion = { [self] in answered(number, $0, by: own) }
+        let completion: JobStore.Completion = { [self] in handleAnswer(number, $0, by: own) }
         switch call.work {
         case .command(let command, let id): held[call.partition]?.run(command, id: id, completion: completion)
         case .query(let query): held[call.partition]?.ask(query, completion: completion)
@@ -257,10 +257,10 @@ extension JobForwarder {
 
 extension JobForwarder {
     /// - Parameter answer: nil if the node does not lead the partition.
-    func answered(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
+    func handleAnswer(_ number: UInt64, _ answer: JobAnswer?, by node: NodeID) {
         guard let answer else { return table.turnedDown(number, by: node, at: loop.monotonicNow) }
-        guard table.answered(number, by: node), let call = calls.removeValue(forKey: number) else {
-            if answer != .leased([]), recalled.remove(number) != nil || number <= firstNumber { giveBack(answer) }
+        guard table.acceptAnswer(number, by: node), let call = calls.removeValue(forKey: number) else {
+            if answer != .leased([]), recalled.remove(number) != nil || number <= firstNumber { releaseJobs(answer) }
             return
         }
         // Another copy of the request may still find jobs.
@@ -269,17 +269,17 @@ extension JobForwarder {
     }
 
     /// Releases jobs whose worker has gone, so that other workers can lease them at once (Job rule 31).
-    func giveBack(_ answer: JobAnswer) {
+    func releaseJobs(_ answer: JobAnswer) {
         guard case .leased(let jobs) = answer, let first = jobs.first else { return }
         begin(.command(.settle(jobs.map(\.givenBack)), id: nil), in: first.id.home, time: .seconds(10)) { _ in }
     }
 
     /// Called when a request could not be sent.
-    func unsent(_ number: UInt64) { table.unsent(number, at: loop.monotonicNow) }
+    func handleUnsent(_ number: UInt64) { table.handleUnsent(number, at: loop.monotonicNow) }
 
-    func lost(_ node: NodeID) { table.lost(node, at: loop.monotonicNow) }
+    func handleLinkLost(_ node: NodeID) { table.handleLinkLost(node, at: loop.monotonicNow) }
 
-    func changed(_ routes: [JobRoute]) {
+    func updateRoutes(_ routes: [JobRoute]) {
         guard routes != table.routes else { return }
         let split = calls.filter { _, call in
             guard case .lease(let lease) = call.work, !routes.isEmpty else { return false }

@@ -55,9 +55,9 @@ final class JobManifestKeeper {
     var missing: [NodeID] { core.missing }
     var outrankedBy: [NodeID] { core.outrankedBy }
 
-    /// See `JobBootstrap.weigh`.
-    func weigh(_ use: [NodeID: JobUse], holders: Set<NodeID>) {
-        let directives = core.weigh(use, holders: holders, at: loop.monotonicNow)
+    /// See `JobBootstrap.resolveRivals`.
+    func resolveRivals(_ use: [NodeID: JobUse], holders: Set<NodeID>) {
+        let directives = core.resolveRivals(use, holders: holders, at: loop.monotonicNow)
         if !directives.isEmpty { logger.info("this node never had a job of its own, and joins the cluster's jobs") }
         perform(directives)
     }
@@ -68,7 +68,7 @@ final class JobManifestKeeper {
     }
 
     private func tick() {
-        if needsSave { keep { _ in } }
+        if needsSave { saveRecord { _ in } }
         perform(core.advance(using: &random))
         ticks += 1
         endChange()
@@ -98,7 +98,7 @@ final class JobManifestKeeper {
             perform(directives)
             return completion(answer.bytes)
         }
-        keep { completion($0 == nil ? answer.bytes : JobManifestAnswer.no.bytes) }
+        saveRecord { completion($0 == nil ? answer.bytes : JobManifestAnswer.no.bytes) }
         perform(directives.filter { $0 != .keep })
     }
 
@@ -126,14 +126,14 @@ final class JobManifestKeeper {
     private func perform(_ directives: [JobBootstrapDirective]) {
         for directive in directives {
             switch directive {
-            case .keep: keep { _ in }
+            case .keep: saveRecord { _ in }
             case .ask(let node, let question):
                 let tells = if case .begun = question { 1 } else { 0 }
                 telling += tells
                 ask(node, question.bytes) { [self] bytes in
                     telling -= tells
                     let answer = bytes.flatMap { try? JobManifestAnswer(reading: $0.span) }
-                    perform(core.answered(node, question, answer, using: &random))
+                    perform(core.handleAnswer(node, question, answer, using: &random))
                     if core.isUnconfirmed { onChange() }
                     endChange()
                 }
@@ -143,13 +143,13 @@ final class JobManifestKeeper {
         }
     }
 
-    private func keep(completion: @escaping (HostFile.Fault?) -> Void) {
+    private func saveRecord(completion: @escaping (HostFile.Fault?) -> Void) {
         let record = core.record
-        folder.keep(record) { [self] failure in
+        folder.saveRecord(record) { [self] failure in
             if let failure, !needsSave {
                 logger.error("the record of job partitions cannot be saved", metadata: ["reason": "\(failure)"])
             }
-            if failure == nil { core.kept(record) }
+            if failure == nil { core.handleSaved(record) }
             needsSave = failure != nil
             onChange()
             completion(failure)

@@ -15,8 +15,8 @@ protocol LeasePartitions: AnyObject {
     /// The answer is nil if this node does not lead the partition.
     func run(
         _ command: JobCommand, in partition: JobPartitionID, id: WriteID?, completion: @escaping JobStore.Completion)
-    /// See `JobReplica.look`.
-    func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion)
+    /// See `JobReplica.checkReadyJobs`.
+    func checkReadyJobs(for part: LeaseCall.Part, completion: @escaping JobStore.Completion)
 }
 
 extension HeldPartitions: LeasePartitions {
@@ -37,8 +37,8 @@ extension HeldPartitions: LeasePartitions {
         partition.run(command, id: id, completion: completion)
     }
 
-    func look(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
+    func checkReadyJobs(for part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
         guard let partition = self[part.partition] else { return completion(nil) }
-        partition.look(for: part.request, completion: completion)
+        partition.checkReadyJobs(for: part.request, completion: completion)
     }
 }

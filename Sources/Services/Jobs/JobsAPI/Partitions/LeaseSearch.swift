@@ -48,7 +48,7 @@ final class LeaseSearch {
     }
 
     func start() {
-        if deadline > .zero, byLeader(parts).count == 1 { waitForWork(parts) } else { ask(parts[...]) }
+        if deadline > .zero, byLeader(parts).count == 1 { waitForWork(parts) } else { tryParts(parts[...]) }
     }
 
     func withdraw() {
@@ -70,7 +70,7 @@ final class LeaseSearch {
     private func endWithoutJobs() { end(isAnswered ? .answer(.leased([])) : failure ?? .answer(.leased([]))) }
 
     /// Asks for the first run of parts that share a leader, without waiting for jobs, then moves on to the rest.
-    private func ask(_ rest: ArraySlice<LeaseCall.Part>) {
+    private func tryParts(_ rest: ArraySlice<LeaseCall.Part>) {
         guard completion != nil else { return }
         guard let first = rest.first else {
             return deadline > loop.monotonicNow ? waitForWork(parts) : endWithoutJobs()
@@ -78,9 +78,9 @@ final class LeaseSearch {
         let step = rest.prefix { haveOneLeader(first, $0) }
         let call = LeaseCall(id: calls.makeRequestID(), waits: false, parts: Array(step))
         let number = calls.lease(call, time: time) { [self] reply in
-            guard let reply else { return ask(rest) }
-            note(reply)
-            ask(rest.dropFirst(step.count))
+            guard let reply else { return tryParts(rest) }
+            handleReply(reply)
+            tryParts(rest.dropFirst(step.count))
         }
         numbers.append(number)
     }
@@ -89,9 +89,10 @@ final class LeaseSearch {
     private func waitForWork(_ parts: [LeaseCall.Part]) {
         let shares = byLeader(parts)
         waiting += shares.count
-        for (place, share) in shares.enumerated() where completion != nil {
+        for (nodeIndex, share) in shares.enumerated() where completion != nil {
             var call = LeaseCall(
-                id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), place: UInt16(place), parts: share)
+                id: calls.makeRequestID(), waits: true, nodes: UInt16(shares.count), nodeIndex: UInt16(nodeIndex),
+                parts: share)
             call.onlyWatches = waiting > 1
             wait(call)
         }
@@ -99,17 +100,17 @@ final class LeaseSearch {
 
     private func wait(_ call: LeaseCall) {
         let number = calls.lease(call, time: deadline.since(loop.monotonicNow)) { [self] reply in
-            guard case .answer(.hasReadyJobs) = reply else { return waited(call.parts, reply) }
+            guard case .answer(.hasReadyJobs) = reply else { return handleWaitReply(call.parts, reply) }
             announced.append(call)
             if announced.count == 1 { askAnnounced() }
         }
         numbers.append(number)
     }
 
-    private func waited(_ share: [LeaseCall.Part], _ reply: JobReply?) {
+    private func handleWaitReply(_ share: [LeaseCall.Part], _ reply: JobReply?) {
         waiting -= 1
         guard let reply else { return waitForWork(share) }
-        if case .late = reply { isAnswered = true } else { note(reply) }
+        if case .late = reply { isAnswered = true } else { handleReply(reply) }
         if waiting == 0 { endWithoutJobs() }
     }
 
@@ -127,7 +128,7 @@ final class LeaseSearch {
                 watch.id = calls.makeRequestID()
                 wait(watch)
             } else {
-                waited(watch.parts, reply)
+                handleWaitReply(watch.parts, reply)
             }
             announced.removeFirst()
             askAnnounced()
@@ -135,7 +136,7 @@ final class LeaseSearch {
         numbers.append(number)
     }
 
-    private func note(_ reply: JobReply) {
+    private func handleReply(_ reply: JobReply) {
         guard case .answer(.leased(let jobs)) = reply else {
             failure = failure ?? reply
             return
@@ -145,10 +146,10 @@ final class LeaseSearch {
 
     private func byLeader(_ parts: [LeaseCall.Part]) -> [[LeaseCall.Part]] {
         parts.reduce(into: []) { shares, part in
-            guard let place = shares.firstIndex(where: { haveOneLeader($0[0], part) }) else {
+            guard let nodeIndex = shares.firstIndex(where: { haveOneLeader($0[0], part) }) else {
                 return shares.append([part])
             }
-            shares[place].append(part)
+            shares[nodeIndex].append(part)
         }
     }
 

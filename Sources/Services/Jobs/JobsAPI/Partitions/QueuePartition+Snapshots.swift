@@ -20,7 +20,7 @@ extension QueuePartition {
     private static let partTime = Interval.minutes(1)
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
-        if case .part(let part) = message { return take(part, from: member) }
+        if case .part(let part) = message { return receiveSnapshotPart(part, from: member) }
         if let store { return store.receive(message, from: member) }
         guard case .absent = state, case .raft(let raft) = message, case .append = raft.body,
             raft.logID == origin?.logID
@@ -28,14 +28,14 @@ extension QueuePartition {
         host.send(.noCopy(logID: raft.logID), of: id, to: member)
     }
 
-    /// See `JobStore.lost`.
-    func lost(_ node: NodeID, isReset: Bool) { store?.lost(node, isReset: isReset) }
+    /// See `JobStore.handleLinkLost`.
+    func handleLinkLost(_ node: NodeID, isReset: Bool) { store?.handleLinkLost(node, isReset: isReset) }
 
     func expireDownload() {
         if let deadline = download?.deadline, deadline <= loop.monotonicNow { discardDownload() }
     }
 
-    private func take(_ part: SnapshotPart, from sender: RaftMember) {
+    private func receiveSnapshotPart(_ part: SnapshotPart, from sender: RaftMember) {
         let answer = { [self] in host.send(.receipt(transfer: part.transfer, $0), of: id, to: sender) }
         if let refusal = refusal(of: part) { return answer(refusal) }
         guard let file, download == nil || download?.deadline != nil else { return answer(.declined) }
@@ -55,7 +55,7 @@ extension QueuePartition {
                 if fault.isDamage {
                     log(.warning, "a damaged copy was refused", ["from": "\(sender)", "reason": "\(fault)"])
                 } else {
-                    complain(fault)
+                    reportTrouble(fault)
                     lacksSnapshot = true
                 }
                 discardDownload()

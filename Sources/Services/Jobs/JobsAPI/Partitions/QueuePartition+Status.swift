@@ -40,7 +40,7 @@ extension QueuePartition {
 
     private var openCopy: OpenCopy? {
         guard let store else { return nil }
-        return store.read { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
+        return store.withReplica { [statistics = store.statistics, ringTrouble = store.ringTrouble] in
             OpenCopy(
                 opening: openingCount, term: $0.raft.hardState.term, automation: $0.status.automation,
                 failures: $0.status.failures, waitCounts: $0.status.waitCounts, statistics: statistics,

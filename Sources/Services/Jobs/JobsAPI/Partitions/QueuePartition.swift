@@ -83,7 +83,7 @@ actor QueuePartition: LoopActor {
     }
 
     /// Called once a second.
-    func lookAtFiles() {
+    func refreshFileStatus() {
         if divergedFile != nil { divergedFile = file?.diverged }
         guard store == nil, trouble != nil, let file else {
             closedRoom = nil
@@ -113,7 +113,7 @@ actor QueuePartition: LoopActor {
     }
 
     var isLeader: Bool {
-        if case .unused = state { true } else { store?.read { $0.raft.role } == .leader }
+        if case .unused = state { true } else { store?.withReplica { $0.raft.role } == .leader }
     }
 
     /// True if there is no file and no snapshot is arriving.
@@ -166,12 +166,12 @@ actor QueuePartition: LoopActor {
         assumeIsolated { $0.answer(query, completion: completion.value) }
     }
 
-    /// See `JobReplica.look`.
-    nonisolated func look(for request: LeaseRequest, completion: @escaping JobStore.Completion) {
+    /// See `JobReplica.checkReadyJobs`.
+    nonisolated func checkReadyJobs(for request: LeaseRequest, completion: @escaping JobStore.Completion) {
         let completion = LoopBound(completion, on: loop)
         assumeIsolated { partition in
             guard let store = partition.store else { return completion.value(partition.isLeader ? .leased([]) : nil) }
-            store.look(for: request, completion: completion.value)
+            store.checkReadyJobs(for: request, completion: completion.value)
         }
     }
 
@@ -191,7 +191,7 @@ actor QueuePartition: LoopActor {
 
         if let store {
             guard case .durable = command else { return store.submit(command, id: id, completion: completion) }
-            return store.submit(command, id: id, completion: notingDisk(of: store, completion))
+            return store.submit(command, id: id, completion: addingDiskStatus(of: store, completion))
         }
 
         guard case .unused = state else { return completion(nil) }
@@ -203,13 +203,15 @@ actor QueuePartition: LoopActor {
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
         guard let store else { return completion(isLeader ? query.answerWithoutJobs : nil) }
-        guard case .durable(let call) = query else { return store.ask(query, completion: completion) }
+        guard case .durable(let call) = query else { return store.submitQuery(query, completion: completion) }
         if host.awaitsRestore, call.request != .figures { return completion(.refused(.restoring)) }
-        store.ask(query, completion: notingDisk(of: store, completion))
+        store.submitQuery(query, completion: addingDiskStatus(of: store, completion))
     }
 
     /// Wraps `completion`, so that a durable log's answer says whether the disks have room for the databases to grow.
-    private func notingDisk(of store: JobStore, _ completion: @escaping JobStore.Completion) -> JobStore.Completion {
+    private func addingDiskStatus(of store: JobStore, _ completion: @escaping JobStore.Completion)
+        -> JobStore.Completion
+    {
         { [host, headroom] answer in
             guard case .durable(var log) = answer else { return completion(answer) }
             // The node's total may be a few seconds old, and undercount a fast-growing database.
@@ -242,7 +244,7 @@ extension QueuePartition {
             }
             guard let origin else { return whenStopped.take()?() ?? () }
             if case .unused = state, !host.isAlone { open(.found) }
-            if case .closed(let time) = state, time <= loop.monotonicNow { look(origin) }
+            if case .closed(let time) = state, time <= loop.monotonicNow { openOrFoundFile(origin) }
         }
     }
 
@@ -275,7 +277,7 @@ extension QueuePartition {
         store.close()
     }
 
-    private func look(_ origin: JobManifest.Partition) {
+    private func openOrFoundFile(_ origin: JobManifest.Partition) {
         let purpose = origin.founder == host.own ? host.folder.purpose(of: id, logID: origin.logID) : .resume
         guard purpose == .found else { return open(purpose) }
         if host.isAlone, file?.exists != true, file?.restored.exists != true {
@@ -317,10 +319,12 @@ extension QueuePartition {
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.onReady(jobs)
             case .changed: host.reviewSoon()
-            case .fault: suspect("two nodes lead this partition at once, as if a data directory had been copied")
+            case .fault:
+                reportSuspectFile("two nodes lead this partition at once, as if a data directory had been copied")
             case .rewound(let lead): host.noteRewind(by: lead)
             case .snapshotRejected:
-                suspect(Self.rejection, first: "if that node's log names only finished jobs, purge them. Otherwise ")
+                reportSuspectFile(
+                    Self.rejection, first: "if that node's log names only finished jobs, purge them. Otherwise ")
             case .snapshotInstalled: if trouble?.reason == Self.rejection { isSuspect = false }
             case .ringFailed(let reason):
                 log(.warning, "a redo file has failed, so writes are slower for a minute", ["reason": "\(reason)"])
@@ -346,7 +350,7 @@ extension QueuePartition {
         case .missing:
             state = .absent
             failures = 0
-            if host.isAlone { complain(fault) }
+            if host.isAlone { reportTrouble(fault) }
         case .givenUp(let path):
             state = .absent
             failures = 0
@@ -355,27 +359,28 @@ extension QueuePartition {
             state = .absent
             failures = 0
             divergedFile = file?.diverged
-            complain(fault)
+            reportTrouble(fault)
         case .database, .damaged, .file, .laterVersion, .foreign, .thread:
             failures += 1
             state = .closed(until: loop.monotonicNow + min(failures * Self.retryTime, Self.retryTimeMax))
-            complain(fault)
+            reportTrouble(fault)
         }
     }
 
-    func complain(_ fault: JobStoreFault) { complain("\(fault)", fault.remedy) }
+    func reportTrouble(_ fault: JobStoreFault) { reportTrouble("\(fault)", fault.remedy) }
 
     /// Records a problem, and logs it only the first time.
-    private func complain(_ reason: String, _ remedy: String) {
+    private func reportTrouble(_ reason: String, _ remedy: String) {
         let isKnown = trouble?.reason == reason || failures > 1
         trouble = (reason, remedy)
         if !isKnown { log(.error, "jobs can't be kept", ["reason": "\(reason)", "remedy": "\(remedy)"]) }
     }
 
-    private func suspect(_ reason: String, first advice: String = "") {
+    private func reportSuspectFile(_ reason: String, first advice: String = "") {
         guard !isSuspect else { return }
         isSuspect = true
-        complain(reason, advice + "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
+        reportTrouble(
+            reason, advice + "stop this node, rename \(file?.path ?? "") to end in .damaged, and start it again")
     }
 
     private func noteHealth(of store: JobStore) {
@@ -388,7 +393,7 @@ extension QueuePartition {
         }
 
         let before = hindrance?.reason
-        let isHung = store.read { $0.isDiskHung }
+        let isHung = store.withReplica { $0.isDiskHung }
         hindrance =
             isHung
             ? ("the disk has not answered for seconds", "check the disk (dmesg), or stop this node")

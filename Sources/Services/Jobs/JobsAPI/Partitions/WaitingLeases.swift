@@ -52,7 +52,7 @@ final class WaitingLeases {
         self.partitions = partitions
         loop = partitions.loop
         self.breakers = breakers
-        gateTimer = LoopTimer(loop: loop) { [unowned self] in lookAtGate() }
+        gateTimer = LoopTimer(loop: loop) { [unowned self] in wakeReopenedQueues() }
         announcedTimer = LoopTimer(loop: loop) { [unowned self] in wake(exchange(&announced, with: [])) }
     }
 
@@ -64,7 +64,7 @@ final class WaitingLeases {
 
     func wake(_ ready: [ReadyJobs]) {
         gate.noteReady(ready)
-        for id in waiters.wake(ready) { look(id, in: 0) }
+        for id in waiters.wake(ready) { checkPartsForJobs(id, in: 0) }
     }
 
     /// Answers "not the leader" to requests that wait on a partition that this node no longer leads (Job rule 30).
@@ -103,10 +103,10 @@ extension WaitingLeases {
             let waiter = LeaseWaiters.Waiter(
                 queues: requests.flatMap(\.queues), types: requests[0].types, max: requests[0].max,
                 since: loop.monotonicNow - .milliseconds(UInt64(call.waited)), nodes: Int(call.nodes),
-                place: Int(call.place))
+                nodeIndex: Int(call.nodeIndex))
             waiters.enter(id, waiter)
         }
-        look(id, in: 0)
+        checkPartsForJobs(id, in: 0)
     }
 
     /// Cancels a request whose worker has stopped waiting. A repeated grant is still answered, because only the
@@ -121,7 +121,7 @@ extension WaitingLeases {
     ///
     /// The node may only seem gone, so each request is answered, and the node can then resend it. Jobs that a look in
     /// progress grants are not released, because a resent request gets the same jobs (Job rule 31).
-    func keepWaiting(_ isPresent: (NodeID) -> Bool) {
+    func dropAbsentNodes(_ isPresent: (NodeID) -> Bool) {
         for (asker, id) in ids where !isPresent(asker.node) {
             if waits[id]?.isLooking == true { waits[id]?.isEnding = true } else { remove(id)?.completion(nil) }
         }
@@ -132,17 +132,17 @@ extension WaitingLeases {
         ids[wait.asker] = nil
         gate.leave(id, queues: wait.call.parts.flatMap(\.request.queues))
         let woken = waiters.leave(id, with: taken)
-        if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { look(other, in: 0) } } }
+        if !woken.isEmpty { loop.atEndOfTurn { [self] in for other in woken { checkPartsForJobs(other, in: 0) } } }
         return wait
     }
 
-    /// Looks for jobs in each part of the call in turn, starting at `place`.
-    private func look(_ id: UInt64, in place: Int) {
+    /// Looks for jobs in each part of the call in turn, starting at `index`.
+    private func checkPartsForJobs(_ id: UInt64, in index: Int) {
         guard let call = waits[id]?.call else { return }
-        let part = call.parts[place]
+        let part = call.parts[index]
         waits[id]?.isLooking = true
         let rules = partitions.rules(in: part.partition)
-        guard !rules.isEmpty else { return run(call, part) { [self] in looked(id, call.id, place, $0) } }
+        guard !rules.isEmpty else { return run(call, part) { [self] in handleLeaseAnswer(id, call.id, index, $0) } }
         let waiter = call.waits ? id : nil
         let (request, turns) = gate.admit(part.request, of: waiter, at: loop.monotonicNow) { passage(rules[$0]) }
         watchGate()
@@ -151,26 +151,26 @@ extension WaitingLeases {
         admitted.onlyWatches = call.onlyWatches && turns.isEmpty
         run(admitted, LeaseCall.Part(part.partition, request)) { [self] answer in
             if case .leased(let jobs) = answer, !turns.isEmpty {
-                for next in waiters.call(gate.settle(turns, taken: jobs)) { look(next, in: 0) }
+                for next in waiters.call(gate.returnUnusedTurns(turns, taken: jobs)) { checkPartsForJobs(next, in: 0) }
             }
-            looked(id, call.id, place, answer)
+            handleLeaseAnswer(id, call.id, index, answer)
         }
     }
 
     private func run(_ call: LeaseCall, _ part: LeaseCall.Part, completion: @escaping JobStore.Completion) {
-        guard !call.onlyWatches else { return partitions.look(for: part, completion: completion) }
+        guard !call.onlyWatches else { return partitions.checkReadyJobs(for: part, completion: completion) }
         partitions.run(.lease(part.request), in: part.partition, id: call.id, completion: completion)
     }
 
-    private func looked(_ id: UInt64, _ request: WriteID, _ place: Int, _ answer: JobAnswer?) {
+    private func handleLeaseAnswer(_ id: UInt64, _ request: WriteID, _ index: Int, _ answer: JobAnswer?) {
         waits[id]?.isLooking = false
         let isAbandoned = abandoned.remove(id) != nil
         let call = waits[id]?.call
-        let isLast = place + 1 == call?.parts.count
+        let isLast = index + 1 == call?.parts.count
         switch answer {
         case .leased(let jobs) where !jobs.isEmpty:
             granted.note(request, in: jobs[0].id.home, at: loop.monotonicNow)
-            if isAbandoned { return giveBack(jobs) }
+            if isAbandoned { return releaseJobs(jobs) }
             remove(id, with: jobs)?.completion(answer)
         case _ where answer == nil || call.map(leadsAll) == false || waits[id]?.isEnding == true:
             remove(id)?.completion(nil)
@@ -181,14 +181,14 @@ extension WaitingLeases {
             }
             remove(id)?.completion(answer)
         case .leased where isLast && call?.waits == true:
-            if waiters.wait(id) { look(id, in: 0) }
+            if waiters.wait(id) { checkPartsForJobs(id, in: 0) }
         case _ where isLast: remove(id)?.completion(answer)
-        default: look(id, in: place + 1)
+        default: checkPartsForJobs(id, in: index + 1)
         }
     }
 
     /// Releases jobs whose worker has gone. Others can lease them at once, and no attempt is counted (Job rule 31).
-    private func giveBack(_ jobs: [LeasedJob]) {
+    private func releaseJobs(_ jobs: [LeasedJob]) {
         guard let first = jobs.first else { return }
         partitions.run(.settle(jobs.map(\.givenBack)), in: first.id.home, id: nil) { _ in }
     }
@@ -215,10 +215,10 @@ extension WaitingLeases {
         gateTimer?.start(after: Self.gateTime)
     }
 
-    private func lookAtGate() {
+    private func wakeReopenedQueues() {
         isWatchingGate = false
         for queue in gate.reopened(at: loop.monotonicNow, passage(of:)) {
-            for id in waiters.wakeAll(of: queue) { look(id, in: 0) }
+            for id in waiters.wakeAll(of: queue) { checkPartsForJobs(id, in: 0) }
         }
         watchGate()
     }

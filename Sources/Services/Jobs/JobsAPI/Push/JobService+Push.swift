@@ -26,7 +26,7 @@ extension JobService {
     /// Called when the settings or the roster change. Nodes with host names are added a moment later, after a lookup.
     func updateGuard(_ roster: Roster) {
         guard let parts else { return }
-        let settings = parts.held.settings
+        let settings = parts.partitions.settings
         let node = parts.cluster.node
         let allowed = settings.jobs.pushAllow.compactMap(IPNetwork.init)
         parts.pusher.addresses.allowed = allowed + (settings.isDevelopment ? AddressGuard.loopback : [])

@@ -22,14 +22,14 @@ package struct PushKeys: Equatable, Sendable {
         guard (1...2).contains(texts.count) else {
             throw HostFile.Fault(path: path, reason: "expected one key, or two during a rotation, got \(texts.count)")
         }
-        secrets = try texts.enumerated().map { place, text throws(HostFile.Fault) in
+        secrets = try texts.enumerated().map { index, text throws(HostFile.Fault) in
             let encoded = Array(text.utf8.dropFirst(Self.prefix.count))
             if text.hasPrefix(Self.prefix), let secret = try? Base64.decode(encoded.span),
                 Self.lengths.contains(secret.count)
             {
                 return secret
             }
-            throw HostFile.Fault(path: path, reason: "key \(place + 1) is not whsec_ and 24 to 64 bytes in base64")
+            throw HostFile.Fault(path: path, reason: "key \(index + 1) is not whsec_ and 24 to 64 bytes in base64")
         }
     }
 

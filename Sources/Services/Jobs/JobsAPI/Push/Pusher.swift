@@ -70,7 +70,7 @@ final class Pusher: @unchecked Sendable {
     private var room: Int { bytes < Self.bytesMax ? callsMax - flights.count : 0 }
 
     /// Called when leaders or queue rules may have changed.
-    func review() {
+    func updatePushedQueues() {
         loop.assertInLoop()
         queues = [:]
         for partition in held.statuses where partition.isLeader && draining == nil {
@@ -90,7 +90,7 @@ final class Pusher: @unchecked Sendable {
     /// Takes no more jobs, and releases those whose calls last longer than `time`.
     func drain(time: Interval, completion: @escaping () -> Void) {
         draining = (loop.monotonicNow + time, completion)
-        review()
+        updatePushedQueues()
         finishDraining()
     }
 
@@ -128,7 +128,9 @@ extension Pusher {
         latestNumber += 1
         let number = latestNumber
         // Other queues may have used up the capacity while this lease request was waiting.
-        guard room > 0, draining == nil, let order = job.push else { return post(job.givenBack, for: number) }
+        guard room > 0, draining == nil, let order = job.push else {
+            return queueSettlement(job.givenBack, for: number)
+        }
         flights[number] = Flight(job: job, renewedAt: loop.monotonicNow)
         bytes += job.payload.count
         startTicking()
@@ -179,7 +181,7 @@ extension Pusher {
             }
         ended[word, default: 0] += 1
         if let outcome {
-            post(Settlement(id: job.id, token: job.token, outcome: outcome), for: number)
+            queueSettlement(Settlement(id: job.id, token: job.token, outcome: outcome), for: number)
         }
 
         while room > 0, !starved.isEmpty { wait(for: starved.removeFirst()) }
@@ -212,7 +214,7 @@ extension Pusher {
             } else if now >= flight.renewedAt + Self.extendAfter, !flight.isExtending {
                 flights[number]?.isExtending = true
                 let extend = Settlement.Outcome.extend(lease: nil, progress: nil)
-                post(Settlement(id: flight.job.id, token: flight.job.token, outcome: extend), for: number)
+                queueSettlement(Settlement(id: flight.job.id, token: flight.job.token, outcome: extend), for: number)
             }
         }
         startTicking()
@@ -223,7 +225,7 @@ extension Pusher {
 
 extension Pusher {
     /// Queues a settlement, so that those of one turn can share a log entry.
-    private func post(_ settlement: Settlement, for number: UInt64) {
+    private func queueSettlement(_ settlement: Settlement, for number: UInt64) {
         if outbox.isEmpty { loop.atEndOfTurn { [self] in flush() } }
         outbox[settlement.id.home, default: []].append((number, settlement))
     }
@@ -245,7 +247,7 @@ extension Pusher {
                 ) {
                     [self] reply in
                     unanswered -= 1
-                    for (place, (number, _)) in batch.enumerated() { noteExtension(of: number, reply, place, sentAt) }
+                    for (index, (number, _)) in batch.enumerated() { noteExtension(of: number, reply, index, sentAt) }
                     finishDraining()
                 }
             }
@@ -253,10 +255,10 @@ extension Pusher {
     }
 
     /// Handles the reply to a lease extension. Replies for calls that have already ended are ignored.
-    private func noteExtension(of number: UInt64, _ reply: JobReply, _ place: Int, _ sentAt: MonotonicTime) {
+    private func noteExtension(of number: UInt64, _ reply: JobReply, _ index: Int, _ sentAt: MonotonicTime) {
         flights[number]?.isExtending = false
-        guard flights[number] != nil, case .answer(.settled(let all)) = reply, place < all.count else { return }
-        if case .done = all[place] { flights[number]?.renewedAt = sentAt } else { abort(number) }
+        guard flights[number] != nil, case .answer(.settled(let all)) = reply, index < all.count else { return }
+        if case .done = all[index] { flights[number]?.renewedAt = sentAt } else { abort(number) }
     }
 }
 

@@ -33,7 +33,7 @@ struct QStashFilter: Sendable {
                 labelTags.formUnion(labels.map { QStashName.label + $0 })
             case "count" where (Int(value) ?? 0) > 0: count = Int(value)
             case "state" where takesState && QStashMessage.states.contains(value): eventStates.insert(value)
-            case "cursor" where !takeCursor(value): throw Problem.invalid("This cursor is not from this list.")
+            case "cursor" where !parseCursor(value): throw Problem.invalid("This cursor is not from this list.")
             case "cursor": break
             default:
                 throw Problem.invalid(
@@ -53,12 +53,12 @@ struct QStashFilter: Sendable {
         let faults = JSONFaults()
         var fields = JSONFields(of: document.root, faults)
         let ids = fields.optional(name, .array(of: .string, countMax: idsMax))
-        fields.finish()
+        fields.reportExtraMembers()
         guard faults.isEmpty else { throw Problem.invalid("The body may only have \(name), a list of ids.") }
         return ids
     }
 
-    private mutating func takeCursor(_ text: String) -> Bool {
+    private mutating func parseCursor(_ text: String) -> Bool {
         let numbers = text.split(separator: "-").compactMap { Int64($0) }
         guard numbers.count == 3 else { return text.isEmpty }
         after = numbers[1] == 0 ? nil : JobPosition(rank: UInt64(numbers[0]), id: JobID(rawValue: UInt64(numbers[1])))

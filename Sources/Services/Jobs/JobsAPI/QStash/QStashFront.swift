@@ -42,7 +42,7 @@ final class QStashFront: HTTPFallback {
                 return Problem(
                     .forbidden, "The keys sign for all queues, and the token '\(token.name)' is bound to some.")
             }
-            return token.limiter?.take(now: EventLoop.nanoseconds).map { _ in
+            return token.limiter?.acquire(now: EventLoop.nanoseconds).map { _ in
                 Problem(.tooManyRequests, "The token '\(token.name)' has reached its rate limit.")
             }
         }

@@ -57,12 +57,12 @@ struct QStashMessage: Sendable {
     /// The message's events, newest first, derived from the job's last ten attempts.
     var events: [Event] {
         var events = [Event(time: summary.enqueuedAt, state: "CREATED")]
-        for (place, attempt) in details.attempts.enumerated() {
+        for (index, attempt) in details.attempts.enumerated() {
             events.append(Event(time: attempt.startedAt, state: "ACTIVE"))
             guard attempt.ending == .failed, let end = attempt.endedAt else { continue }
             events.append(Event(time: end, state: "ERROR", attempt: attempt))
-            if summary.state != .dead || place < details.attempts.count - 1 {
-                let next = details.attempts.dropFirst(place + 1).first?.startedAt
+            if summary.state != .dead || index < details.attempts.count - 1 {
+                let next = details.attempts.dropFirst(index + 1).first?.startedAt
                 events.append(
                     Event(time: end, state: "RETRY", nextAt: next ?? (summary.state.isSettled ? nil : summary.stateAt)))
             }

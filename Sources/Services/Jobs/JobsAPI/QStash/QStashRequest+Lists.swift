@@ -74,8 +74,8 @@ extension QStashRequest {
         var before = filter.after
         var bytesLeft = Self.eventBytesMax
         var cursor = next.map { QStashFilter.cursor(after: $0) }
-        for (place, message) in messages.enumerated() {
-            let skipped = place == 0 ? filter.skipped : 0
+        for (index, message) in messages.enumerated() {
+            let skipped = index == 0 ? filter.skipped : 0
             let events = message.events.filter(filter.admits).dropFirst(skipped)
             let bytes = max(1, message.details.payload.count * names.count)
             let taken = events.prefix(min(filter.pageSize - found.count, max(bytesLeft / bytes, found.isEmpty ? 1 : 0)))

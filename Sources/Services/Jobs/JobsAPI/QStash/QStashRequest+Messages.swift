@@ -66,7 +66,7 @@ extension QStashRequest {
     }
 
     /// Throws if a URL contains a forbidden IP address, or if there is no signing key.
-    func vet(_ drafts: [Draft]) async throws {
+    func checkDeliverable(_ drafts: [Draft]) async throws {
         let jobs = drafts.flatMap { [$0.job] + ($0.job.plan?.followUps.map(\.job) ?? []) }
         if let reason = await call.jobs.objection(to: jobs.compactMap { $0.plan?.message?.target.url }) {
             throw Problem.invalid("Cannot deliver: \(reason).")
@@ -74,15 +74,15 @@ extension QStashRequest {
     }
 
     private func enqueue(_ drafts: [Draft]) async throws -> [Enqueued] {
-        try await vet(drafts)
+        try await checkDeliverable(drafts)
         var results: [Int: Enqueued] = [:]
-        for (queue, places) in Dictionary(grouping: drafts.indices, by: { drafts[$0].queue }) {
-            var request = EnqueueRequest(queue: queue, jobs: places.map { drafts[$0].job })
+        for (queue, indexes) in Dictionary(grouping: drafts.indices, by: { drafts[$0].queue }) {
+            var request = EnqueueRequest(queue: queue, jobs: indexes.map { drafts[$0].job })
             request.rules = QStashName.rules(of: queue)
             guard case .enqueued(let jobs) = try await call.run(.enqueue(request), in: call.jobs.partition(of: queue)),
-                jobs.count == places.count
+                jobs.count == indexes.count
             else { throw Problem.unexpectedAnswer }
-            results.merge(zip(places, jobs)) { $1 }
+            results.merge(zip(indexes, jobs)) { $1 }
         }
         return drafts.indices.compactMap { results[$0] }
     }

@@ -18,23 +18,23 @@ extension QStashRequest {
         }
 
         // Paused first, so that no message slips through at the new parallelism.
-        if let isPaused = document.root.member("paused")?.boolean { try await pause(queue, isPaused) }
+        if let isPaused = document.root.member("paused")?.boolean { try await setPaused(queue, isPaused) }
         _ = try await call.run(.setRules(queue: queue, change), in: call.jobs.partition(of: queue))
         return Self.done
     }
 
     func setQueue(_ name: String, isPaused: Bool) async throws -> Answer {
-        try await pause(try await queue(name).name, isPaused)
+        try await setPaused(try await requireQueue(name).name, isPaused)
         return Self.done
     }
 
-    private func pause(_ queue: String, _ isPaused: Bool) async throws {
+    private func setPaused(_ queue: String, _ isPaused: Bool) async throws {
         var change = QueueChange()
         change.isPaused = isPaused
         _ = try await call.run(.configure(queue: queue, change), in: call.jobs.partition(of: queue))
     }
 
-    func queue(_ name: String) async throws -> QueueFigures {
+    func requireQueue(_ name: String) async throws -> QueueFigures {
         let queue = try QStashName.queue(name)
         try requireAccess(to: queue)
         guard let figures = try await figures(of: queue) else { throw Problem(.notFound, "There is no such queue.") }
@@ -63,14 +63,14 @@ extension QStashRequest {
 
     /// Tribe keeps the queue itself. Removing its rules hides it from the QStash API and stops its pushes.
     func deleteQueue(_ name: String) async throws -> Answer {
-        let queue = try await queue(name).name
+        let queue = try await requireQueue(name).name
         let partition = call.jobs.partition(of: queue)
-        try await pause(queue, true)
+        try await setPaused(queue, true)
         let purge = JobCommand.purge(queue: queue, states: [.scheduled, .ready, .held, .retrying])
         while case .changed(_, hasMore: true) = try await call.run(purge, in: partition) {}
         let nothing = RulesChange(QueueRules(), RulesChange.Member.allCases)
         _ = try await call.run(.setRules(queue: queue, nothing), in: partition)
-        try await pause(queue, false)
+        try await setPaused(queue, false)
         return Self.done
     }
 

@@ -18,7 +18,7 @@ extension QStashRequest {
         var random = SystemRandom()
         let id = try options["Schedule-Id"].map { try QStashName.checked($0, "schedule") } ?? "scd_\(random.next())"
         try await call.requireZone(schedule.zone, member: "Upstash-Cron")
-        try await vet([draft])
+        try await checkDeliverable([draft])
 
         let former = try await schedules(id: id).filter { $0.name.queue != draft.queue }
         let change = ScheduleRequest.Change.put(schedule, isPaused: nil, rules: QStashName.rules(of: draft.queue))

@@ -62,7 +62,7 @@ struct QStashRequest: Sendable {
         case (.post, "queues", 1): return try await putQueue()
         case (.post, "queues", 3) where isSwitch: return try await setQueue(id, isPaused: action == "pause")
         case (.get, "queues", 1): return try await listQueues()
-        case (.get, "queues", 2): return Self.object(try await queue(id).writeForQStash)
+        case (.get, "queues", 2): return Self.object(try await requireQueue(id).writeForQStash)
         case (.delete, "queues", 2): return try await deleteQueue(id)
         case (.post, "schedules", 3) where isSwitch && !id.hasSuffix(":"), (.patch, "schedules", 3) where isSwitch:
             return try await changeSchedule(id, .setPaused(action == "pause"))

@@ -17,7 +17,7 @@ struct RetryDelay {
 
     private mutating func sum() -> Double? {
         guard var value = product() else { return nil }
-        while let sign = take("+-") {
+        while let sign = consumeSign("+-") {
             guard let next = product() else { return nil }
             value += sign == "+" ? next : -next
         }
@@ -26,7 +26,7 @@ struct RetryDelay {
 
     private mutating func product() -> Double? {
         guard var value = factor() else { return nil }
-        while let sign = take("*/") {
+        while let sign = consumeSign("*/") {
             guard let next = factor() else { return nil }
             value = sign == "*" ? value * next : value / next
         }
@@ -34,18 +34,18 @@ struct RetryDelay {
     }
 
     private mutating func factor() -> Double? {
-        if take("-") != nil { return factor().map { -$0 } }
+        if consumeSign("-") != nil { return factor().map { -$0 } }
         let word = text.prefix { $0.isLetter || $0.isNumber || $0 == "." }
         text.removeFirst(word.count)
-        guard take("(") != nil else {
+        guard consumeSign("(") != nil else {
             return word == "retried" ? retried : word.first?.isLetter == true ? nil : Double(word)
         }
         var values: [Double] = []
         repeat {
             guard let value = sum() else { return nil }
             values.append(value)
-        } while take(",") != nil
-        return take(")") == nil ? nil : Self.apply(word, to: values)
+        } while consumeSign(",") != nil
+        return consumeSign(")") == nil ? nil : Self.apply(word, to: values)
     }
 
     private static func apply(_ name: Substring, to values: [Double]) -> Double? {
@@ -64,7 +64,7 @@ struct RetryDelay {
         }
     }
 
-    private mutating func take(_ signs: String) -> Character? {
+    private mutating func consumeSign(_ signs: String) -> Character? {
         text.first.map(signs.contains) == true ? text.removeFirst() : nil
     }
 }

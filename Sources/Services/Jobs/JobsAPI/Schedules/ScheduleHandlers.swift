@@ -115,7 +115,7 @@ enum ScheduleHandlers {
     private static let job = JSONShape<NewJob>.object { fields in
         let job = JobBody.readJob(&fields, as: .scheduled)
         if (job?.payload.count ?? 0) > JobLimits.planBytesMax {
-            fields.fault("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
+            fields.addFault("payload", "a schedule's payload has at most \(ByteSize.render(JobLimits.planBytesMax))")
         }
         return job
     }
@@ -132,7 +132,7 @@ enum ScheduleHandlers {
         do throws(CronSpelling.Fault) {
             spelling = try CronSpelling(cron, zone: zone)
         } catch {
-            fields.fault("cron", "\(error)")
+            fields.addFault("cron", "\(error)")
         }
         guard let job, let spelling else { return nil }
         var schedule = Schedule(cron: spelling.text, zone: spelling.zone, job: job)

@@ -35,7 +35,7 @@ final class ScheduleRunner {
 
     init(_ held: HeldPartitions) {
         self.held = held
-        timer = LoopTimer(loop: held.loop) { [unowned self] in step() }
+        timer = LoopTimer(loop: held.loop) { [unowned self] in runTimetables() }
     }
 
     /// Time zones that this node lacks. Their schedules cannot fire.
@@ -47,7 +47,7 @@ final class ScheduleRunner {
     }
 
     /// Called when leaders or schedules may have changed.
-    func review() {
+    func updateTimetables() {
         for (partition, status) in zip(held.all, held.statuses) {
             guard status.isLeader, let copy = status.copy, copy.automation.scheduleRevision > 0 else {
                 timetables[partition.id] = nil
@@ -58,10 +58,10 @@ final class ScheduleRunner {
                 timetables[partition.id] = Timetable(partition, copy)
             }
         }
-        step()
+        runTimetables()
     }
 
-    private func step() {
+    private func runTimetables() {
         // Until another node has confirmed this one's clock, a tick could be early.
         guard !held.isStopping, !timetables.isEmpty, held.clock.trust != .unknown, held.clock.trust != .unchecked else {
             return
@@ -118,6 +118,6 @@ final class ScheduleRunner {
     private func finish(_ timetable: Timetable, isRefused: Bool) {
         timetable.isBusy = false
         if isRefused { timetable.pauseUntil = held.loop.monotonicNow + Self.sleepMax }
-        step()
+        runTimetables()
     }
 }

@@ -18,7 +18,7 @@ enum StepHandlers {
     }
 
     static let save: APIRoute.Handler = { service, exchange, body in
-        change(JobExchange(service, exchange), body) { fields in
+        handleStepRequest(JobExchange(service, exchange), body) { fields in
             let token = fields.required("token", .jobToken)
             let result = readResult(&fields)
             return token.map { .save($0, result: result) }
@@ -26,7 +26,7 @@ enum StepHandlers {
     }
 
     static let wait: APIRoute.Handler = { service, exchange, body in
-        change(JobExchange(service, exchange), body, takesEvents: true) { fields in
+        handleStepRequest(JobExchange(service, exchange), body, takesEvents: true) { fields in
             let token = fields.required("token", .jobToken)
             guard let start = JobBody.readStart(&fields) else {
                 // Reports the missing deadline, unless an invalid one has been reported.
@@ -38,7 +38,7 @@ enum StepHandlers {
     }
 
     static let notify: APIRoute.Handler = { service, exchange, body in
-        change(JobExchange(service, exchange), body) { .notify(result: readResult(&$0)) }
+        handleStepRequest(JobExchange(service, exchange), body) { .notify(result: readResult(&$0)) }
     }
 
     static let spawn: APIRoute.Handler = { service, exchange, body in
@@ -52,7 +52,7 @@ enum StepHandlers {
             guard let name, let token, let children else { return nil }
             return (name, token, children)
         }
-        guard case (let name, let token, var children)? = found, call.fits(children) else { return }
+        guard case (let name, let token, var children)? = found, call.checkPayloadSizes(children) else { return }
         JobTrace(of: exchange.head)?.attach(to: &children, as: .child)
         let queues = Set(children.map(\.queue)).subtracting([""])
         guard queues.count <= 1 else { return exchange.respond(Problem(JobRefusal.otherQueue)) }
@@ -70,12 +70,12 @@ enum StepHandlers {
         guard let events = fields.optional("on", .array(of: .jobName, countMax: JobLimits.eventsMax)) else {
             return isJoin ? JobStep.joinEvents : []
         }
-        if isJoin { fields.fault("on", "give on or children, not both") }
+        if isJoin { fields.addFault("on", "give on or children, not both") }
         let distinct = Set(events.map { Array($0.utf8) })
         if events.isEmpty || distinct.count < events.count {
-            fields.fault("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
+            fields.addFault("on", "list 1 to \(JobLimits.eventsMax) names, each of them once")
         } else if let name, distinct.contains(Array(name.utf8)) {
-            fields.fault("on", "the wait needs a name that is not among its events")
+            fields.addFault("on", "the wait needs a name that is not among its events")
         }
         return events
     }
@@ -87,7 +87,7 @@ enum StepHandlers {
         return JSONShape.shortSource.read(value, faults)
     }
 
-    private static func change(
+    private static func handleStepRequest(
         _ call: JobExchange, _ body: Span<UInt8>, takesEvents: Bool = false,
         _ readAction: (inout JSONFields) -> StepRequest.Action?
     ) {

@@ -83,7 +83,7 @@ struct AlertBook {
 
     /// `alerts`: those in the registry.
     mutating func evaluate(_ input: Input, _ alerts: [Alert]) -> [Directive] {
-        if !hasEvaluated { takeOver(alerts, input) }
+        if !hasEvaluated { adoptExistingAlerts(alerts, input) }
         var directives: [Directive] = []
         var known: [Instance: Alert] = [:]
         // The oldest first: after a split, the one that began first speaks for both sides.
@@ -101,7 +101,7 @@ struct AlertBook {
         var counts = Dictionary(known.keys.map { ($0.rule, 1) }, uniquingKeysWith: +)
         for instance in Set(known.keys).union(values.keys).sorted() {
             let alert = known[instance]
-            let verdict = judge(instance, rules[instance.rule], values[instance], alert, input)
+            let verdict = decideVerdict(instance, rules[instance.rule], values[instance], alert, input)
             let next = Self.successor(of: alert, instance, verdict, input)
             guard next != alert else { continue }
             if alert == nil {
@@ -139,7 +139,7 @@ struct AlertBook {
         guard let over = rule.over else { return figures.map { ($0.labels, .value($0.value)) } }
         let now = input.now.monotonic
         var seen = increases.removeValue(forKey: rule.id) ?? CounterIncreases(for: rule, now: now)
-        let judged = seen.note(figures, for: rule, input)
+        let judged = seen.recordFigures(figures, for: rule, input)
         increases[rule.id] = seen
         return judged.map { labels in
             let increase = seen.increase(of: labels, over: over, now: now)
@@ -148,7 +148,7 @@ struct AlertBook {
     }
 
     /// A counter may have vanished with the node that evaluated before. Its alert must not end for that.
-    private mutating func takeOver(_ alerts: [Alert], _ input: Input) {
+    private mutating func adoptExistingAlerts(_ alerts: [Alert], _ input: Input) {
         hasEvaluated = true
         for rule in input.rules where rule.takesAbsenceAsZero {
             var known = alerts.filter { $0.key.rule == rule.id && $0.endedAt == nil }.map(\.key.labels)
@@ -157,7 +157,7 @@ struct AlertBook {
         }
     }
 
-    private mutating func judge(
+    private mutating func decideVerdict(
         _ instance: Instance, _ rule: AlertRule?, _ reading: Reading?, _ alert: Alert?, _ input: Input
     ) -> Verdict {
         guard let rule else { return .fine }
@@ -199,14 +199,14 @@ struct AlertBook {
     ) -> Alert? {
         let now = input.now.wall
         var alert = former
-        alert?.forget { !input.targets.contains($0) }
+        alert?.clearOwedNotices { !input.targets.contains($0) }
         switch verdict {
         case .wrong(let rule, let value):
             var firing = alert ?? Alert(instance.labels, rule, input)
             if alert == nil || firing.endedAt != nil { firing.begin(rule, value, at: now) }
             firing.value = value
             firing.detail = input.details.first { $0.series == rule.series && $0.labels == instance.labels }?.text
-            firing.remind(input)
+            firing.announceIfDue(input)
             alert = firing
         case .fine:
             guard alert?.endedAt == nil else { break }
@@ -233,11 +233,11 @@ struct AlertBook {
     }
 
     /// `target` has taken the message, or never will.
-    static func delivered(_ message: AlertMessage, to target: String, _ alerts: [Alert]) -> [Directive] {
+    static func markDelivered(_ message: AlertMessage, to target: String, _ alerts: [Alert]) -> [Directive] {
         alerts.sorted { $0.key < $1.key }.compactMap { alert in
             guard let item = message.items.first(where: { $0.key == alert.key }) else { return nil }
             var next = alert
-            next.forget(item.notice.message) { $0 == target }
+            next.clearOwedNotices(item.notice.message) { $0 == target }
             guard next != alert else { return nil }
             return next.endedAt != nil && next.notices.isEmpty ? .remove(alert) : .store(next)
         }
@@ -264,7 +264,7 @@ extension Alert {
     }
 
     /// Tells of an alert that fires, if that is due.
-    fileprivate mutating func remind(_ input: AlertBook.Input) {
+    fileprivate mutating func announceIfDue(_ input: AlertBook.Input) {
         guard !input.silences.contains(where: { $0.covers(key) }) else { return }
         let now = input.now.wall
         defer { told = input.urlHashes.values.sorted() }
@@ -284,7 +284,7 @@ extension Alert {
     }
 
     /// Owes nothing more to the targets that `isDone` names, of one message or of all.
-    fileprivate mutating func forget(_ message: String? = nil, _ isDone: (String) -> Bool) {
+    fileprivate mutating func clearOwedNotices(_ message: String? = nil, _ isDone: (String) -> Bool) {
         for index in notices.indices where message == nil || notices[index].message == message {
             notices[index].owed.removeAll(where: isDone)
         }

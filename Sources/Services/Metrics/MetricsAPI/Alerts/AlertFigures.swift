@@ -92,10 +92,10 @@ struct AlertFigures {
                 Self.memberUnreachable, [AlertLabel(name: "member", value: member.id.text)],
                 member.state == .unreachable ? 1 : 0)
         }
-        return metrics + jobs(metrics, paused: paused) + unreachable
+        return metrics + jobFigures(metrics, paused: paused) + unreachable
     }
 
-    private mutating func jobs(_ metrics: [AlertFigure], paused: Set<String>) -> [AlertFigure] {
+    private mutating func jobFigures(_ metrics: [AlertFigure], paused: Set<String>) -> [AlertFigure] {
         var queues: [String: (ready: Double, workers: Double, attempts: Double)] = [:]
         for figure in metrics {
             guard let queue = figure["queue"] else { continue }

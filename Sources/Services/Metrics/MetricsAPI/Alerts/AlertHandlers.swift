@@ -140,7 +140,7 @@ enum AlertHandlers {
         let home = service.loop
         let author = exchange.authorName
         AlertService.of(service.node).tell { alerts in
-            alerts.test(by: author) { results in
+            alerts.sendTestAlert(by: author) { results in
                 home.executeHereOrThere {
                     guard exchange.isAnswerable else { return }
                     var json = JSONWriter()

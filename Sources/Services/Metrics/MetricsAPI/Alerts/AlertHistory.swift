@@ -27,13 +27,13 @@ struct AlertHistory {
     static let age = Interval.minutes(TimelineFile.minutesMax)
 
     /// Takes the alerts that are in the registry now, and returns those that have ended since the last call.
-    mutating func see(_ alerts: [Alert], now: WallTime) -> [Alert] {
+    mutating func update(_ alerts: [Alert], now: WallTime) -> [Alert] {
         let before = firing
         let known = Dictionary(alerts.map { (Episode($0), $0) }) { first, _ in first }
         firing = alerts.filter { $0.endedAt == nil }
         let over = before.compactMap { alert -> Alert? in
             let present = known[Episode(alert)]
-            guard present == nil || present?.endedAt != nil, !goesOn(alert) else { return nil }
+            guard present == nil || present?.endedAt != nil, !isStillFiring(alert) else { return nil }
             var over = present ?? alert
             over.endedAt = over.endedAt ?? max(now, over.since)
             over.notices = []
@@ -44,7 +44,7 @@ struct AlertHistory {
     }
 
     /// After a split, the alert that began first goes on for both sides.
-    private func goesOn(_ alert: Alert) -> Bool {
+    private func isStillFiring(_ alert: Alert) -> Bool {
         firing.contains {
             $0.key.rule == alert.key.rule && $0.key.labels == alert.key.labels && $0.since <= alert.since
         }

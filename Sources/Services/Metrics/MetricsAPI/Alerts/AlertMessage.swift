@@ -43,7 +43,7 @@ struct AlertMessage: Equatable, Sendable {
         var series: [String: String] = [:]
     }
 
-    fileprivate static func short(_ value: Double) -> String {
+    fileprivate static func shortText(_ value: Double) -> String {
         let rounded = (value * 1_000).rounded() / 1_000
         return rounded == rounded.rounded() && abs(rounded) < 1e15 ? "\(Int(rounded))" : "\(rounded)"
     }
@@ -58,8 +58,8 @@ struct AlertMessage: Equatable, Sendable {
     ]
 
     /// With the unit that the name of its metric gives it. Nil: the metric only says yes or no.
-    static func amount(_ value: Double, of series: String) -> String? {
-        let number = short(value)
+    static func textWithUnit(_ value: Double, of series: String) -> String? {
+        let number = shortText(value)
         let isOrdinary = (0..<1e12).contains(value)
         func counted(_ noun: String) -> String { "\(number) \(noun)\(value == 1 ? "" : "s")" }
         switch series {
@@ -68,8 +68,8 @@ struct AlertMessage: Equatable, Sendable {
         case _ where series.hasPrefix("tribe_jobs_partitions_"): return counted("partition")
         case _ where series.hasSuffix("_seconds") && isOrdinary:
             return value < 60 ? "\(number) s" : DurationText.approximate(milliseconds: UInt64(value * 1_000))
-        case _ where series.hasSuffix("_bytes"): return "\(short((value / 104_857.6).rounded() / 10)) MiB"
-        case _ where series.hasSuffix("_ratio"): return "\(short((value * 100).rounded()))%"
+        case _ where series.hasSuffix("_bytes"): return "\(shortText((value / 104_857.6).rounded() / 10)) MiB"
+        case _ where series.hasSuffix("_ratio"): return "\(shortText((value * 100).rounded()))%"
         case _ where series.hasSuffix("_per_minute"): return "\(number) a minute"
         default: return number
         }
@@ -88,7 +88,7 @@ extension AlertMessage.Item {
         let labels = key.labels.map { "\($0.name): \($0.value)" }.joined(separator: ", ")
         let subject = ForeignText.line(labels.isEmpty ? summary : "\(summary) (\(labels))")
         let lasted = DurationText.approximate(milliseconds: notice.at.since(notice.since).milliseconds)
-        let now = AlertMessage.amount(notice.value, of: sender.series[key.rule] ?? "").map { ", now \($0)" } ?? ""
+        let now = AlertMessage.textWithUnit(notice.value, of: sender.series[key.rule] ?? "").map { ", now \($0)" } ?? ""
         switch notice.kind {
         case .firing: return "\(severity == .critical ? "🔴" : "🟠") \(subject)\(now)"
         case .reminder: return "🔁 Still, after \(lasted): \(subject)\(now)"
@@ -104,7 +104,7 @@ extension AlertMessage {
     private static let linesMax = 20
 
     /// For an incoming webhook. What users named stays text: nothing in it becomes a link, a mention or markup.
-    func slack(from sender: Sender) -> [UInt8] {
+    func slackPayload(from sender: Sender) -> [UInt8] {
         var lines = items.prefix(Self.linesMax).map { $0.text(sender) }
         if items.count > lines.count { lines.append("… and \(items.count - lines.count) more") }
         lines.append(sender.url + "#/alerts")
@@ -130,7 +130,7 @@ extension AlertMessage {
 
 extension AlertMessage.Item {
     /// The webhook payload of Prometheus Alertmanager (version 4), as sent when it groups by all labels.
-    func alertmanager(from sender: AlertMessage.Sender) -> [UInt8] {
+    func alertmanagerPayload(from sender: AlertMessage.Sender) -> [UInt8] {
         let status = notice.kind == .resolved ? "resolved" : "firing"
         let own = [AlertLabel(name: "alertname", value: key.rule), AlertLabel(name: "cluster", value: sender.cluster)]
         let others = key.labels.filter { !["alertname", "cluster", "severity"].contains($0.name) }
@@ -165,7 +165,7 @@ extension AlertMessage.Item {
 
     private func writeAnnotations(to json: inout JSONWriter) {
         json.member("summary", ForeignText.withoutSecrets(summary))
-        json.member("value", AlertMessage.short(notice.value))
+        json.member("value", AlertMessage.shortText(notice.value))
     }
 
     private func writeTimes(to json: inout JSONWriter) {

@@ -47,7 +47,7 @@ struct AlertQueue {
     }
 
     /// The target has taken a message, perhaps one from outside this queue.
-    mutating func recover() {
+    mutating func resetFailures() {
         failures = 0
         pausedUntil = .zero
         brokenUntil = .zero
@@ -57,7 +57,7 @@ struct AlertQueue {
     mutating func finish(_ answer: Answer, now: MonotonicTime) -> AlertMessage? {
         isSending = false
         switch answer {
-        case .taken: recover()
+        case .taken: resetFailures()
         case .rejected(let blamesMessage): fail(isBroken: !blamesMessage, now: now)
         case .refused(let retryAfter):
             let pause = min(Self.pauses.lowerBound * (1 << UInt64(min(failures, 20))), Self.pauses.upperBound)

@@ -43,7 +43,7 @@ extension AlertRule {
             threshold: limit, for: hold,
             endLevel: endLevel ?? (isSameLimit ? former?.endLevel : nil), missing: missing, isEnabled: isEnabled)
         if rule.begins(at: rule.endLevel) {
-            fields.fault("endsAt", "the alert would end at a value \(comparison) the threshold, where it begins")
+            fields.addFault("endsAt", "the alert would end at a value \(comparison) the threshold, where it begins")
         }
         return rule
     }

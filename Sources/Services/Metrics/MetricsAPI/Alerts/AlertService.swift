@@ -130,13 +130,13 @@ package actor AlertService: NodeService {
         }
         isEvaluating = true
         let targets = AlertTarget.all(of: settings, slackURL: slackURL)
-        for target in targets where !self.targets.contains(target) { queues[target.name]?.recover() }
+        for target in targets where !self.targets.contains(target) { queues[target.name]?.resetFailures() }
         queues = queues.filter { name, _ in targets.contains { $0.name == name } }
         self.targets = targets
-        loop.run { await self.judge(Metrics.of(node).figures(), node, cluster) }
+        loop.run { await self.evaluateRules(Metrics.of(node).figures(), node, cluster) }
     }
 
-    private func judge(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
+    private func evaluateRules(_ answers: ClusterFigures, _ node: NodeContext, _ cluster: NodeCluster) {
         let now = Moment(monotonic: loop.monotonicNow, wall: loop.now)
         let view = cluster.registry.view
         var random = SystemRandom()
@@ -167,7 +167,7 @@ package actor AlertService: NodeService {
         evaluationsEnded += 1
         isEvaluating = false
         send()
-        beat()
+        sendHeartbeat()
         if isDue {
             isDue = false
             evaluateSoon()
@@ -234,7 +234,7 @@ package actor AlertService: NodeService {
                     metadata: ["by": "\(target.name)", "rules": "\(rules)", "reason": "\(failure)"])
             }
             if let sent = queues[target.name]?.finish(answer, now: now) {
-                store(AlertBook.delivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
+                store(AlertBook.markDelivered(sent, to: target.name, AlertDocument.alerts(in: cluster?.registry.view)))
                 send(to: target)
             } else if let wait = queues.values.filter(\.isRetrying).map(\.pausedUntil).filter({ $0 > now }).min() {
                 retry?.start(after: wait.since(now))
@@ -272,7 +272,7 @@ package actor AlertService: NodeService {
     }
 
     /// Tells whoever watches this watcher that alerts are evaluated and messages get out.
-    private func beat() {
+    private func sendHeartbeat() {
         let now = loop.monotonicNow
         let isFailing = queues.values.contains { $0.isRetrying || $0.isBroken(now: now) }
         guard let url = settings.heartbeatURL, now >= heartbeatAt, !isFailing else { return }
@@ -295,7 +295,7 @@ package actor AlertService: NodeService {
 
     /// Sends an alert to each target at once, within the time that a request has, and then its end, so that no incident
     /// stays open. `completion` is called on the first loop.
-    func test(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
+    func sendTestAlert(by author: String, completion: @escaping @Sendable ([TestResult]) -> Void) {
         guard let node, let client else { return completion([]) }
         var random = SystemRandom()
         let messages = [Alert.Notice.Kind.firing, .resolved].map { kind in
@@ -310,7 +310,7 @@ package actor AlertService: NodeService {
             client.send(request) { [self] outcome in
                 let failure = outcome.alertFailure(at: target.url)
                 if failure == nil {
-                    queues[target.name]?.recover()
+                    queues[target.name]?.resetFailures()
                     client.send(target.request(messages[1], from: sender)) { _ in }
                 }
                 results.add([(target.name, failure)])

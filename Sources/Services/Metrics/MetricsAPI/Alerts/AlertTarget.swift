@@ -58,8 +58,8 @@ package struct AlertTarget: Equatable, Sendable {
         request.headers = [("Content-Type", "application/json"), ("webhook-id", message.id)]
         request.body =
             switch kind {
-            case .slack: message.slack(from: sender)
-            case .webhook: message.items[0].alertmanager(from: sender)
+            case .slack: message.slackPayload(from: sender)
+            case .webhook: message.items[0].alertmanagerPayload(from: sender)
             }
         return request
     }

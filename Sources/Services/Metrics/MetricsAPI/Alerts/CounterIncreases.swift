@@ -31,7 +31,9 @@ struct CounterIncreases {
     }
 
     /// Returns the labels of the counters that can be judged.
-    mutating func note(_ figures: [AlertFigure], for rule: AlertRule, _ input: AlertBook.Input) -> [[AlertLabel]] {
+    mutating func recordFigures(_ figures: [AlertFigure], for rule: AlertRule, _ input: AlertBook.Input)
+        -> [[AlertLabel]]
+    {
         let now = input.now.monotonic
         let isComparable = input.sources == sources
         sources = input.sources

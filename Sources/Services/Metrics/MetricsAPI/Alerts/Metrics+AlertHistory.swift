@@ -7,7 +7,7 @@ import Web
 // Ended alerts, which are kept in the timeline's file.
 extension Metrics {
     package func registryChanged(_ view: RegistryView) {
-        for alert in alertHistory.see(AlertDocument.alerts(in: view), now: loop.now) {
+        for alert in alertHistory.update(AlertDocument.alerts(in: view), now: loop.now) {
             timeline.file?.keepAlert(alert.json, endedAt: alert.endedAt ?? loop.now)
         }
     }

@@ -19,7 +19,7 @@ struct CounterRates {
     private let width: Int
     private let drop: Drop
     private var sources: [String: (counts: [Double], seenAt: WallTime)] = [:]
-    /// The wall clock at the last poll, in steps of `LookPace.idleInterval`.
+    /// The wall clock at the last poll, in steps of `MetricsPollSchedule.idleInterval`.
     private var step: UInt64?
 
     /// `width`: the number of counters that each source has.
@@ -29,7 +29,7 @@ struct CounterRates {
     }
 
     /// Only the first poll of each step counts.
-    func beginsStep(at wall: WallTime) -> Bool { wall.milliseconds / LookPace.idleInterval != step }
+    func beginsStep(at wall: WallTime) -> Bool { wall.milliseconds / MetricsPollSchedule.idleInterval != step }
 
     /// Returns one rate for each counter, or nil if no step has ended.
     ///
@@ -37,7 +37,7 @@ struct CounterRates {
     mutating func advance(to counts: [String: [Double]], newSourcesAreNew: Bool = false, at wall: WallTime) -> [Double]?
     {
         guard beginsStep(at: wall) else { return nil }
-        let now = wall.milliseconds / LookPace.idleInterval
+        let now = wall.milliseconds / MetricsPollSchedule.idleInterval
         let before = sources.filter { wall <= $0.value.seenAt + Self.memory }
         sources = before.merging(counts.mapValues { ($0, wall) }) { $1 }
         guard let since = exchange(&step, with: now), now > since else { return nil }
@@ -49,7 +49,7 @@ struct CounterRates {
             if zip(new, old).contains(where: <) { old = drop == .restart ? zeros : new }
             for index in added.indices { added[index] += new[index] - old[index] }
         }
-        let minutes = Double((now - since) * LookPace.idleInterval) / 60_000
+        let minutes = Double((now - since) * MetricsPollSchedule.idleInterval) / 60_000
         return added.map { $0 / minutes }
     }
 }

@@ -48,8 +48,8 @@ final class TimelineKeeper {
 
     func record(_ figures: ClusterFigures, _ health: Health) {
         guard isRestored else { return }
-        let readings = readings.take(figures, health, at: loop.now)
-        if let minute = timeline.record(readings, at: loop.now) { file?.keep(minute) }
+        let readings = readings.makeReadings(figures, health, at: loop.now)
+        if let minute = timeline.record(readings, at: loop.now) { file?.saveMinute(minute) }
     }
 
     /// `completion` gets JSON, on the first loop.
@@ -98,7 +98,7 @@ final class TimelineKeeper {
     func stop(completion: @escaping () -> Void) {
         guard let file else { return completion() }
         self.file = nil
-        for minute in timeline.latestMinutes(1) { file.keep(minute) }
+        for minute in timeline.latestMinutes(1) { file.saveMinute(minute) }
         let loop = loop
         let end = LoopBound(completion, on: loop)
         file.close { loop.executeHereOrThere { end.value() } }
@@ -135,9 +135,9 @@ extension TimelinePlot {
         var lines: [String: [Double?]] = [:]
         let count = Int((last - first) / step) + 1
         for minute in minutes where minute.number >= first && minute.number <= last {
-            let place = Int((minute.number - first) / step)
+            let index = Int((minute.number - first) / step)
             for value in minute.values {
-                lines[value.line, default: Array(repeating: nil, count: count)][place] = value.value
+                lines[value.line, default: Array(repeating: nil, count: count)][index] = value.value
             }
         }
         self.init(

@@ -15,7 +15,7 @@ struct TimelineReadings {
     private static let queuesMax = 25
     private static let breakersMax = 35
 
-    mutating func take(_ figures: ClusterFigures, _ health: Health, at wall: WallTime) -> [Timeline.Reading] {
+    mutating func makeReadings(_ figures: ClusterFigures, _ health: Health, at wall: WallTime) -> [Timeline.Reading] {
         let traffic = figures.families.samples(of: MetricName.respTraffic)
         let redis = redisRates.readings(of: traffic, members: figures.nodes.keys.map(\.text), at: wall)
         let jobs = jobRates.readings(of: figures.families, hasAllQueues: figures.hasAllQueues, at: wall)

@@ -87,12 +87,12 @@ final class BlockedCommand: @unchecked Sendable {
         waits = LoopRedis.of(executor.loop).waits
 
         let arguments = bound.list.arguments
-        var places: [PartitionID: Int] = [:]
-        for (key, place) in call.places.enumerated() {
-            let partition = executor.shard.partition(of: arguments[place])
-            let share = places[partition] ?? shares.count
+        var indexes: [PartitionID: Int] = [:]
+        for (key, index) in call.indexes.enumerated() {
+            let partition = executor.shard.partition(of: arguments[index])
+            let share = indexes[partition] ?? shares.count
             if share == shares.count {
-                if call.places.count > 1 { places[partition] = share }
+                if call.indexes.count > 1 { indexes[partition] = share }
                 shares.append(Share(partition: partition, id: waits.makeID()))
             }
             shares[share].keys.append(key)
@@ -105,7 +105,7 @@ final class BlockedCommand: @unchecked Sendable {
     func start() {
         state = .trying
         let unresolved = client == nil ? [] : call.unresolvedKeys
-        guard unresolved.isEmpty else { return resolve(unresolved) }
+        guard unresolved.isEmpty else { return resolveLastIDs(unresolved) }
         guard shares.count > 1, executor.hasOthers else { return attempt(list) }
         if call.readsStreams { attemptEachKey() } else { survey() }
     }
@@ -143,25 +143,26 @@ final class BlockedCommand: @unchecked Sendable {
 extension BlockedCommand {
     private func attempt(_ words: ArgumentList) {
         state = .trying
-        executor.runKeyed(command, words, under: mandate) { [self] in tried($0) }
+        executor.runKeyed(command, words, under: mandate) { [self] in handleAttemptReply($0) }
     }
 
     private func attemptEachKey() {
         let list = list
-        let parts = (0..<call.places.count).map { call.words(forKey: $0, of: list.arguments) }
-        executor.runEach(command, parts, under: mandate) { [self] in tried(BlockingCall.join($0, keepsResults: !isRead))
+        let parts = (0..<call.indexes.count).map { call.words(forKey: $0, of: list.arguments) }
+        executor.runEach(command, parts, under: mandate) { [self] in
+            handleAttemptReply(BlockingCall.join($0, keepsResults: !isRead))
         }
     }
 
     private var isRead: Bool { command.flags.contains(.readonly) }
 
     /// Replaces each `$` by the stream's last id. Every later try must mean the same entries.
-    private func resolve(_ keys: [Int]) {
+    private func resolveLastIDs(_ keys: [Int]) {
         let list = list
         let lastID = CommandTable.lastStreamID
-        let calls = keys.map { lastID.call([list.arguments.bytes(call.places.lowerBound + $0)]).list }
+        let calls = keys.map { lastID.call([list.arguments.bytes(call.indexes.lowerBound + $0)]).list }
         executor.runEach(lastID, calls) { [self] replies in
-            for case .error(let error) in replies { return tried(.error(error)) }
+            for case .error(let error) in replies { return handleAttemptReply(.error(error)) }
             guard let (resolved, words) = call.resolving(to: replies, in: list.arguments) else {
                 return finish(.error(.peerUnreadable))
             }
@@ -171,7 +172,7 @@ extension BlockedCommand {
         }
     }
 
-    private func tried(_ reply: Reply) {
+    private func handleAttemptReply(_ reply: Reply) {
         var isRefused = false
         if case .error(let error) = reply { isRefused = client != nil && error.isTransient }
         guard isRefused || reply.isNull else { return finish(reply) }
@@ -182,13 +183,13 @@ extension BlockedCommand {
         }
 
         if let interruption { return finish(interruption) }
-        if isRefused { return rest() }
+        if isRefused { return backOff() }
         state = .waiting
         // A wait that is answered at once leads to another try. Defer repeats, so that the stack does not grow.
-        if isBlocked { goOnSoon() } else { advance() }
+        if isBlocked { advanceSoon() } else { advance() }
     }
 
-    private func rest() {
+    private func backOff() {
         state = .resting
         isBlocked = true
         setTimer(now + Self.restTime)
@@ -204,7 +205,7 @@ extension BlockedCommand {
         }
         let list = list
         guard client.server.holds(command, list.arguments, client.session) else { return true }
-        rest()
+        backOff()
         return false
     }
 }
@@ -221,7 +222,7 @@ extension BlockedCommand {
             shares[index].isAsking = true
             shares[index].ready = nil
         }
-        for index in idle { ask(.survey, index) }
+        for index in idle { sendWaitRequest(.survey, index) }
     }
 
     private func request(_ mode: WaitRequest.Mode, _ share: Share) -> WaitRequest {
@@ -230,7 +231,7 @@ extension BlockedCommand {
         return WaitRequest(mode: mode, id: share.id, since: since, targets: targets)
     }
 
-    private func ask(_ mode: WaitRequest.Mode, _ index: Int) {
+    private func sendWaitRequest(_ mode: WaitRequest.Mode, _ index: Int) {
         shares[index].isAsking = true
         let askedAt = now
         waits.send(request(mode, shares[index]), to: shares[index].partition) { [self] answer in
@@ -245,12 +246,12 @@ extension BlockedCommand {
                 hasReachedPrimary = false
                 if client == nil || !error.isTransient { return interrupt(with: .error(error)) }
             }
-            if case .ready = answer, state == .waiting { advance() } else { goOnSoon() }
+            if case .ready = answer, state == .waiting { advance() } else { advanceSoon() }
         }
     }
 
     /// Handles a turn's answers together, since each pass over the shares is linear in the number of partitions.
-    private func goOnSoon() {
+    private func advanceSoon() {
         guard !willGoOn, state != .finished else { return }
         willGoOn = true
         executor.loop.execute { [self] in
@@ -282,7 +283,7 @@ extension BlockedCommand {
         isBlocked = true
         setTimer(shares.lazy.filter { !$0.isAsking && $0.askAt > self.now }.map(\.askAt).min() ?? .never)
         for index in shares.indices where state == .waiting && !shares[index].isAsking && shares[index].askAt <= now {
-            ask(.wait, index)
+            sendWaitRequest(.wait, index)
         }
     }
 

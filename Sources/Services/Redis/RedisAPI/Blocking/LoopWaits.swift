@@ -126,7 +126,8 @@ private final class WaitWork: Work {
         isInRoom = true
         waits.run(request) { [self] target in
             isInRoom = false
-            waits.executor.coordinator.forwarder.ran(number, ReplyCodec.encode(target.map { .integer($0) } ?? .null))
+            waits.executor.coordinator.forwarder.handleOutcome(
+                number, ReplyCodec.encode(target.map { .integer($0) } ?? .null))
         }
     }
 

@@ -10,7 +10,7 @@ extension RESPConnection {
         let command = call.command
         // The handler reports a malformed call.
         guard let blocking = try? BlockingCall(command.name, arguments), blocking.timeout != nil,
-            (try? executor.place(of: command.keys.places(in: arguments), in: arguments)) != nil
+            (try? executor.place(of: command.keys.indexes(in: arguments), in: arguments)) != nil
         else { return runAlone(call, arguments) }
         let queued = QueuedCommand(command: command, list: ArgumentList(arguments), database: database)
         let bound = executor.bind(queued, session.caller)

@@ -3,7 +3,7 @@ struct ChannelFollower {
     /// The next page begins after this position, or at the start of the log if it is empty.
     private(set) var position = ""
 
-    mutating func take(_ page: ChannelPage) -> ChannelLog.Change {
+    mutating func applyPage(_ page: ChannelPage) -> ChannelLog.Change {
         var change = ChannelLog.Change(oldest: page.oldest)
         if page.rows.isEmpty, page.newest != position {
             position = ""

@@ -89,7 +89,7 @@ enum ChannelHandlers {
         let name = JSONShape<ChannelName>.text("a name of \(ChannelName.phrase)") { ChannelName(Array($0.utf8)) }
         let channels = fields.required("channels", .array(of: name, countMax: ChannelGrant.channelsMax))
         let time = fields.optional("ttl", .duration(in: grantTimes)) ?? grantTimeDefault
-        if channels?.isEmpty == true { fields.fault("channels", "list 1 to \(ChannelGrant.channelsMax) channels") }
+        if channels?.isEmpty == true { fields.addFault("channels", "list 1 to \(ChannelGrant.channelsMax) channels") }
         return channels.map { ($0, time) }
     }
 

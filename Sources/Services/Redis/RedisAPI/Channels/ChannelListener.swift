@@ -69,7 +69,7 @@ final class ChannelListener: Hashable {
 
     func write(_ entry: ChannelEntry) {
         let text = entry.text
-        stream?.pass(text.span)
+        stream?.sendUnlimited(text.span)
     }
 
     /// Writes a `position` or a `gap`. A stream's first event names its channels, so that a page notices other ones.
@@ -91,7 +91,7 @@ final class ChannelListener: Hashable {
     }
 
     private func write(_ text: String) {
-        if let stream { return stream.pass(text.utf8.span) }
+        if let stream { return stream.sendUnlimited(text.utf8.span) }
         guard exchange.isAnswerable else { return }
         let response = exchange.respond(.ok)
         response.headers("Content-Type: text/event-stream\r\nCache-Control: no-store, no-transform\r\n")

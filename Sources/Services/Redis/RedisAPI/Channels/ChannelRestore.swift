@@ -13,7 +13,7 @@ package final class ChannelRestore: RestoreSink {
 
     package init(_ node: NodeContext) { self.node = node }
 
-    package func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) { completion(nil) }
+    package func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void) { completion(nil) }
 
     package func finish(completion: @escaping (Problem?) -> Void) {
         guard node.live.hasDurableDatabases else { return completion(nil) }

@@ -112,21 +112,22 @@ extension ChannelService {
     func follow() {
         guard !isStopped else { return }
         if following == nil {
-            let waker = Waker(id: SubscriberID(rawValue: node.redis.makeClientID())) { [unowned self] in read() }
-            let timer = LoopTimer(loop: loop) { [unowned self] in read() }
+            let waker = Waker(id: SubscriberID(rawValue: node.redis.makeClientID())) { [unowned self] in readNextPage()
+            }
+            let timer = LoopTimer(loop: loop) { [unowned self] in readNextPage() }
             following = Following(timer: timer, waker: waker)
         }
-        read()
+        readNextPage()
     }
 
-    private func read() {
+    private func readNextPage() {
         isReadDue = isReading
         guard !isReading, let position = following?.follower.position else { return }
         isReading = true
         let number = readsBegun.add(1, ordering: .sequentiallyConsistent).newValue
         loop.run { [store = ChannelStore(on: loop)] in
             do throws(Problem) {
-                await self.take(try await store.page(after: position), read: number)
+                await self.handlePage(try await store.page(after: position), read: number)
             } catch {
                 await self.noteFailure(error, read: number)
             }
@@ -137,20 +138,20 @@ extension ChannelService {
         if following?.isFailing == false {
             logger.warning("events for listeners cannot be read", metadata: ["reason": "\(problem.detail)"])
         }
-        take(nil, read: number)
+        handlePage(nil, read: number)
     }
 
-    private func take(_ page: ChannelPage?, read number: UInt64) {
+    private func handlePage(_ page: ChannelPage?, read number: UInt64) {
         isReading = false
         following?.isFailing = page == nil
         guard let now = following else { return }
-        guard let page, let change = following?.follower.take(page) else {
+        guard let page, let change = following?.follower.applyPage(page) else {
             return now.timer.start(after: listeners.value > 0 ? Self.retryTime : Self.pollTime)
         }
 
         following?.oldest = page.oldest
-        share(change, read: number)
-        if subscribe(now.waker) || isReadDue || !change.reachesEnd { return read() }
+        sendToLoops(change, read: number)
+        if subscribe(now.waker) || isReadDue || !change.reachesEnd { return readNextPage() }
         now.timer.start(after: Self.pollTime)
     }
 
@@ -161,8 +162,10 @@ extension ChannelService {
         return (try? hub.subscribe(waker, to: Array(ChannelStore.wakeChannel.utf8), as: .channel)) != nil
     }
 
-    private func share(_ change: ChannelLog.Change, read: UInt64) {
-        for loop in node.group.loops { loop.executeHereOrThere { LoopChannels.of(loop).take(change, read: read) } }
+    private func sendToLoops(_ change: ChannelLog.Change, read: UInt64) {
+        for loop in node.group.loops {
+            loop.executeHereOrThere { LoopChannels.of(loop).applyChange(change, read: read) }
+        }
     }
 
     private func stopFollowing() {

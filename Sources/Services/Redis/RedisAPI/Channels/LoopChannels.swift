@@ -68,7 +68,7 @@ extension LoopChannels {
         service.tell { $0.follow() }
     }
 
-    func take(_ change: ChannelLog.Change, read: UInt64) {
+    func applyChange(_ change: ChannelLog.Change, read: UInt64) {
         readAt = loop.monotonicNow
         if change.restartsAt != nil {
             completeRead = 0
@@ -85,7 +85,7 @@ extension LoopChannels {
         for listener in waiting { enqueue(listener) }
     }
 
-    func look(lateness: Interval) {
+    func tick(lateness: Interval) {
         guard !all.isEmpty, case let now = loop.monotonicNow, now >= sweepAt else { return }
         sweepAt = now + Self.sweepTime
         for listener in all {
@@ -149,8 +149,8 @@ extension LoopChannels {
             guard bytesLeft > 0, let listener = queue.popFirst() else { break }
             switch listener.state {
             case .waiting(let read, _) where completeRead <= read: listener.isQueued = false
-            case .waiting(_, let start): if open(listener, at: start) { advance(listener, &bytesLeft) }
-            case .open: advance(listener, &bytesLeft)
+            case .waiting(_, let start): if open(listener, at: start) { writeEvents(listener, &bytesLeft) }
+            case .open: writeEvents(listener, &bytesLeft)
             case .ending(let reason): finish(listener, reason)
             case .ended: break
             }
@@ -195,7 +195,7 @@ extension LoopChannels {
         return true
     }
 
-    private func advance(_ listener: ChannelListener, _ bytesLeft: inout Int) {
+    private func writeEvents(_ listener: ChannelListener, _ bytesLeft: inout Int) {
         guard listener.cursor >= log.baseNumber, listener.grant.deadline > loop.now else {
             return finish(listener, .expired)
         }

@@ -40,18 +40,18 @@ extension Caller {
     ) -> CommandError? {
         switch command.reach {
         case .keys:
-            for place in command.keys.places(in: arguments) where !patterns.contain(arguments[place]) {
+            for index in command.keys.indexes(in: arguments) where !patterns.contain(arguments[index]) {
                 return .noPermissionForKey
             }
             if command.readsUnnamedKeys(arguments) { return .noPermissionForKey }
-        case .channels(let places):
-            for place in places.places(in: arguments.count) where !patterns.contain(arguments[place]) {
-                if command.concession?.opens(arguments[place]) == true { continue }
+        case .channels(let indexes):
+            for index in indexes.indexes(in: arguments.count) where !patterns.contain(arguments[index]) {
+                if command.concession?.opens(arguments[index]) == true { continue }
                 return .noPermissionForChannel
             }
-        case .channelPatterns(let places):
-            for place in places.places(in: arguments.count) where !patterns.containAll(matching: arguments[place]) {
-                if command.concession?.opens(arguments[place]) == true { continue }
+        case .channelPatterns(let indexes):
+            for index in indexes.indexes(in: arguments.count) where !patterns.containAll(matching: arguments[index]) {
+                if command.concession?.opens(arguments[index]) == true { continue }
                 return .noPermissionForChannel
             }
         case .permitted: return nil

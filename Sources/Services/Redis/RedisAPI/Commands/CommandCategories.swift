@@ -151,5 +151,5 @@ struct KeyUse {
 }
 
 extension KeyPositions {
-    fileprivate static func at(_ place: Int) -> KeyPositions { KeyPositions(first: place, last: place, step: 1) }
+    fileprivate static func at(_ index: Int) -> KeyPositions { KeyPositions(first: index, last: index, step: 1) }
 }

@@ -120,7 +120,7 @@ struct ConfigParameter: Sendable {
 
 extension ConfigParameter {
     /// Returns the change that sets the parameter to this value, or nil if none is needed.
-    func change(_ node: NodeContext, _ text: String) throws(CommandError) -> Change? {
+    func parseChange(_ node: NodeContext, _ text: String) throws(CommandError) -> Change? {
         switch setting {
         case .immutable:
             throw fault("can't set immutable config")

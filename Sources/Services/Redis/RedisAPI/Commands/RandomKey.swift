@@ -22,7 +22,7 @@ struct RandomKey {
         let database = context.database
         let askedAt = context.loop.now.milliseconds
         if isForwarded, let sizes = LoopRedis.of(loop).partitionSizes[database], sizes.isRecent(at: askedAt),
-            let key = try await draw(sizes.counts)
+            let key = try await drawKey(sizes.counts)
         {
             return key
         }
@@ -32,7 +32,7 @@ struct RandomKey {
             LoopRedis.of(loop).partitionSizes[database] = PartitionSizes(counts: counts, askedAt: askedAt)
         }
         guard counts.contains(where: { $0 > 0 }) else { return nil }
-        if let key = try await draw(counts) { return key }
+        if let key = try await drawKey(counts) { return key }
         var walk = context.node.walk(home: loop, in: database)
         while walk.position != nil {
             if let row = try await walk.step(KeyFilter(), WalkLimits(rows: 1)).rows.first { return row.key }
@@ -40,7 +40,7 @@ struct RandomKey {
         return nil
     }
 
-    private func draw(_ counts: [Int]) async throws(WalkFault) -> [UInt8]? {
+    private func drawKey(_ counts: [Int]) async throws(WalkFault) -> [UInt8]? {
         var random = LoopRandom()
         guard var rest = (0..<counts.reduce(0, +)).randomElement(using: &random) else { return nil }
         var part = 0

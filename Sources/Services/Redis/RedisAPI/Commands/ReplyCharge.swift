@@ -16,10 +16,11 @@ final class ReplyCharge: @unchecked Sendable {
     private let account: MemoryAccount
     private var reserved = 0
     private var owed = 0
-    /// The size of the replies that have passed `keep`.
+    /// The size of the replies that have passed `chargeReply`.
     private var copied = 0
 
-    /// `keep` charges in steps of this size. The first is free, so most transactions never touch the shared budget.
+    /// `chargeReply` charges in steps of this size. The first is free, so most transactions never touch the shared
+    /// budget.
     private static let step = 64 << 10
 
     init(_ account: MemoryAccount) { self.account = account }
@@ -57,7 +58,7 @@ final class ReplyCharge: @unchecked Sendable {
     }
 
     /// Charges and returns the next reply of a transaction, or returns the error that replaces it.
-    func keep(_ reply: Reply, mayWrite: Bool) -> Reply {
+    func chargeReply(_ reply: Reply, mayWrite: Bool) -> Reply {
         let total = copied + reply.copiedBytes
         guard total <= Reply.copiedMax else { return .error(.replyTooLarge) }
         guard raise(to: total / Self.step * Self.step, mayWrite: mayWrite) else { return .error(.outOfMemory) }

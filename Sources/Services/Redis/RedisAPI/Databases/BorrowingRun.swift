@@ -40,7 +40,7 @@ enum BorrowingRun {
 
     private static func distinctKeys(of command: Command, _ arguments: Arguments) -> [[UInt8]] {
         var seen: Set<[UInt8]> = []
-        return command.keys.places(in: arguments).map { arguments.bytes($0) }.filter { seen.insert($0).inserted }
+        return command.keys.indexes(in: arguments).map { arguments.bytes($0) }.filter { seen.insert($0).inserted }
     }
 }
 

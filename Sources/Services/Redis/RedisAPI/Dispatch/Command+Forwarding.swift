@@ -23,7 +23,7 @@ extension Command {
         case .generic, .connection, .server, .pubsub, .transactions, .scripting, .cluster:
             guard flags.contains(.readsStructures) else { return false }
         }
-        return !hasBase || keys.places(in: arguments).contains { keyspace.facts(of: arguments[$0]) == nil }
+        return !hasBase || keys.indexes(in: arguments).contains { keyspace.facts(of: arguments[$0]) == nil }
     }
 }
 

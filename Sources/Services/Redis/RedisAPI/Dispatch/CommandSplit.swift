@@ -39,24 +39,24 @@ struct CommandSplit {
         let arguments = list.arguments
         guard (arguments.count - command.keys.first) % command.keys.step == 0 else { throw .arity(command.name) }
         if command.flags.contains(.createsDocument) { try JSONCommands.checkTriples(arguments) }
-        var places: [PartitionID: Int] = [:]
-        for (number, index) in command.keys.places(in: arguments.count).enumerated() {
+        var indexes: [PartitionID: Int] = [:]
+        for (number, index) in command.keys.indexes(in: arguments.count).enumerated() {
             let partition = partitionOf(arguments[index])
-            let place = places[partition] ?? shares.count
-            if place == shares.count {
-                places[partition] = place
+            let shareIndex = indexes[partition] ?? shares.count
+            if shareIndex == shares.count {
+                indexes[partition] = shareIndex
                 var words = ArgumentList()
                 words.append(arguments[0])
                 shares.append(Share(partition: partition, words: words, keys: []))
             }
             for word in index..<min(index + command.keys.step, arguments.count) {
-                shares[place].words.append(word: word, of: arguments)
+                shares[shareIndex].words.append(word: word, of: arguments)
             }
-            shares[place].keys.append(number)
+            shares[shareIndex].keys.append(number)
             keyCount = number + 1
         }
         guard command.keys == .allButLast else { return }
-        for place in shares.indices { shares[place].words.append(word: arguments.count - 1, of: arguments) }
+        for shareIndex in shares.indices { shares[shareIndex].words.append(word: arguments.count - 1, of: arguments) }
     }
 
     /// Picks the error for the whole command. A part's error may claim that nothing was done, so a write returns it

@@ -21,10 +21,10 @@ struct ParsingEstimate {
         var estimate = ParsingEstimate()
         for queued in commands where queued.command.group == .json {
             let arguments = queued.list.arguments
-            for place in queued.command.keys.places(in: arguments) {
-                let key = arguments.bytes(place)
+            for index in queued.command.keys.indexes(in: arguments) {
+                let key = arguments.bytes(index)
                 var document = estimate.documents.removeValue(forKey: key) ?? Document(length: length(key.span))
-                estimate.add(queued.command, arguments, keyAt: place, to: &document)
+                estimate.add(queued.command, arguments, keyAt: index, to: &document)
                 estimate.documents[key] = document
             }
             if estimate.bytes > bytesMax { return true }
@@ -32,7 +32,7 @@ struct ParsingEstimate {
         return false
     }
 
-    private mutating func add(_ command: Command, _ arguments: Arguments, keyAt place: Int, to document: inout Document)
+    private mutating func add(_ command: Command, _ arguments: Arguments, keyAt index: Int, to document: inout Document)
     {
         guard !arguments.replacesDocument else {
             // With NX, the old document may stay.
@@ -40,17 +40,17 @@ struct ParsingEstimate {
             return
         }
         bytes += document.length
-        guard command.flags.contains(.denyOOM), place + 2 < arguments.count else { return }
+        guard command.flags.contains(.denyOOM), index + 2 < arguments.count else { return }
         guard command.flags.contains(.createsDocument) else {
             // The increments and products of numbers hardly change a length.
             guard !command.name.hasPrefix("json.num") else { return }
-            for word in place + 2..<arguments.count { document.length += arguments[word].count + 1 }
+            for word in index + 2..<arguments.count { document.length += arguments[word].count + 1 }
             return
         }
 
         // Another patch at the same path may add other members.
-        let path = arguments.bytes(place + 1) + (command.name == "json.merge" ? arguments.bytes(place + 2) : [])
-        let growth = arguments[place + 1].count + arguments[place + 2].count - (document.setLengths[path] ?? 0)
+        let path = arguments.bytes(index + 1) + (command.name == "json.merge" ? arguments.bytes(index + 2) : [])
+        let growth = arguments[index + 1].count + arguments[index + 2].count - (document.setLengths[path] ?? 0)
         guard growth > 0 else { return }
         document.length += growth
         document.setLengths[path, default: 0] += growth

@@ -77,12 +77,12 @@ final class PartedTransaction: @unchecked Sendable {
             for index in parts {
                 let part = plan.parts[index]
                 run(part, under: number == 0 && start == 0 ? requester.mandate : .unlimited) { [self] reply in
-                    received(reply, of: part)
+                    handleReply(reply, of: part)
                     countdown.arrive()
                 }
             }
         case .everyNode(let command):
-            ask(command) { [self] in runRound(number + 1) }
+            runNodeCommand(command) { [self] in runRound(number + 1) }
         }
     }
 
@@ -97,7 +97,7 @@ final class PartedTransaction: @unchecked Sendable {
         // A second node may have joined during an earlier round.
         guard !executor.hasOthers else { return completion(.error(.needsAllLoops)) }
 
-        // As for a primary's part, `received` judges the size of the replies and charges them.
+        // As for a primary's part, `handleReply` judges the size of the replies and charges them.
         var requester = requester
         requester.weightMax = nil
         let transaction = Transaction(
@@ -113,13 +113,13 @@ final class PartedTransaction: @unchecked Sendable {
         }
     }
 
-    private func received(_ reply: Reply, of part: TransactionPlan.Part) {
+    private func handleReply(_ reply: Reply, of part: TransactionPlan.Part) {
         executor.loop.assertInLoop()
         switch reply {
         case .array(let found) where found.count == part.places.count:
             hasBegun = true
             for (queued, reply) in zip(part.commands, found) { noteRun(of: queued, reply) }
-            for (place, reply) in zip(part.places, found) { put(keep(reply), at: place) }
+            for (place, reply) in zip(part.places, found) { put(chargeReply(reply), at: place) }
         case .nullArray: hasWatchedKeyChanged = true
         case .error(let error): fail(part, error)
         case .ok, .status, .line, .integer, .bytes, .text, .blob, .slice, .double, .null, .array, .map, .set, .pairs,
@@ -133,8 +133,8 @@ final class PartedTransaction: @unchecked Sendable {
         if queued.command.mayWrite { hasWritten = true }
     }
 
-    private func keep(_ reply: Reply) -> Reply {
-        let kept = charge.keep(reply, mayWrite: mayWrite)
+    private func chargeReply(_ reply: Reply) -> Reply {
+        let kept = charge.chargeReply(reply, mayWrite: mayWrite)
         progress.note(kept, hasWritten: hasWritten)
         return kept
     }
@@ -153,7 +153,7 @@ final class PartedTransaction: @unchecked Sendable {
     }
 
     /// Runs a command that asks other loops or nodes.
-    private func ask(_ number: Int, next: @escaping @Sendable () -> Void) {
+    private func runNodeCommand(_ number: Int, next: @escaping @Sendable () -> Void) {
         let queued = commands[number]
         guard case .node(let handler) = queued.command.handler else {
             preconditionFailure("'\(queued.command.name)' asks nobody")
@@ -161,7 +161,7 @@ final class PartedTransaction: @unchecked Sendable {
         hasBegun = true
         handler(executor.context(requester, in: queued.database), queued.list) { [self] reply in
             noteRun(of: queued, reply)
-            replies[number] = keep(reply)
+            replies[number] = chargeReply(reply)
             if case .error(let error) = reply, error.isClusterFault { faults.append(error) }
             // Deferred, so that synchronous replies do not grow the stack.
             executor.loop.execute(next)
@@ -197,9 +197,9 @@ extension PartedTransaction {
                 let reply = CommandExecutor.reply { () throws(CommandError) in
                     try handler(executor.context(requester), arguments.arguments)
                 }
-                replies[number] = keep(reply)
+                replies[number] = chargeReply(reply)
             case .node where goesOn:
-                return ask(number) { [self] in runOthers(from: number + 1) }
+                return runNodeCommand(number) { [self] in runOthers(from: number + 1) }
             case .node, .keyed, .get, .set: replies[number] = skipped
             case .control, .container: preconditionFailure("'\(commands[number].command.name)' is not queued")
             }

@@ -20,7 +20,7 @@ final class SingleNodeCalls: Sendable {
 
     /// `name` must be in the command table.
     func count(named name: String) {
-        guard let row = CommandTable.shared.place(of: name.utf8.span) else { preconditionFailure("no '\(name)'") }
+        guard let row = CommandTable.shared.index(of: name.utf8.span) else { preconditionFailure("no '\(name)'") }
         counts[row].value.add(1, ordering: .relaxed)
     }
 
@@ -64,10 +64,10 @@ extension CommandExecutor {
 
 extension Command {
     fileprivate func hasSeveralTags(_ arguments: Arguments) -> Bool {
-        var places = keys.places(in: arguments)
-        guard let first = places.next() else { return false }
+        var indexes = keys.indexes(in: arguments)
+        guard let first = indexes.next() else { return false }
         let tag = PartitionID.hashTag(of: arguments[first])
-        for place in places where !PartitionID.hashTag(of: arguments[place]).isEqual(to: tag) { return true }
+        for index in indexes where !PartitionID.hashTag(of: arguments[index]).isEqual(to: tag) { return true }
         return false
     }
 }

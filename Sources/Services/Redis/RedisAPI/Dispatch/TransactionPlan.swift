@@ -143,8 +143,8 @@ extension Command {
 
     func partitions(of arguments: Arguments, _ partitionOf: (Span<UInt8>) -> PartitionID) -> Set<PartitionID> {
         var partitions: Set<PartitionID> = []
-        for place in keys.places(in: arguments) where !isBlank(arguments[place]) {
-            partitions.insert(partitionOf(arguments[place]))
+        for index in keys.indexes(in: arguments) where !isBlank(arguments[index]) {
+            partitions.insert(partitionOf(arguments[index]))
         }
         return partitions
     }

@@ -61,7 +61,7 @@ extension QueuedCommand {
     /// Unlike `database`, this is also known for a command from a peer.
     fileprivate var databaseOfKeys: DatabaseID? {
         let arguments = list.arguments
-        for place in command.keys.places(in: arguments) { return DatabaseID(of: arguments[place]) }
+        for index in command.keys.indexes(in: arguments) { return DatabaseID(of: arguments[index]) }
         return nil
     }
 
@@ -76,7 +76,7 @@ extension QueuedCommand {
         guard command.flags.isAddition || (command.isScript && command.mayWrite) else { return false }
         if !limits.isDisjoint(with: [.budget, .ceiling]) || databaseOfKeys?.hasOnePartition == true { return true }
 
-        let facts = command.keys.places(in: arguments).map { keys.facts(of: arguments[$0]) }
+        let facts = command.keys.indexes(in: arguments).map { keys.facts(of: arguments[$0]) }
         switch command.group {
         case .list, .hash, .set, .sortedSet, .stream, .json, .geo:
             // A command with several keys stores its result without a deadline.

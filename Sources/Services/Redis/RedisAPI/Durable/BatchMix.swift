@@ -19,13 +19,13 @@ struct BatchMix {
             keysRead.insert(key())
         } else if !keysRead.isEmpty, keysRead.contains(key()) {
             // Outside the batch, this write would wait for that read.
-            noteOther()
+            resetCounts()
         } else {
             writes += 1
         }
     }
 
-    mutating func noteOther() {
+    mutating func resetCounts() {
         reads = 0
         writes = 0
     }

@@ -58,7 +58,7 @@ final class KeyEventPublisher {
     fileprivate var mark: Int { pending.count }
 
     /// Discards the events since `mark`, except for expiries and evictions: those keys are still gone.
-    fileprivate func takeBack(since mark: Int) {
+    fileprivate func discardEvents(since mark: Int) {
         let departures = pending[mark...].filter { $0.type == .expired || $0.type == .evicted }
         pending.replaceSubrange(mark..., with: departures)
     }
@@ -105,7 +105,7 @@ struct KeyEventMark {
     private let place = KeyEventPublisher.current.map { (publisher: $0, mark: $0.mark) }
 
     /// Forgets the events of the commands that ran since.
-    func takeBack() {
-        if let (publisher, mark) = place { publisher.takeBack(since: mark) }
+    func discardEvents() {
+        if let (publisher, mark) = place { publisher.discardEvents(since: mark) }
     }
 }

@@ -14,7 +14,7 @@ enum MonitorLine {
         let fraction = String(microseconds % 1_000_000)
         let zeros = String(repeating: "0", count: 6 - fraction.count)
         var line = Array("\(microseconds / 1_000_000).\(zeros)\(fraction) [\(database.shown.number) \(address)]".utf8)
-        let secrets = secretPlaces(in: arguments)
+        let secrets = secretIndexes(in: arguments)
         for index in 0..<arguments.count {
             guard line.count < shownMax else {
                 line += Array(" ... (\(arguments.count - index) more arguments)".utf8)
@@ -57,7 +57,7 @@ enum MonitorLine {
     }
 
     /// The arguments that may hold a password or token: all those of AUTH, and the two after AUTH in HELLO.
-    static func secretPlaces(in arguments: Arguments) -> Range<Int> {
+    static func secretIndexes(in arguments: Arguments) -> Range<Int> {
         if arguments.has("auth", at: 0) { return 1..<max(1, arguments.count) }
         guard arguments.has("hello", at: 0) else { return 0..<0 }
         for index in 1..<arguments.count where arguments.has("auth", at: index) {

@@ -14,8 +14,8 @@ extension PubSubHub {
     }
 
     func removeMonitor(_ id: SubscriberID) {
-        guard let place = monitors.firstIndex(where: { $0.subscriberID == id }) else { return }
-        monitors.remove(at: place)
+        guard let index = monitors.firstIndex(where: { $0.subscriberID == id }) else { return }
+        monitors.remove(at: index)
         redis.pubsub.addMonitors(-1, loop: loop.index)
         updateStatistics()
     }
@@ -26,7 +26,7 @@ extension PubSubHub {
     ) {
         guard redis.pubsub.hasMonitors, command?.isShownToMonitors ?? true else { return }
         let line = MonitorLine.text(of: arguments, from: address, in: database, microseconds: WallClock.microseconds)
-        show([line])
+        sendToMonitors([line])
         guard !redis.pubsub.monitoredLoops(besides: loop.index).isEmpty else { return }
         if linesToSend.isEmpty { loop.execute { [self] in sendLines() } }
         linesToSend.append(line)
@@ -34,10 +34,10 @@ extension PubSubHub {
         if linesToSendBytes > Self.linesBytesMax { sendLines() }
     }
 
-    private func show(_ lines: [[UInt8]]) {
+    private func sendToMonitors(_ lines: [[UInt8]]) {
         // Iterates over a copy, because a slow monitor may be removed during the call.
         for monitor in monitors {
-            for line in lines { monitor.show(line) }
+            for line in lines { monitor.sendMonitorLine(line) }
         }
         dropSlowestIfOver()
     }
@@ -58,7 +58,7 @@ extension PubSubHub {
             }
             other.execute {
                 pubsub.receivedLines(bytes, on: index)
-                PubSubHub.of(other).show(lines)
+                PubSubHub.of(other).sendToMonitors(lines)
             }
         }
     }

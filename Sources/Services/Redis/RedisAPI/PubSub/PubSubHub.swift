@@ -172,7 +172,7 @@ extension PubSubHub {
     /// Sends the message to the other nodes. Their receivers are not counted.
     private func sendToPeers(_ message: PublishedMessage) {
         guard LoopParts.of(loop).cluster.view.snapshot.members.count > 1 else { return }
-        redis.pubsub.hand(message, to: redis.loop) { [redis] in redis.assumeIsolated { $0.relay.post(message) } }
+        redis.pubsub.dispatch(message, to: redis.loop) { [redis] in redis.assumeIsolated { $0.relay.post(message) } }
     }
 
     /// Publishes a message without counting its receivers. Loops that are too far behind miss it.
@@ -186,7 +186,7 @@ extension PubSubHub {
         _ = deliver(message)
         for other in redis.pubsub.subscribedLoops(besides: loop.index) {
             let other = node.group.loops[other]
-            redis.pubsub.hand(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
+            redis.pubsub.dispatch(message, to: other) { _ = PubSubHub.of(other).deliver(message) }
         }
     }
 

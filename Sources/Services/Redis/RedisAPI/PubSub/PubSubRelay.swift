@@ -53,7 +53,7 @@ final class PubSubRelay {
 
     // MARK: From others
 
-    func received(_ payload: [UInt8], from peer: PeerIdentity) {
+    func handleFrame(_ payload: [UInt8], from peer: PeerIdentity) {
         loop.assertInLoop()
         let budget = node.redis.pubsub.backlog
         guard let (number, messages) = try? PublishedFrame.decode(payload.span, budget: budget) else { return }

@@ -56,7 +56,7 @@ final class PubSubState: Sendable {
     }
 
     /// Calls `take` on `loop` to handle the message. Drops the message if that loop is too far behind.
-    func hand(_ message: PublishedMessage, to loop: EventLoop, _ take: @escaping @Sendable () -> Void) {
+    func dispatch(_ message: PublishedMessage, to loop: EventLoop, _ take: @escaping @Sendable () -> Void) {
         guard !loop.isInLoop else { return take() }
         let underWay = messagesUnderWay[loop.index]
         guard underWay.value <= Self.messagesUnderWayMax else { return }

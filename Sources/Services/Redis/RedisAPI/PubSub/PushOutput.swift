@@ -34,7 +34,7 @@ final class PushOutput {
     @discardableResult
     func push(sharedCount: Int = 0, _ write: (OutputBuffer) -> Void) -> Bool {
         guard connection.isOpen, !isEnded else { return false }
-        settle()
+        releaseWritten()
         guard unread <= hub.outputMax else {
             drop()
             return false
@@ -52,7 +52,7 @@ final class PushOutput {
     }
 
     /// Releases the charge for bytes that have been written. Call it when output drains and when checking deadlines.
-    func settle() {
+    func releaseWritten() {
         guard unread > 0 else { return }
         let backlog = connection.backlog
         unread = min(unread, backlog)
@@ -61,7 +61,7 @@ final class PushOutput {
 
     func writeNow() {
         connection.writeNow()
-        settle()
+        releaseWritten()
     }
 
     /// The connection was closed, or gets no messages any more.

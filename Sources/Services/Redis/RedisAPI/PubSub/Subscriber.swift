@@ -16,7 +16,7 @@ protocol CommandMonitor: AnyObject {
     /// From `RedisService.makeClientID`.
     var subscriberID: SubscriberID { get }
     /// Shows a command as a line of text without a terminator. The monitor may end during this call.
-    func show(_ line: [UInt8])
+    func sendMonitorLine(_ line: [UInt8])
     /// Disconnects the monitor, because its loop has fallen behind.
     func drop()
 }

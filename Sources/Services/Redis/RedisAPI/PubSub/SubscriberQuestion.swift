@@ -17,12 +17,12 @@ struct SubscriberQuestion: Sendable {
     fileprivate var pages: [[Int]] {
         var pages: [[Int]] = []
         var room = 0
-        for (place, channel) in channels.enumerated() where channel.count <= Self.bytesMax {
+        for (index, channel) in channels.enumerated() where channel.count <= Self.bytesMax {
             if channel.count + 4 > room {
                 pages.append([])
                 room = Self.bytesMax
             }
-            pages[pages.count - 1].append(place)
+            pages[pages.count - 1].append(index)
             room -= channel.count + 4
         }
         return pages
@@ -69,7 +69,7 @@ extension RedisService {
         let counts = await cluster.node.group.gather { loop in
             question.channels.map { PubSubHub.of(loop).subscriberCount(of: $0, isSharded: question.isSharded) }
         }
-        return question.channels.indices.map { place in counts.reduce(0) { $0 + $1[place] } }
+        return question.channels.indices.map { index in counts.reduce(0) { $0 + $1[index] } }
     }
 
     private func counts(_ question: SubscriberQuestion, at peer: NodeID) async -> [Int] {
@@ -77,7 +77,7 @@ extension RedisService {
         for page in question.pages {
             let answer = await cluster.ask(peer, .subscribers, question.bytes(of: page))
             guard let found = answer.flatMap(SubscriberQuestion.counts) else { break }
-            for (place, count) in zip(page, found) { counts[place] = count }
+            for (index, count) in zip(page, found) { counts[index] = count }
         }
         return counts
     }

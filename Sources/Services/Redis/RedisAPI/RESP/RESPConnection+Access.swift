@@ -30,7 +30,7 @@ extension RESPConnection {
         // Refusing MULTI, EXEC, DISCARD or UNWATCH would leave the connection in a state that its client does not
         // expect.
         guard command.group != .transactions || command.name == "watch" else { return true }
-        if let wait = session.caller.take(now: EventLoop.nanoseconds) {
+        if let wait = session.caller.acquirePermit(now: EventLoop.nanoseconds) {
             if command.name == "watch" { session.watched.isIncomplete = true }
             if command.name == "select" {
                 session.databaseFault = .selectRateLimited

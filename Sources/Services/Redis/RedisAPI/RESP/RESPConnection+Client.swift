@@ -46,11 +46,11 @@ extension RESPConnection {
         session.version = version
         if let name { session.name = name }
         updatePlainness()
-        let reply = Self.welcome(session)
+        let reply = Self.helloReply(session)
         replyInTurn { $0.write(reply) }
     }
 
-    private static func welcome(_ session: ClientSession) -> Reply {
+    private static func helloReply(_ session: ClientSession) -> Reply {
         .map([
             .text("server"), .text("redis"), .text("version"), .text(TribeVersion.redis),
             .text("proto"), .integer(Int(session.version.rawValue)), .text("id"), .integer(Int64(clamping: session.id)),

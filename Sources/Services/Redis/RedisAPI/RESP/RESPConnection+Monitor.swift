@@ -18,7 +18,7 @@ extension RESPConnection: CommandMonitor {
         PubSubHub.of(connection.loop).removeMonitor(subscriberID)
     }
 
-    func show(_ line: [UInt8]) {
+    func sendMonitorLine(_ line: [UInt8]) {
         pushes?.push { output in
             output.append("+")
             output.append(line)

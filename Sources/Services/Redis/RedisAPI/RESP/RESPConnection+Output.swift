@@ -22,11 +22,11 @@ extension RESPConnection {
 
     /// Whether a reply may be buffered until the client reads it. Many may be in flight, so their total is charged once
     /// it exceeds a mebibyte.
-    func mayKeep(_ copied: Int, of place: Int) -> Bool {
+    func mayKeep(_ copied: Int, of index: Int) -> Bool {
         guard copied > Self.shortAnswerMax else { return true }
         let unread = copiesUnread + copied
         return unread <= Self.unchargedReplyMax
-            || replyCharge.raise(to: unread, mayWrite: executor.table.rows[place].mayWrite)
+            || replyCharge.raise(to: unread, mayWrite: executor.table.rows[index].mayWrite)
     }
 
     /// The bytes copied for unread replies. Values that are sent by reference are already charged to the cache, and
@@ -35,7 +35,7 @@ extension RESPConnection {
 
     /// Charges all unread bytes, with no free allowance. If there is no room, the cache frees some for the next check.
     /// Subscribers' output is charged elsewhere.
-    func leftUnread() {
+    func handleUnreadOutput() {
         settlePipelineRoom()
         if pushes == nil { _ = replyCharge.raise(to: copiesUnread, mayWrite: false) }
     }
@@ -46,7 +46,7 @@ extension RESPConnection {
 extension RESPConnection {
     private static let pipelineStep = 256 << 10
 
-    func jammed() {
+    func handleBlockedOutput() {
         guard pushes == nil, !isStranger, pipelineRoom > 0 || connection.hasUnreadInput else { return }
         let wanted = pipelineRoomWanted
         guard wanted <= server.node.live.outputMax, wanted > pipelineRoom,

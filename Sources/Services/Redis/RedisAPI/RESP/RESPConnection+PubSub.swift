@@ -46,7 +46,7 @@ extension RESPConnection: Subscriber {
             if isMovedByToken, DeafSubscriptions.isOfDatabaseZero(name) {
                 hub.noteDeaf(subscriberID, to: name, as: kind, in: session.database)
             }
-            confirm(kind.words.subscribe, name, kind)
+            sendConfirmation(kind.words.subscribe, name, kind)
         }
     }
 
@@ -65,13 +65,13 @@ extension RESPConnection: Subscriber {
         let word = kind.words.unsubscribe
         for name in names {
             hub.unsubscribe(subscriberID, from: name, as: kind)
-            confirm(word, name, kind)
+            sendConfirmation(word, name, kind)
         }
-        if names.isEmpty { confirm(word, nil, kind) }
+        if names.isEmpty { sendConfirmation(word, nil, kind) }
     }
 
     /// Sends one confirmation per name, as Redis does. The command has no other reply.
-    private func confirm(_ word: StaticString, _ name: [UInt8]?, _ kind: Subscriptions.Kind) {
+    private func sendConfirmation(_ word: StaticString, _ name: [UInt8]?, _ kind: Subscriptions.Kind) {
         session.channelCount = hub.count(of: subscriberID, .channel)
         session.patternCount = hub.count(of: subscriberID, .pattern)
         session.shardChannelCount = hub.count(of: subscriberID, .shardChannel)

@@ -32,7 +32,7 @@ extension RESPConnection {
             guard !command.flags.contains(.noMulti), !mayChangeCaller else {
                 throw CommandError("ERR Command not allowed inside a transaction")
             }
-            _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
+            _ = try executor.place(of: command.keys.indexes(in: arguments), in: arguments)
             try executor.checkQueueing(executor.bind(queued, session.caller), watched: session.watched.keys.first)
             if command.name == "select" { try select(arguments) }
             try session.transaction?.append(queued)
@@ -123,7 +123,9 @@ extension RESPConnection {
                 outcome, times in
                 let isDone = if case .done = outcome { true } else { false }
                 connection.showToMonitors(transaction.commands, exec: exec, isDone: isDone)
-                if case .done(let replies, _) = outcome { connection.note(transaction.commands, replies, times) }
+                if case .done(let replies, _) = outcome {
+                    connection.recordTransaction(transaction.commands, replies, times)
+                }
                 if case .refused(let error) = outcome { connection.leaveIfOutage(error) }
                 connection.answerAwaited { writer in
                     switch outcome {

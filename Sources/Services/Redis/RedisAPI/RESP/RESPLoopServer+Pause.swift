@@ -29,7 +29,7 @@ extension RESPLoopServer {
         pause = nil
         let connections = held.values.sorted { $0.session.id < $1.session.id }
         held = [:]
-        for connection in connections { connection.goOnAfterPause() }
+        for connection in connections { connection.resumeAfterPause() }
     }
 
     /// Whether the pause holds this command back.
@@ -53,7 +53,7 @@ extension RESPLoopServer {
 }
 
 extension RESPConnection {
-    fileprivate func goOnAfterPause() {
+    fileprivate func resumeAfterPause() {
         isHeld = false
         connection.resumeAtEndOfTurn()
     }

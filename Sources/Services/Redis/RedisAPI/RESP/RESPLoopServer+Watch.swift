@@ -56,7 +56,7 @@ extension RESPLoopServer {
     }
 
     /// Called ten times a second. `lateness` is how late this call is.
-    func look(lateness: Interval) {
+    func tick(lateness: Interval) {
         rate.add(calls: callCount, at: executor.loop.monotonicNow)
         usedPeak = max(usedPeak, executor.cache.account.used)
         let threshold = node.live.latencyMilliseconds

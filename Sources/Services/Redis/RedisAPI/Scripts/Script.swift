@@ -51,7 +51,8 @@ final class Script: Sendable {
         flags = try Self.flags(String(copying: text.extracting(0..<end)))
     }
 
-    /// A script that has made up a key lately will do so again, and trying it on one loop first would be wasted.
+    /// A script that recently used a key outside KEYS will do so again, and trying it on one loop first would be
+    /// wasted.
     var startsOnAllLoops: Bool { wideRunsLeft.load(ordering: .relaxed) > 0 }
 
     /// When any loop last ran or forwarded it.

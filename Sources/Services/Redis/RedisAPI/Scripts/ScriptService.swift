@@ -88,7 +88,7 @@ package actor ScriptService: NodeService {
     private func assemble(_ part: ScriptQuestion.Part) -> Script? {
         let digits = part.digits
         var text = arriving.removeValue(forKey: digits) ?? []
-        if let known = try? ScriptRunner.current.known(digits.span) { return known }
+        if let known = try? ScriptRunner.current.cachedScript(digits.span) { return known }
         guard part.offset <= text.count else { return nil }
         if part.offset == text.count { text += part.text }
         if part.isLast { return try? Script(text.span, digest: SHA1Digest(of: text.span)) }

@@ -18,7 +18,7 @@ struct ScriptTexts {
     var allLoaded: [Script] { loaded.compactMap { scripts[$0] } }
 
     /// Replaces an equal script, so that all loops note their uses in the same one.
-    mutating func see(_ script: Script) {
+    mutating func remember(_ script: Script) {
         guard scripts.updateValue(script, forKey: script.name) == nil else {
             if let index = seen.firstIndex(where: { $0.name == script.name }) { seen[index] = script }
             return

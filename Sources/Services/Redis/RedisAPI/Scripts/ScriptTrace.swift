@@ -33,7 +33,7 @@ struct ScriptTrace {
         heldBytes += Self.heldOverhead + error.text.utf8.count
     }
 
-    mutating func show(_ command: Command, _ words: Arguments) {
+    mutating func recordCommand(_ command: Command, _ words: Arguments) {
         shown.append((command, ArgumentList(words)))
         heldBytes += Self.heldOverhead + words.byteCount
     }

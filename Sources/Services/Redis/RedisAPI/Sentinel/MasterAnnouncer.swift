@@ -15,7 +15,7 @@ struct MasterAnnouncer {
     private var current: SentinelMaster?
 
     /// Returns true if the master has changed. Call `announce` once it has stayed the same for `delay`.
-    mutating func see(_ master: SentinelMaster?) -> Bool {
+    mutating func updateMaster(_ master: SentinelMaster?) -> Bool {
         defer {
             current = master
             announced = announced ?? master

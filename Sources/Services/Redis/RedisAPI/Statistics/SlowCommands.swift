@@ -50,7 +50,7 @@ enum SlowCommands {
 
     private static func write(_ entry: SlowLogEntry, node: String, to json: inout JSONWriter) {
         let text = { (bytes: [UInt8]) in String(decoding: bytes, as: UTF8.self) }
-        let key = entry.keyPlace.flatMap { $0 < entry.words.count ? entry.words[$0] : nil }
+        let key = entry.keyIndex.flatMap { $0 < entry.words.count ? entry.words[$0] : nil }
         let arguments = Array(entry.words.dropFirst().joined(separator: " ".utf8))
         json.member("time", time: WallTime(milliseconds: entry.time * 1_000))
         json.member("microseconds", number: entry.microseconds)

@@ -31,7 +31,7 @@ struct SlowLogEntry: Sendable {
     let microseconds: UInt64
     let words: [[UInt8]]
     /// The place of the first key in the whole command, of which `words` may have only the start.
-    let keyPlace: Int?
+    let keyIndex: Int?
     let address: String
     let clientName: [UInt8]
 
@@ -40,7 +40,7 @@ struct SlowLogEntry: Sendable {
     static let wordBytesMax = 128
 
     static func words(of arguments: Arguments) -> [[UInt8]] {
-        let secrets = MonitorLine.secretPlaces(in: arguments)
+        let secrets = MonitorLine.secretIndexes(in: arguments)
         let kept = arguments.count > wordsMax ? wordsMax - 1 : arguments.count
         var words: [[UInt8]] = []
         for index in 0..<kept {

@@ -126,7 +126,7 @@ enum IntrospectionCommands {
     static let keys: LocalHandler = { context, arguments throws(CommandError) in
         let list = called(arguments)
         let command = try called(list.arguments, context)
-        return .array(command.keys.places(in: list.arguments).map { .bytes(list.arguments[$0]) })
+        return .array(command.keys.indexes(in: list.arguments).map { .bytes(list.arguments[$0]) })
     }
 
     static let keysAndFlags: LocalHandler = { context, arguments throws(CommandError) in
@@ -136,8 +136,8 @@ enum IntrospectionCommands {
         for use in KeyUse.of(command) {
             let flags = use.flagsOfCall(command, list.arguments).map { Reply.status($0) }
             // The search for an optional destination finds word 1 too, which has a use of its own.
-            for place in use.keys.places(in: list.arguments) where place > 1 || !use.keys.isMovable {
-                items.append(.array([.bytes(list.arguments[place]), .set(flags)]))
+            for index in use.keys.indexes(in: list.arguments) where index > 1 || !use.keys.isMovable {
+                items.append(.array([.bytes(list.arguments[index]), .set(flags)]))
             }
         }
         return .array(items)
@@ -166,7 +166,7 @@ enum IntrospectionCommands {
             throw CommandError("ERR Invalid number of arguments specified for command")
         }
         let keysMin = command.isScript ? 0 : command.keys == .destinationAndCounted ? 2 : 1
-        guard Array(command.keys.places(in: arguments)).count >= keysMin else {
+        guard Array(command.keys.indexes(in: arguments)).count >= keysMin else {
             throw CommandError("ERR Invalid arguments specified for command")
         }
         return command

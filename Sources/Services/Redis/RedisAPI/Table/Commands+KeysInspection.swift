@@ -62,7 +62,7 @@ enum InspectionCommands {
         if let encoding = try keys.encoding(of: key, facts.kind) { return .text(encoding) }
         guard facts.length <= embeddedMax else { return .text("raw") }
         var isInteger = false
-        keys.look(at: key) { isInteger = DecimalText.parse($0) != nil }
+        keys.peek(at: key) { isInteger = DecimalText.parse($0) != nil }
         return .text(isInteger ? "int" : "embstr")
     }
 

@@ -72,7 +72,7 @@ enum ScriptCommands {
         let script: Script
         do throws(CommandError) {
             let scripts = ScriptRunner.of(context.loop)
-            script = try scripts.read(text, SHA1Digest(of: text))
+            script = try scripts.compile(text, SHA1Digest(of: text))
             guard scripts.hasRoom(for: script) else { throw .tooManyScripts }
         } catch {
             return completion(.error(error))

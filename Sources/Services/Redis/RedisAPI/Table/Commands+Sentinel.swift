@@ -66,11 +66,11 @@ private enum SentinelCommands {
         return .array([.text(sentinel.address.host), .text("\(sentinel.address.port)")])
     }
 
-    static let master = named { $0.master }
-    static let sentinels = named { $0.sentinels }
-    static let replicas = named { _ in .array([]) }
+    static let master = namedMasterHandler { $0.master }
+    static let sentinels = namedMasterHandler { $0.sentinels }
+    static let replicas = namedMasterHandler { _ in .array([]) }
 
-    private static func named(_ answer: @escaping @Sendable (Sentinel) -> Reply) -> LocalHandler {
+    private static func namedMasterHandler(_ answer: @escaping @Sendable (Sentinel) -> Reply) -> LocalHandler {
         { context, arguments throws(CommandError) in
             let sentinel = try Sentinel(context)
             guard sentinel.name.utf8.elementsEqual(arguments.bytes(2)) else {

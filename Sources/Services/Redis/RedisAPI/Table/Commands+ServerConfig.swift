@@ -78,7 +78,7 @@ enum ConfigCommands {
         var changes: [ConfigParameter.Change] = []
         var events: KeyEventTypes?
         for (parameter, value) in try pairs(list.arguments) {
-            if let change = try parameter.change(context.node, value) { changes.append(change) }
+            if let change = try parameter.parseChange(context.node, value) { changes.append(change) }
             if case .keyEvents = parameter.setting { events = KeyEventTypes(value) }
         }
 

@@ -41,7 +41,7 @@ extension UpstashFront {
 
     /// Answers GET. In base64, which most clients ask for, a short value goes straight from the table to the output.
     func answerValue(of key: Span<UInt8>, _ exchange: HTTPExchange, _ format: UpstashFormat) {
-        let isHit = executor.keyspace.show(key) { entry in
+        let isHit = executor.keyspace.withEntry(key) { entry in
             guard !entry.isStructure else { return answerError(exchange, .wrongType) }
             let value = entry.value
             guard format == .base64, value.count <= UpstashLimits.uncharged else {

@@ -17,7 +17,9 @@ extension UpstashFront {
 
     /// Runs a command if this loop can do so at once. `isBehindWrites` means that earlier writes of the same request
     /// are in flight, and may change its keys.
-    func step(_ arguments: Arguments, _ exchange: HTTPExchange, _ requester: Requester, isBehindWrites: Bool = false)
+    func tryAtOnce(
+        _ arguments: Arguments, _ exchange: HTTPExchange, _ requester: Requester, isBehindWrites: Bool = false
+    )
         -> Step
     {
         do throws(CommandError) {
@@ -25,7 +27,7 @@ extension UpstashFront {
             let command = try resolve(arguments, in: database)
             if let refusal = requester.caller.refusal(of: command, arguments, in: database) { throw refusal }
             if let refusal = requester.mandate.refusal(mayWrite: command.mayWrite, at: executor) { throw refusal }
-            show(command, arguments, exchange, in: database)
+            showToMonitors(command, arguments, exchange, in: database)
             guard let reply = executor.replyAtOnce(command, arguments, requester, mayUseKeys: !isBehindWrites) else {
                 return .later(command)
             }
@@ -38,7 +40,7 @@ extension UpstashFront {
     }
 
     /// Shows a command to all monitors.
-    func show(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID) {
+    func showToMonitors(_ command: Command, _ arguments: Arguments, _ exchange: HTTPExchange, in database: DatabaseID) {
         guard executor.redis.pubsub.hasMonitors else { return }
         let address = exchange.peerAddress?.description ?? ""
         PubSubHub.of(executor.loop).showToMonitors(command, arguments, from: address, in: database)
@@ -56,10 +58,10 @@ extension UpstashFront {
     /// Returns the command that `arguments` call. Throws if this front does not offer it, or the call is invalid.
     func resolve(_ arguments: Arguments, in database: DatabaseID) throws(CommandError) -> Command {
         guard arguments.count > 0 else { throw .emptyCommand }
-        guard let place = executor.table.place(of: arguments[0]), isOffered[place] else {
+        guard let index = executor.table.index(of: arguments[0]), isOffered[index] else {
             throw .notAvailable(arguments[0])
         }
-        let command = try CommandTable.resolve(executor.table.commands[place], arguments)
+        let command = try CommandTable.resolve(executor.table.commands[index], arguments)
         guard Self.isOffered(command) else { throw .notAvailable(arguments[0]) }
         let wordMax = executor.cache.account.valueMax
         if arguments.byteCount > wordMax, (0..<arguments.count).contains(where: { arguments[$0].count > wordMax }) {

@@ -104,7 +104,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
         push(event.bytes)
     }
 
-    func show(_ line: [UInt8]) {
+    func sendMonitorLine(_ line: [UInt8]) {
         var event = UpstashEvent("")
         event.append(line.span)
         push(event.bytes)
@@ -116,7 +116,7 @@ final class UpstashEvents: Subscriber, CommandMonitor {
 
     private func push(_ bytes: [UInt8]) {
         guard let stream else { return }
-        output?.push { _ in stream.pass(bytes.span) }
+        output?.push { _ in stream.sendUnlimited(bytes.span) }
     }
 }
 
@@ -164,10 +164,10 @@ extension UpstashFront {
     func openEvents(_ exchange: HTTPExchange) throws(CommandError) -> Bool {
         let head = exchange.head
         guard head.method != .head, accepts(head, "text/event-stream"),
-            let place = executor.table.place(of: head.firstSegment),
-            case .control(let control) = executor.table.commands[place].handler
+            let index = executor.table.index(of: head.firstSegment),
+            case .control(let control) = executor.table.commands[index].handler
         else { return false }
-        let command = executor.table.commands[place]
+        let command = executor.table.commands[index]
         guard !node.isDraining else {
             answerError(exchange, HTTPStatus(503), "ERR the node is stopping") { $0.headers("Retry-After: 1\r\n") }
             return true

@@ -23,7 +23,7 @@ extension UpstashFront {
         switch access.requester(of: exchange, extra: Self.token(inQueryOf: exchange)) {
         case .token(let token):
             exchange.caller = token
-            guard let wait = token.limiter?.take(now: EventLoop.nanoseconds) else { return true }
+            guard let wait = token.limiter?.acquire(now: EventLoop.nanoseconds) else { return true }
             answerLimited(exchange, .rateLimited(wait), seconds: APIService.seconds(wait))
         case .missing, .wrong:
             answerError(exchange, HTTPStatus(401), "WRONGPASS invalid or missing auth token") {
@@ -64,7 +64,7 @@ extension UpstashFront {
     /// Charges the token's rate limit for a command after a request's first. Returns an error if the limit is used up.
     func charge(_ caller: Caller) -> CommandError? {
         guard !access.isUnguarded else { return nil }
-        return caller.take(now: EventLoop.nanoseconds).map { .rateLimited($0) }
+        return caller.acquirePermit(now: EventLoop.nanoseconds).map { .rateLimited($0) }
     }
 
     /// After the tokens have changed, ends the streams whose token is invalid or no longer permits them.

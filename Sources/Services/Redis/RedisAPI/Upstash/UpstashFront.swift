@@ -104,7 +104,7 @@ extension UpstashFront {
             if first.isEqual(to: "pipeline") { return .pipeline }
             if first.isEqual(to: "multi-exec") { return .transaction }
         }
-        return executor.table.place(of: first) == nil ? nil : .path
+        return executor.table.index(of: first) == nil ? nil : .path
     }
 
     /// Checks the request's method, origin and token. Responds with an error and returns false if it is not allowed.
@@ -136,8 +136,8 @@ extension UpstashFront {
 
     /// Whether the path's command is read-only. Scripts never count, because they may run for long.
     private func isReadOnly(_ head: HTTPRequestHead) -> Bool {
-        guard let place = executor.table.place(of: head.firstSegment) else { return false }
-        return executor.table.plans[place].has(.readonly) && !executor.table.commands[place].isScript
+        guard let index = executor.table.index(of: head.firstSegment) else { return false }
+        return executor.table.plans[index].has(.readonly) && !executor.table.commands[index].isScript
     }
 }
 
@@ -161,7 +161,7 @@ extension UpstashFront {
                 guard !executor.cache.account.owesTooMuch else { throw .outOfMemory }
                 let batch = try reader.readBatch(body)
                 countCalls(batch, of: exchange)
-                UpstashPipeline(batch, exchange, format, in: database, front: self).goOn()
+                UpstashPipeline(batch, exchange, format, in: database, front: self).runCommands()
             case .transaction:
                 let batch = try reader.readTransaction(body)
                 countCalls(batch, of: exchange)
@@ -183,17 +183,17 @@ extension UpstashFront {
         let list = reader.words
         let arguments = list.arguments
         if isCounted(exchange) { countCall(arguments) }
-        if arguments.count == 2, database == .zero, let place = executor.table.place(of: arguments[0]),
-            executor.table.plans[place].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
+        if arguments.count == 2, database == .zero, let index = executor.table.index(of: arguments[0]),
+            executor.table.plans[index].kind == .get, format != .resp2, !executor.redis.pubsub.hasMonitors,
             isHere(arguments[1]),
             access.isUnguarded
-                || caller(of: exchange).refusal(of: executor.table.commands[place], arguments, in: database) == nil
+                || caller(of: exchange).refusal(of: executor.table.commands[index], arguments, in: database) == nil
         {
             return answerValue(of: arguments[1], exchange, format)
         }
 
         let requester = Requester(mandate(takingOver: exchange), database: database)
-        switch step(arguments, exchange, requester) {
+        switch tryAtOnce(arguments, exchange, requester) {
         case .reply(let reply, let mayWrite):
             answer(exchange, reply.atUpstash(to: arguments), format, mayWrite: mayWrite)
         case .later(let command):
@@ -221,7 +221,7 @@ extension UpstashFront {
                 let command = try resolve(arguments, in: database)
                 if let refusal = caller.refusal(of: command, arguments, in: database) { throw refusal }
                 if index > 0, let refusal = charge(caller) { throw refusal }
-                _ = try executor.place(of: command.keys.places(in: arguments), in: arguments)
+                _ = try executor.place(of: command.keys.indexes(in: arguments), in: arguments)
                 commands.append(QueuedCommand(command: command, list: ArgumentList(arguments), database: database))
             } catch {
                 return answerError(exchange, error.isRefusalOfAccess ? error : .aborted(because: error))
@@ -238,7 +238,7 @@ extension UpstashFront {
             case .done(let replies, let charge):
                 // The answer is charged by itself.
                 charge.lower(to: 0)
-                for queued in queued { show(queued.command, queued.list.arguments, exchange, in: database) }
+                for queued in queued { showToMonitors(queued.command, queued.list.arguments, exchange, in: database) }
                 for (queued, reply) in zip(queued, replies) { noteDone(queued.command, reply, in: database) }
                 for case .error in replies where mandate.isExpired(at: executor) { return expire(exchange) }
                 // Upstash's documentation says that transactions are answered in JSON, whatever the requested format.

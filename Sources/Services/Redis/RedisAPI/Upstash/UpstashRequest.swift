@@ -38,7 +38,7 @@ extension UpstashReader {
     ) -> CommandError? {
         do throws(JSONFault) {
             let value = try json.read(body)
-            return take(value, into: &words, &scratch, budget)
+            return appendWords(value, into: &words, &scratch, budget)
         } catch {
             return .unreadableCommand
         }
@@ -67,7 +67,7 @@ extension UpstashReader {
     ) -> CommandError? {
         do throws(JSONFault) {
             let value = try json.read(body)
-            return take(value, into: &batch, &words, &scratch, budget)
+            return appendCommands(value, into: &batch, &words, &scratch, budget)
         } catch {
             return .unreadablePipeline
         }
@@ -77,7 +77,7 @@ extension UpstashReader {
         if scratch.capacity > UpstashLimits.bufferKeptMax { scratch = [] }
     }
 
-    private static func take(
+    private static func appendCommands(
         _ value: borrowing JSONValue, into batch: inout ArgumentBatch, _ words: inout ArgumentList,
         _ scratch: inout [UInt8], _ budget: any MemoryBudget
     ) -> CommandError? {
@@ -85,7 +85,7 @@ extension UpstashReader {
         while let command = commands.next() {
             guard batch.count < UpstashLimits.commandsMax else { return .tooManyCommands }
             words.removeAll()
-            if let fault = take(command, into: &words, &scratch, budget) {
+            if let fault = appendWords(command, into: &words, &scratch, budget) {
                 guard fault == .badArgument else { return fault == .unreadableCommand ? .unreadablePipeline : fault }
                 words.removeAll()
             }
@@ -95,7 +95,7 @@ extension UpstashReader {
     }
 
     /// Appends an array's elements to `words`, or returns an error. Numbers are copied verbatim, with all their digits.
-    private static func take(
+    private static func appendWords(
         _ command: borrowing JSONValue, into words: inout ArgumentList, _ scratch: inout [UInt8],
         _ budget: any MemoryBudget
     ) -> CommandError? {

@@ -43,12 +43,12 @@ package struct KeyPositions: Sendable, Equatable {
     package static let streams = KeyPositions(.streams)
     package static let sortStore = KeyPositions(.sortStore)
 
-    /// The word at `place` is the number of keys, which follow it.
-    package static func counted(at place: Int) -> KeyPositions {
-        KeyPositions(first: place + 1, last: -1, step: 1, search: .counted)
+    /// The word at `index` is the number of keys, which follow it.
+    package static func counted(at index: Int) -> KeyPositions {
+        KeyPositions(first: index + 1, last: -1, step: 1, search: .counted)
     }
 
-    package static func geoStore(optionsFrom place: Int) -> KeyPositions { KeyPositions(.geoStore(optionsFrom: place)) }
+    package static func geoStore(optionsFrom index: Int) -> KeyPositions { KeyPositions(.geoStore(optionsFrom: index)) }
 
     private init(_ search: Search) { self.init(first: 1, last: -1, step: 1, search: search) }
 
@@ -58,22 +58,22 @@ package struct KeyPositions: Sendable, Equatable {
     package var isMovable: Bool { search != .fixed }
 
     /// The places of the keys in a call. A malformed call may have none, and its handler must then touch none.
-    package func places(in arguments: Arguments) -> KeyPlaces {
+    package func indexes(in arguments: Arguments) -> KeyIndexes {
         switch search {
-        case .fixed: return places(in: arguments.count)
-        case .counted: return KeyPlaces(Self.counted(from: first, arguments))
-        case .destinationAndCounted: return KeyPlaces(Self.counted(from: 3, arguments), includesFirstWord: true)
-        case .streams: return KeyPlaces(Self.streams(arguments))
-        case .sortStore: return KeyPlaces(Self.sortStore(arguments), includesFirstWord: true)
-        case .geoStore(let start): return KeyPlaces(Self.geoStore(from: start, arguments), includesFirstWord: true)
+        case .fixed: return indexes(in: arguments.count)
+        case .counted: return KeyIndexes(Self.counted(from: first, arguments))
+        case .destinationAndCounted: return KeyIndexes(Self.counted(from: 3, arguments), includesFirstWord: true)
+        case .streams: return KeyIndexes(Self.streams(arguments))
+        case .sortStore: return KeyIndexes(Self.sortStore(arguments), includesFirstWord: true)
+        case .geoStore(let start): return KeyIndexes(Self.geoStore(from: start, arguments), includesFirstWord: true)
         }
     }
 
     /// The places of fixed keys among `count` words, a number of words that the command takes.
-    package func places(in count: Int) -> KeyPlaces {
-        guard first > 0 else { return KeyPlaces(0..<0) }
+    package func indexes(in count: Int) -> KeyIndexes {
+        guard first > 0 else { return KeyIndexes(0..<0) }
         let end = min(last < 0 ? count + last : last, count - 1) + 1
-        return KeyPlaces(first..<max(first, end), step: step)
+        return KeyIndexes(first..<max(first, end), step: step)
     }
 
     private static func counted(from first: Int, _ arguments: Arguments) -> Range<Int> {
@@ -130,16 +130,16 @@ package struct KeyPositions: Sendable, Equatable {
 }
 
 /// The places of the keys in one call, in ascending order.
-package struct KeyPlaces: Sequence, IteratorProtocol, Sendable {
+package struct KeyIndexes: Sequence, IteratorProtocol, Sendable {
     /// Word 1 is a key too, and comes before the range.
     private var includesFirstWord: Bool
-    private var place: Int
+    private var index: Int
     private let end: Int
     private let step: Int
 
     init(_ range: Range<Int>, step: Int = 1, includesFirstWord: Bool = false) {
         self.includesFirstWord = includesFirstWord
-        place = range.lowerBound
+        index = range.lowerBound
         end = range.upperBound
         self.step = step
     }
@@ -149,8 +149,8 @@ package struct KeyPlaces: Sequence, IteratorProtocol, Sendable {
             includesFirstWord = false
             return 1
         }
-        guard place < end else { return nil }
-        defer { place += step }
-        return place
+        guard index < end else { return nil }
+        defer { index += step }
+        return index
     }
 }

@@ -35,7 +35,7 @@ extension Span<UInt8> {
             guard index <= last else { return nil }
         }
         let byte = head == 0 ? self[index] ^ flip : head
-        let place = index * 8 + byte.leadingZeroBitCount
-        return range.contains(place) ? place : nil
+        let bitIndex = index * 8 + byte.leadingZeroBitCount
+        return range.contains(bitIndex) ? bitIndex : nil
     }
 }

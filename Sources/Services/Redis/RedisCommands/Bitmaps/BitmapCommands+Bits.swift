@@ -38,7 +38,7 @@ extension BitmapCommands {
             guard arguments.count == 4 || arguments.count == 5 else { throw .syntax }
             let start = try arguments.integer(2)
             let end = try arguments.integer(3)
-            guard !PlaceRange.isCrossed(start, end) else { return .integer(0) }
+            guard !OffsetRange.isCrossed(start, end) else { return .integer(0) }
             let isInBits = arguments.count == 5 ? try isInBits(arguments, 4) : false
             range = bits(from: start, through: end, isInBits: isInBits, length)
         }
@@ -81,8 +81,8 @@ extension BitmapCommands {
     private static func bits(
         from start: Int64, through end: Int64, isInBits: Bool, _ length: Int
     ) -> ClosedRange<Int>? {
-        guard !isInBits else { return PlaceRange.places(from: start, through: end, in: length * 8) }
-        return PlaceRange.places(from: start, through: end, in: length).map {
+        guard !isInBits else { return OffsetRange.range(from: start, through: end, in: length * 8) }
+        return OffsetRange.range(from: start, through: end, in: length).map {
             $0.lowerBound * 8...$0.upperBound * 8 + 7
         }
     }

@@ -19,7 +19,7 @@ package struct BlockingCall: Sendable {
     /// Milliseconds, where zero is for ever. Nil if the call does not block.
     package let timeout: UInt64?
     /// The places of the keys that it takes from.
-    package let places: Range<Int>
+    package let indexes: Range<Int>
     /// The streams, as positions among the keys, whose id is `$`.
     package private(set) var unresolvedKeys: [Int] = []
 
@@ -28,11 +28,11 @@ package struct BlockingCall: Sendable {
         switch name {
         case "blpop", "brpop", "bzpopmin", "bzpopmax":
             form = .pop(name.hasPrefix("bz") ? .members : .items)
-            places = 1..<arguments.count - 1
+            indexes = 1..<arguments.count - 1
             timeout = try arguments.timeout(seconds: arguments.count - 1)
         case "blmove", "brpoplpush":
             form = .move
-            places = 1..<2
+            indexes = 1..<2
             timeout = try arguments.timeout(seconds: arguments.count - 1)
         case "lmpop", "zmpop", "blmpop", "bzmpop":
             let shift = name.hasPrefix("b") ? 1 : 0
@@ -41,15 +41,15 @@ package struct BlockingCall: Sendable {
             let request = try MultiPopRequest(
                 plain.arguments, start: isList ? "left" : "min", end: isList ? "right" : "max")
             form = .multiPop(isList ? .items : .members)
-            places = request.places.lowerBound + shift..<request.places.upperBound + shift
+            indexes = request.indexes.lowerBound + shift..<request.indexes.upperBound + shift
             timeout = shift == 1 ? try arguments.timeout(seconds: 1) : nil
         case "xread", "xreadgroup":
             let read = try StreamRead(arguments, isGroup: name == "xreadgroup")
             form = .streams(read)
-            places = read.places
+            indexes = read.indexes
             timeout = read.timeout
-            for (key, place) in read.places.enumerated() {
-                if try read.cursor(place, arguments) == .end { unresolvedKeys.append(key) }
+            for (key, index) in read.indexes.enumerated() {
+                if try read.cursor(index, arguments) == .end { unresolvedKeys.append(key) }
             }
         default: return nil
         }
@@ -60,30 +60,33 @@ package struct BlockingCall: Sendable {
 
     /// The same call for one of the keys.
     package func words(forKey key: Int, of arguments: Arguments) -> ArgumentList {
-        let place = places.lowerBound + key
+        let wordIndex = indexes.lowerBound + key
         switch form {
         case .move: return ArgumentList(arguments)
-        case .pop: return arguments.selecting([0, place, arguments.count - 1])
-        case .streams: return arguments.selecting(Array(0..<places.lowerBound) + [place, place + places.count])
+        case .pop: return arguments.selecting([0, wordIndex, arguments.count - 1])
+        case .streams:
+            return arguments.selecting(Array(0..<indexes.lowerBound) + [wordIndex, wordIndex + indexes.count])
         case .multiPop:
-            var list = arguments.selecting(0..<places.lowerBound - 1)
+            var list = arguments.selecting(0..<indexes.lowerBound - 1)
             list.append(bytes: [UInt8(ascii: "1")])
-            for index in [place] + (places.upperBound..<arguments.count) { list.append(word: index, of: arguments) }
+            for index in [wordIndex] + (indexes.upperBound..<arguments.count) {
+                list.append(word: index, of: arguments)
+            }
             return list
         }
     }
 
     package func target(forKey key: Int, of arguments: Arguments) -> WaitTarget {
-        let place = places.lowerBound + key
+        let index = indexes.lowerBound + key
         let condition: WaitCondition =
             switch form {
             case .pop(let condition), .multiPop(let condition): condition
             case .move: .items
             case .streams(let read):
                 read.member.map { .undelivered(group: $0.group) }
-                    ?? .entries(after: Self.awaitedID(at: place + places.count, of: arguments))
+                    ?? .entries(after: Self.awaitedID(at: index + indexes.count, of: arguments))
             }
-        return WaitTarget(key: arguments.bytes(place), condition: condition.encoded)
+        return WaitTarget(key: arguments.bytes(index), condition: condition.encoded)
     }
 
     /// `+` waits for any entry.
@@ -96,7 +99,7 @@ package struct BlockingCall: Sendable {
         var words = ArgumentList()
         for (key, id) in zip(unresolvedKeys, ids) {
             guard case .bytes(let text) = id else { return nil }
-            while words.count < places.upperBound + key { words.append(word: words.count, of: arguments) }
+            while words.count < indexes.upperBound + key { words.append(word: words.count, of: arguments) }
             words.append(bytes: text)
         }
         while words.count < arguments.count { words.append(word: words.count, of: arguments) }
@@ -120,6 +123,6 @@ package struct BlockingCall: Sendable {
 extension Keyspace {
     /// How many of the clients that wait for `target` could be served now.
     package func supply(for target: WaitTarget) -> Int {
-        WaitCondition(decoding: target.condition)?.supply(at: target.key.span, in: self) ?? 0
+        WaitCondition(decoding: target.condition)?.availableCount(at: target.key.span, in: self) ?? 0
     }
 }

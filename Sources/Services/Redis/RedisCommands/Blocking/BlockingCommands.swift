@@ -8,9 +8,9 @@ package enum BlockingCommands {
     package static func popItem(fromEnd: Bool) -> KeyedHandler {
         { keys, arguments throws(CommandError) in
             _ = try arguments.timeout(seconds: arguments.count - 1)
-            for place in 1..<arguments.count - 1 {
-                let item = try keys.change(arguments[place]) { (list: inout ListValue) in list.pop(fromEnd: fromEnd) }
-                if let item { return .array([.bytes(DatabaseID.name(of: arguments[place])), .bytes(item)]) }
+            for index in 1..<arguments.count - 1 {
+                let item = try keys.change(arguments[index]) { (list: inout ListValue) in list.pop(fromEnd: fromEnd) }
+                if let item { return .array([.bytes(DatabaseID.name(of: arguments[index])), .bytes(item)]) }
             }
             return .nullArray
         }
@@ -21,10 +21,10 @@ package enum BlockingCommands {
         let pop = SortedSetCommands.pop(highest: highest)
         return { keys, arguments throws(CommandError) in
             _ = try arguments.timeout(seconds: arguments.count - 1)
-            for place in 1..<arguments.count - 1 {
-                let plain = arguments.selecting([0, place])
+            for index in 1..<arguments.count - 1 {
+                let plain = arguments.selecting([0, index])
                 guard case .strings(let pair) = try pop(keys, plain.arguments), pair.count > 0 else { continue }
-                return .array([.bytes(DatabaseID.name(of: arguments[place]))] + pair.items)
+                return .array([.bytes(DatabaseID.name(of: arguments[index]))] + pair.items)
             }
             return .nullArray
         }
@@ -81,9 +81,9 @@ extension Arguments {
         return Swift.min(UInt64(time), Self.timeoutMax)
     }
 
-    func selecting(_ places: some Sequence<Int>) -> ArgumentList {
+    func selecting(_ indexes: some Sequence<Int>) -> ArgumentList {
         var list = ArgumentList()
-        for place in places { list.append(word: place, of: self) }
+        for index in indexes { list.append(word: index, of: self) }
         return list
     }
 }

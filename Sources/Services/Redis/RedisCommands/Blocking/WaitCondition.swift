@@ -30,7 +30,7 @@ enum WaitCondition: Sendable {
     }
 
     /// As in Redis, a key of another type leaves its clients blocked, except those of a group.
-    func supply(at key: Span<UInt8>, in keys: any Keyspace) -> Int {
+    func availableCount(at key: Span<UInt8>, in keys: any Keyspace) -> Int {
         // Unlike a read, this never drops an expired entry, which would be a change that nobody replicates.
         let kind = keys.facts(of: key)?.kind
         switch self {

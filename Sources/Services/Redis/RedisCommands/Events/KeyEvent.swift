@@ -46,8 +46,8 @@ package struct KeyEventTypes: OptionSet, Sendable {
     package var text: String {
         let hasAll = isSuperset(of: .all)
         let rest = hasAll ? subtracting(.all) : self
-        let places = Self.letters.indices.filter { rest.contains(KeyEventTypes(rawValue: 1 << $0)) }
-        return (hasAll ? "A" : "") + String(places.map { Self.letters[$0] })
+        let indexes = Self.letters.indices.filter { rest.contains(KeyEventTypes(rawValue: 1 << $0)) }
+        return (hasAll ? "A" : "") + String(indexes.map { Self.letters[$0] })
     }
 }
 

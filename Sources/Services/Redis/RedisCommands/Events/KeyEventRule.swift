@@ -16,7 +16,7 @@ package struct KeyEventRule: Sendable {
     private enum Shape {
         case plain
         /// Redis announces the command even if the value stays as it was. The key is this word.
-        case always(place: Int)
+        case always(index: Int)
         /// The handler may write the key several times.
         case once
         /// Word 2 gets the entry of word 1, and counts as new even if it replaces one. `from`: the event of word 1.
@@ -38,9 +38,9 @@ package struct KeyEventRule: Sendable {
         let plain = { effects.flatMap { events(of: $0, named: name) } }
         switch shape {
         case .plain: return plain()
-        case .always(let place):
-            guard effects.isEmpty, keys.facts(of: arguments[place]) != nil else { return plain() }
-            return [KeyEvent(type, name, arguments.bytes(place))]
+        case .always(let index):
+            guard effects.isEmpty, keys.facts(of: arguments[index]) != nil else { return plain() }
+            return [KeyEvent(type, name, arguments.bytes(index))]
         case .once: return effects.first.map { events(of: $0, named: name) } ?? []
         case .whole(let from):
             guard !effects.isEmpty else { return [] }
@@ -100,13 +100,13 @@ extension KeyEventRule {
     private static let strings: Rows =
         rows(.string, "set setex psetex setnx getset mset msetnx bitop", as: "set")
         + rows(.string, "incr decr incrby decrby", as: "incrby") + rows(.string, "incrbyfloat setrange")
-        + rows(.string, "append", .always(place: 1)) + rows(.string, "setbit bitfield", as: "setbit", .once)
-        + rows(.string, "pfadd") + rows(.string, "pfmerge", as: "pfadd", .always(place: 1))
+        + rows(.string, "append", .always(index: 1)) + rows(.string, "setbit bitfield", as: "setbit", .once)
+        + rows(.string, "pfadd") + rows(.string, "pfmerge", as: "pfadd", .always(index: 1))
 
     private static let lists: Rows =
         rows(.list, "lpush lpushx", as: "lpush") + rows(.list, "rpush rpushx", as: "rpush")
         + rows(.list, "lpop blpop", as: "lpop") + rows(.list, "rpop brpop", as: "rpop")
-        + rows(.list, "linsert lrem") + rows(.list, "lset ltrim", .always(place: 1))
+        + rows(.list, "linsert lrem") + rows(.list, "lset ltrim", .always(index: 1))
         + rows(.list, "sort", as: "sortstore")
         + rows(.list, "lmpop blmpop") { isFirstChoice("left", $0) ? "lpop" : "rpop" }
         + rows(.list, "rpoplpush brpoplpush", as: "lpush", .listMove { _ in "rpop" })
@@ -115,8 +115,8 @@ extension KeyEventRule {
         }
 
     private static let hashes: Rows =
-        rows(.hash, "hset hmset", as: "hset", .always(place: 1)) + rows(.hash, "hsetnx", as: "hset")
-        + rows(.hash, "hincrby hincrbyfloat", .always(place: 1)) + rows(.hash, "hdel hgetdel", as: "hdel")
+        rows(.hash, "hset hmset", as: "hset", .always(index: 1)) + rows(.hash, "hsetnx", as: "hset")
+        + rows(.hash, "hincrby hincrbyfloat", .always(index: 1)) + rows(.hash, "hdel hgetdel", as: "hdel")
         + rows(.hash, "hexpire hpexpire hexpireat hpexpireat", as: "hexpire") + rows(.hash, "hpersist")
         + rows(.hash, "hgetex") { $0.has("persist", at: 2) ? "hpersist" : "hexpire" }
         + rows(.hash, "hsetex", as: "hset") + rows(.hash, "hash-sweep", as: "hexpired")
@@ -132,9 +132,9 @@ extension KeyEventRule {
         + rows(.sortedSet, "zmpop bzmpop") { isFirstChoice("min", $0) ? "zpopmin" : "zpopmax" }
 
     private static let streams: Rows =
-        rows(.stream, "xadd", .streamAdd) + rows(.stream, "xtrim xdel") + rows(.stream, "xsetid", .always(place: 1))
+        rows(.stream, "xadd", .streamAdd) + rows(.stream, "xtrim xdel") + rows(.stream, "xsetid", .always(index: 1))
         + rows(.stream, "xgroup|create xgroup|destroy xgroup|createconsumer xgroup|delconsumer")
-        + rows(.stream, "xgroup|setid", .always(place: 2))
+        + rows(.stream, "xgroup|setid", .always(index: 2))
 
     private static let documents: Rows =
         rows(.module, "json.set json.mset json.merge json.clear json.toggle json.numincrby json.nummultby")

@@ -20,14 +20,14 @@ package enum GeoCommands {
         }
         let words = arguments.count - options.end
         guard words > 0, words % 3 == 0, !options.onlyNew || !options.onlyExisting else { throw .syntax }
-        let places = stride(from: options.end, to: arguments.count, by: 3)
+        let indexes = stride(from: options.end, to: arguments.count, by: 3)
         var scores: [Double] = []
-        for place in places { scores.append(try GeoPoint(arguments, at: place).score) }
+        for index in indexes { scores.append(try GeoPoint(arguments, at: index).score) }
         return try keys.change(arguments[1], growth: arguments.growth) {
             (set: inout SortedSetValue) throws(CommandError) -> Reply in
             var changes = 0
-            for (place, score) in zip(places, scores) {
-                if try options.apply(score, to: arguments[place + 2], in: &set)?.isCounted == true { changes += 1 }
+            for (index, score) in zip(indexes, scores) {
+                if try options.apply(score, to: arguments[index + 2], in: &set)?.isCounted == true { changes += 1 }
             }
             return .integer(changes)
         }

@@ -24,8 +24,8 @@ extension NameTable {
         guard deadline != old else { return }
         if !isHashed { convertToHashed() }
         if old != 0 {
-            let place = entry(of: name).position
-            elements.remove(place..<place + 1)
+            let index = entry(of: name).position
+            elements.remove(index..<index + 1)
             let first = Self.timeHead(old).joined(name, Span()) { elements.firstIndex(notBelow: $0) }
             if first > 0, first < elements.count { elements.remove(first..<first + 1) }
         }

@@ -18,10 +18,10 @@ package enum FieldExpiryCommands {
             let fields = try request.readFields(arguments)
             return try request.change(arguments) { hash in
                 .array(
-                    fields.map { place in
-                        let field = arguments[place]
+                    fields.map { index in
+                        let field = arguments[index]
                         guard hash.slot(of: field).isFound else { return absent }
-                        guard condition.hold(current: hash.table.deadline(of: field), new: deadline) else {
+                        guard condition.areMet(current: hash.table.deadline(of: field), new: deadline) else {
                             return .integer(0)
                         }
                         hash.apply(deadline, to: field)
@@ -37,9 +37,9 @@ package enum FieldExpiryCommands {
             let fields = try FieldRequest("", keys, from: 2).readFields(arguments)
             let hash = try keys.readHash(arguments[1])
             return .array(
-                fields.map { place in
-                    guard hash.has(arguments[place]) else { return absent }
-                    let deadline = hash.table.deadline(of: arguments[place])
+                fields.map { index in
+                    guard hash.has(arguments[index]) else { return absent }
+                    let deadline = hash.table.deadline(of: arguments[index])
                     guard deadline != 0 else { return endless }
                     // The header of a malformed hash may hide that the field has expired.
                     guard deadline > hash.now else { return absent }
@@ -54,10 +54,10 @@ package enum FieldExpiryCommands {
         let fields = try request.readFields(arguments)
         return try request.change(arguments) { hash in
             .array(
-                fields.map { place in
-                    guard hash.slot(of: arguments[place]).isFound else { return absent }
-                    guard hash.table.deadline(of: arguments[place]) != 0 else { return endless }
-                    hash.table.setDeadline(0, of: arguments[place])
+                fields.map { index in
+                    guard hash.slot(of: arguments[index]).isFound else { return absent }
+                    guard hash.table.deadline(of: arguments[index]) != 0 else { return endless }
+                    hash.table.setDeadline(0, of: arguments[index])
                     return .integer(1)
                 })
         }
@@ -71,8 +71,8 @@ package enum FieldExpiryCommands {
         return try request.change(arguments) { hash throws(CommandError) in
             let values = try HashCommands.values(in: hash, arguments, from: fields.lowerBound, bytesMax: bytesMax)
             guard let deadline else { return .array(values) }
-            for place in fields where hash.slot(of: arguments[place]).isFound {
-                hash.apply(deadline, to: arguments[place])
+            for index in fields where hash.slot(of: arguments[index]).isFound {
+                hash.apply(deadline, to: arguments[index])
             }
             return .array(values)
         }
@@ -88,9 +88,9 @@ package enum FieldExpiryCommands {
         let fields = stride(from: pairs.lowerBound, to: pairs.upperBound, by: 2)
         return try request.change(arguments, growth: arguments.growth) { hash in
             if let mustExist, fields.contains(where: { hash.has(arguments[$0]) != mustExist }) { return .integer(0) }
-            for place in fields {
-                hash.set(arguments[place], arguments[place + 1], keepsDeadline: keepsDeadlines || deadline != nil)
-                if let deadline { hash.apply(deadline, to: arguments[place]) }
+            for index in fields {
+                hash.set(arguments[index], arguments[index + 1], keepsDeadline: keepsDeadlines || deadline != nil)
+                if let deadline { hash.apply(deadline, to: arguments[index]) }
             }
             return .integer(1)
         }
@@ -115,21 +115,21 @@ extension HashValue {
 private struct FieldRequest {
     private let name: String
     private let keys: any Keyspace
-    private var place: Int
+    private var index: Int
     private var addsDeadlines = false
 
     /// Redis takes no later deadline.
     private static let deadlineEnd: Int64 = 1 << 46
 
-    init(_ name: String, _ keys: any Keyspace, from place: Int) {
+    init(_ name: String, _ keys: any Keyspace, from index: Int) {
         self.name = name
         self.keys = keys
-        self.place = place
+        self.index = index
     }
 
     mutating func read(_ word: StaticString, _ arguments: Arguments) -> Bool {
-        guard place < arguments.count, arguments.has(word, at: place) else { return false }
-        place += 1
+        guard index < arguments.count, arguments.has(word, at: index) else { return false }
+        index += 1
         return true
     }
 
@@ -137,12 +137,12 @@ private struct FieldRequest {
     mutating func readTime(
         _ arguments: Arguments, _ unit: ExpireTime.Unit, isRelative: Bool
     ) throws(CommandError) -> UInt64 {
-        guard place < arguments.count else { throw .syntax }
-        let number = try arguments.integer(place)
+        guard index < arguments.count else { throw .syntax }
+        let number = try arguments.integer(index)
         guard number >= 0 else { throw CommandError("ERR invalid expire time, must be >= 0") }
         let time = try ExpireTime(number, unit, after: isRelative ? keys.now : 0, name: name)
         guard time.moment < Self.deadlineEnd else { throw .invalidExpire(name) }
-        place += 1
+        index += 1
         addsDeadlines = !time.isPast(keys.now)
         return max(1, UInt64(time.moment))
     }
@@ -169,11 +169,11 @@ private struct FieldRequest {
 
     /// The places of the rest of the words. `width`: words for each field.
     func readFields(_ arguments: Arguments, width: Int = 1) throws(CommandError) -> Range<Int> {
-        guard place + 1 < arguments.count, arguments.has("fields", at: place) else {
+        guard index + 1 < arguments.count, arguments.has("fields", at: index) else {
             throw CommandError("ERR FIELDS and their number must follow the options, of which each kind may stand once")
         }
-        let count = try arguments.integer(place + 1)
-        let rest = place + 2..<arguments.count
+        let count = try arguments.integer(index + 1)
+        let rest = index + 2..<arguments.count
         guard count > 0, rest.count.isMultiple(of: width), count == rest.count / width else {
             throw CommandError("ERR the number after FIELDS must be that of the fields, and at least 1")
         }

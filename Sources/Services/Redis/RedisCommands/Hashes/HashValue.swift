@@ -77,7 +77,7 @@ struct HashValue: StructureValue {
 
     /// Ends a change: a hash without a live field is no key.
     @inline(__always)
-    mutating func settle() {
+    mutating func finishChange() {
         guard table.deadlineCount > 0 || table.header.times.first != 0 else { return }
         if table.count == table.expiredCount(at: now) {
             elements.remove(0..<elements.count)
@@ -102,7 +102,7 @@ extension Keyspace {
         let now = now
         return try change(key, growth: growth) { (hash: inout HashValue) throws(CommandError) in
             hash.now = now
-            defer { hash.settle() }
+            defer { hash.finishChange() }
             return try body(&hash)
         }
     }

@@ -7,7 +7,7 @@ struct DocumentLayout {
     var space: [UInt8] = []
 
     /// Takes the option at `index` and its value. Returns false if that word is no option.
-    mutating func take(at index: Int, of arguments: Arguments) throws(CommandError) -> Bool {
+    mutating func readOption(at index: Int, of arguments: Arguments) throws(CommandError) -> Bool {
         let isIndent = arguments.has("indent", at: index)
         let isNewline = arguments.has("newline", at: index)
         guard isIndent || isNewline || arguments.has("space", at: index) else { return false }

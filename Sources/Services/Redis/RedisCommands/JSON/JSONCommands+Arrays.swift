@@ -18,21 +18,21 @@ extension JSONCommands {
         var call = try DocumentCall(changing: keys, arguments, try DocumentPath(arguments[2]))
         let added = arguments.count - first
         var items: [UInt8] = []
-        for place in first..<arguments.count {
-            let value = try call.access.value(arguments[place])
+        for wordIndex in first..<arguments.count {
+            let value = try call.access.value(arguments[wordIndex])
             if value.isContainer(0) { call.edit.mayDeepen = true }
-            if place > first { items.append(.comma) }
+            if wordIndex > first { items.append(.comma) }
             items += value.source
         }
 
         return try call.reply(.array, arguments) { call, node throws(CommandError) in
             let elements = try call.children(node)
-            let place = index.map(elements.place) ?? elements.count
-            guard (0...elements.count).contains(place) else { throw CommandError("ERR index out of bounds") }
-            if place == elements.count {
+            let position = index.map(elements.position) ?? elements.count
+            guard (0...elements.count).contains(position) else { throw CommandError("ERR index out of bounds") }
+            if position == elements.count {
                 call.edit.append(items, to: node)
             } else {
-                call.edit.insert(items, before: elements[place])
+                call.edit.insert(items, before: elements[position])
             }
             return .integer(elements.count + added)
         }
@@ -49,11 +49,11 @@ extension JSONCommands {
         let value = try call.access.value(arguments[3])
         return try call.reply(.array, arguments) { call, node throws(CommandError) in
             let elements = try call.children(node)
-            let end = stop == 0 ? elements.count : min(elements.place(stop), elements.count)
-            for place in stride(from: elements.nearestPlace(start), to: end, by: 1)
-            where try value.isEqual(0, to: elements[place], of: call.edit.document, &call.access.budget) {
+            let end = stop == 0 ? elements.count : min(elements.position(stop), elements.count)
+            for index in stride(from: elements.nearestPosition(start), to: end, by: 1)
+            where try value.isEqual(0, to: elements[index], of: call.edit.document, &call.access.budget) {
                 // Unlike a filter, this keeps 3 and 3.0 apart.
-                if value.typeName(0) == call.document.typeName(elements[place]) { return .integer(place) }
+                if value.typeName(0) == call.document.typeName(elements[index]) { return .integer(index) }
             }
             return .integer(-1)
         }
@@ -66,7 +66,7 @@ extension JSONCommands {
         return try call.reply(.array, arguments) { call, node throws(CommandError) in
             let elements = try call.children(node)
             guard !elements.isEmpty else { return .null }
-            let element = elements[elements.nearestPlace(index)]
+            let element = elements[elements.nearestPosition(index)]
             let range = call.document.range(element)
             try call.access.budget.reserve(range.count)
             try call.access.budget.spend(bytes: range.count)
@@ -82,8 +82,8 @@ extension JSONCommands {
         var call = try DocumentCall(changing: keys, arguments, try DocumentPath(arguments[2]))
         return try call.reply(.array, arguments) { call, node throws(CommandError) in
             let elements = try call.children(node)
-            let first = min(max(elements.place(start), 0), elements.count)
-            let end = max(first, min(elements.nearestPlace(stop) + 1, elements.count))
+            let first = min(max(elements.position(start), 0), elements.count)
+            let end = max(first, min(elements.nearestPosition(stop) + 1, elements.count))
             for cut in [elements[..<first], elements[end...]] {
                 if let first = cut.first, let last = cut.last { call.edit.remove(first, through: last) }
             }
@@ -93,8 +93,8 @@ extension JSONCommands {
 }
 
 extension [Node] {
-    fileprivate func place(_ index: Int) -> Int { index < 0 ? index + count : index }
+    fileprivate func position(_ index: Int) -> Int { index < 0 ? index + count : index }
 
     /// An index beyond either end stands for that end.
-    fileprivate func nearestPlace(_ index: Int) -> Int { Swift.max(0, Swift.min(place(index), count - 1)) }
+    fileprivate func nearestPosition(_ index: Int) -> Int { Swift.max(0, Swift.min(position(index), count - 1)) }
 }

@@ -6,17 +6,17 @@ package enum JSONCommands {
     package static let get: KeyedHandler = { keys, arguments throws(CommandError) in
         var access = DocumentAccess(keys)
         var layout = DocumentLayout()
-        var paths: [(place: Int, path: DocumentPath)] = []
-        var place = 2
-        while place < arguments.count {
-            if try layout.take(at: place, of: arguments) {
-                place += 1
-            } else if !arguments.has("noescape", at: place) {
+        var paths: [(index: Int, path: DocumentPath)] = []
+        var index = 2
+        while index < arguments.count {
+            if try layout.readOption(at: index, of: arguments) {
+                index += 1
+            } else if !arguments.has("noescape", at: index) {
                 try access.budget.spend(
-                    DocumentBudget.slowSteps * min(arguments[place].count, DocumentLimits.pathBytesMax))
-                paths.append((place, try DocumentPath(arguments[place])))
+                    DocumentBudget.slowSteps * min(arguments[index].count, DocumentLimits.pathBytesMax))
+                paths.append((index, try DocumentPath(arguments[index])))
             }
-            place += 1
+            index += 1
         }
 
         var text: [UInt8] = []
@@ -30,15 +30,15 @@ package enum JSONCommands {
 
         guard let document = try access.load(arguments[1], isCounted: true) else { return .null }
         var written: Set<[UInt8]> = []
-        for (place, path) in paths {
+        for (index, path) in paths {
             if paths.count > 1 {
-                guard written.insert(arguments.bytes(place)).inserted else { continue }
+                guard written.insert(arguments.bytes(index)).inserted else { continue }
                 text.append(text.isEmpty ? UInt8(ascii: "{") : .comma)
-                text.append(quoting: arguments[place])
+                text.append(quoting: arguments[index])
                 text.append(.colon)
             }
             guard try document.write(path, isLegacy: isLegacy, to: &text, &access.budget) else {
-                throw .missingPath(arguments[place])
+                throw .missingPath(arguments[index])
             }
         }
         if paths.count > 1 { text.append(UInt8(ascii: "}")) }

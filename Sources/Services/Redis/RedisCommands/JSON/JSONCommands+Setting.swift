@@ -29,9 +29,9 @@ extension JSONCommands {
 
     /// Throws if a path or a value of JSON.MSET is malformed. A cluster asks before it runs any part of the command.
     package static func checkTriples(_ arguments: Arguments) throws(CommandError) {
-        for place in stride(from: 3, to: arguments.count, by: 3) {
-            _ = try DocumentPath(arguments[place - 1])
-            _ = try JSONDocument(argument: arguments[place])
+        for index in stride(from: 3, to: arguments.count, by: 3) {
+            _ = try DocumentPath(arguments[index - 1])
+            _ = try JSONDocument(argument: arguments[index])
         }
     }
 
@@ -40,10 +40,10 @@ extension JSONCommands {
         var access = DocumentAccess(keys)
         var order: [(key: [UInt8], length: Int?)] = []
         var texts: [[UInt8]: [UInt8]] = [:]
-        for place in stride(from: 1, to: arguments.count, by: 3) {
-            let key = arguments.bytes(place)
-            let path = try DocumentPath(arguments[place + 1])
-            let value = try access.value(arguments[place + 2])
+        for index in stride(from: 1, to: arguments.count, by: 3) {
+            let key = arguments.bytes(index)
+            let path = try DocumentPath(arguments[index + 1])
+            let value = try access.value(arguments[index + 2])
             let document =
                 if let text = texts[key] { try access.reread(text) } else {
                     try access.load(key.span, isCounted: false)
@@ -57,7 +57,7 @@ extension JSONCommands {
 
             let matches = try document.matches(path.segments, &access.budget)
             let edit = try document.setting(value, at: path, matches, &access.budget)
-            guard !edit.isEmpty else { throw .missingPath(arguments[place + 1]) }
+            guard !edit.isEmpty else { throw .missingPath(arguments[index + 1]) }
             let text = try edit.text(bytesMax: keys.valueMax)
             // The new texts are held until all are known, so they are limited like a reply.
             do { try access.budget.reserve(text.count - (texts[key]?.count ?? 0)) } catch { throw .outOfMemory }

@@ -54,14 +54,14 @@ extension JSONDocument {
     }
 
     private func distinctMembers(_ node: Node) -> [Node] {
-        var places: [[UInt8]: Int] = [:]
+        var indexes: [[UInt8]: Int] = [:]
         var members: [Node] = []
         for child in children(node) {
             let name = decoded(child - 1)
-            if let place = places[name] {
-                members[place] = child
+            if let index = indexes[name] {
+                members[index] = child
             } else {
-                places[name] = members.count
+                indexes[name] = members.count
                 members.append(child)
             }
         }

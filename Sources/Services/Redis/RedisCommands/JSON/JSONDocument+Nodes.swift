@@ -34,7 +34,7 @@ extension JSONDocument {
 
     /// The elements of an array, or the values of an object. Empty for any other value.
     func children(_ node: Node) -> Children {
-        Children(nodes: nodes, place: node + 1, end: nodes[node].next, gap: nodes[node].tag == .object ? 1 : 0)
+        Children(nodes: nodes, index: node + 1, end: nodes[node].next, gap: nodes[node].tag == .object ? 1 : 0)
     }
 
     func children(_ node: Node, _ budget: inout DocumentBudget) throws(CommandError) -> [Node] {
@@ -45,14 +45,14 @@ extension JSONDocument {
 
     struct Children: Sequence, IteratorProtocol {
         let nodes: [JSONNode]
-        var place: Int
+        var index: Int
         let end: Int
         let gap: Int
 
         mutating func next() -> Node? {
-            guard place < end else { return nil }
-            let child = place + gap
-            place = nodes[child].next
+            guard index < end else { return nil }
+            let child = index + gap
+            index = nodes[child].next
             return child
         }
     }

@@ -43,9 +43,9 @@ extension JSONDocument {
         if case .name(let name) = selector { return try member(name.span, of: node, &budget) }
         guard case .index(let index) = selector, nodes[node].tag == .array else { return nil }
         guard index >= 0 else { return try children(node, &budget).dropLast(-index - 1).last }
-        for (place, child) in children(node).enumerated() {
+        for (childIndex, child) in children(node).enumerated() {
             try budget.spend()
-            if place == index { return child }
+            if childIndex == index { return child }
         }
         return nil
     }
@@ -63,11 +63,11 @@ extension JSONDocument {
             guard nodes[node].tag == .array, step != 0 else { break }
             let elements = try children(node, &budget)
             let bounds = step > 0 ? 0...elements.count : -1...elements.count - 1
-            let place = { (index: Int) in
+            let resolveIndex = { (index: Int) in
                 min(max(index < 0 ? index + elements.count : index, bounds.lowerBound), bounds.upperBound)
             }
-            let first = start.map(place) ?? (step > 0 ? bounds.lowerBound : bounds.upperBound)
-            let limit = end.map(place) ?? (step > 0 ? bounds.upperBound : bounds.lowerBound)
+            let first = start.map(resolveIndex) ?? (step > 0 ? bounds.lowerBound : bounds.upperBound)
+            let limit = end.map(resolveIndex) ?? (step > 0 ? bounds.upperBound : bounds.lowerBound)
             for index in stride(from: first, to: limit, by: step) { found.append(elements[index]) }
         }
         guard found.count <= nodes.count + DocumentLimits.spareMatchesMax else { throw .tooManySteps }

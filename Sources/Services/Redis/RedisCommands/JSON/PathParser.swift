@@ -16,7 +16,7 @@ struct PathParser: ~Escapable {
 
     mutating func path() throws(CommandError) -> DocumentPath {
         if text.count == 1, isNext(".") { return .legacyRoot }
-        let isLegacy = !take("$")
+        let isLegacy = !consume("$")
         var first: [DocumentPath.Segment] = []
         if isLegacy, !isNext("."), !isNext("[") { first = [.init(selectors: [try shorthand()], descends: false)] }
         let segments = try segments(after: first)
@@ -30,14 +30,14 @@ struct PathParser: ~Escapable {
         var segments = first
         while true {
             let hasDot = takeToken(".")
-            let descends = hasDot && take(".")
+            let descends = hasDot && consume(".")
             guard hasDot || isNext("[") else { return segments }
-            segments.append(.init(selectors: take("[") ? try selectors() : [try shorthand()], descends: descends))
+            segments.append(.init(selectors: consume("[") ? try selectors() : [try shorthand()], descends: descends))
         }
     }
 
     private mutating func shorthand() throws(CommandError) -> DocumentPath.Selector {
-        if take("*") { return .all }
+        if consume("*") { return .all }
         let range = try word(allowsDots: false)
         guard !range.isEmpty else { throw expected("a name") }
         var name: [UInt8] = []
@@ -49,13 +49,13 @@ struct PathParser: ~Escapable {
     private mutating func selectors() throws(CommandError) -> [DocumentPath.Selector] {
         var selectors: [DocumentPath.Selector] = []
         repeat { selectors.append(try selector()) } while takeToken(",")
-        guard take("]") else { throw expected("',' or ']'") }
+        guard consume("]") else { throw expected("',' or ']'") }
         return selectors
     }
 
     private mutating func selector() throws(CommandError) -> DocumentPath.Selector {
         if takeToken("*") { return .all }
-        if take("?") { return .filter(try condition()) }
+        if consume("?") { return .filter(try condition()) }
         if let name = try quoted() { return .name(name.source) }
         let start = try integer()
         guard takeToken(":") else {
@@ -93,9 +93,9 @@ struct PathParser: ~Escapable {
         if takeToken("=", "~") { throw CommandError("ERR the operator =~ is not supported in paths") }
         if takeToken("=", "=") { return .equal(left, try operand(comparedWith: left)) }
         if takeToken("!", "=") { return .not(.equal(left, try operand(comparedWith: left))) }
-        let isLess = take("<")
-        if isLess || take(">") {
-            let orEqual = take("=")
+        let isLess = consume("<")
+        if isLess || consume(">") {
+            let orEqual = consume("=")
             let right = try operand(comparedWith: left)
             return isLess ? .less(left, right, orEqual: orEqual) : .less(right, left, orEqual: orEqual)
         }
@@ -114,7 +114,7 @@ struct PathParser: ~Escapable {
 
     private mutating func operand() throws(CommandError) -> DocumentPath.Operand {
         let isAbsolute = takeToken("$")
-        if isAbsolute || take("@") {
+        if isAbsolute || consume("@") {
             let segments = try segments()
             return .query(
                 .init(segments: segments, isAbsolute: isAbsolute, isSingular: segments.allSatisfy(\.isSingular)))
@@ -148,16 +148,16 @@ struct PathParser: ~Escapable {
 
     /// Reads a string in either kind of quotes, by rewriting it as JSON. Nil if none begins here.
     private mutating func quoted() throws(CommandError) -> JSONDocument? {
-        guard take("'") || take("\"") else { return nil }
+        guard consume("'") || consume("\"") else { return nil }
         let closing = text[at - 1]
         var json: [UInt8] = [.quote]
         while at < text.count, text[at] != closing {
-            let isEscaped = at + 1 < text.count && take("\\")
+            let isEscaped = at + 1 < text.count && consume("\\")
             if isEscaped ? !isNext("'") : isNext("\"") { json.append(.backslash) }
             json.append(text[at])
             at += 1
         }
-        guard take(Unicode.Scalar(closing)) else { throw expected("a closing quote") }
+        guard consume(Unicode.Scalar(closing)) else { throw expected("a closing quote") }
         json.append(.quote)
         guard let string = try? JSONDocument(argument: json.span) else { throw expected("valid escapes in a string") }
         return string
@@ -178,7 +178,7 @@ struct PathParser: ~Escapable {
 
     private func isNext(_ character: Unicode.Scalar) -> Bool { at < text.count && text[at] == character.value }
 
-    private mutating func take(_ character: Unicode.Scalar) -> Bool {
+    private mutating func consume(_ character: Unicode.Scalar) -> Bool {
         guard isNext(character) else { return false }
         at += 1
         return true
@@ -186,9 +186,9 @@ struct PathParser: ~Escapable {
 
     /// Skips blanks, whether the token follows or not.
     private mutating func takeToken(_ first: Unicode.Scalar, _ second: Unicode.Scalar? = nil) -> Bool {
-        while take(" ") || take("\t") || take("\n") || take("\r") {}
-        guard take(first) else { return false }
-        guard let second, !take(second) else { return true }
+        while consume(" ") || consume("\t") || consume("\n") || consume("\r") {}
+        guard consume(first) else { return false }
+        guard let second, !consume(second) else { return true }
         at -= 1
         return false
     }

@@ -39,7 +39,7 @@ package enum ExpiryCommands {
         }
 
         /// `current`: milliseconds since 1970; 0: the key never expires, which is later than any time.
-        func hold(current: UInt64, new: UInt64) -> Bool {
+        func areMet(current: UInt64, new: UInt64) -> Bool {
             if contains(.ifNone), current != 0 { return false }
             if contains(.ifSome), current == 0 { return false }
             if contains(.ifLater), current == 0 || new <= current { return false }
@@ -56,7 +56,9 @@ package enum ExpiryCommands {
         let key = arguments[1]
         guard let facts = keys.facts(of: key) else { return .integer(0) }
         let deadlines = time.deadlines
-        guard conditions.hold(current: facts.deadlines.expiresAt, new: deadlines.expiresAt) else { return .integer(0) }
+        guard conditions.areMet(current: facts.deadlines.expiresAt, new: deadlines.expiresAt) else {
+            return .integer(0)
+        }
         guard !time.isPast(keys.now) else { return .flag(keys.remove(key)) }
         return .flag(try set(deadlines, of: key, keys))
     }

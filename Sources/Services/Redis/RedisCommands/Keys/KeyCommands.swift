@@ -17,7 +17,7 @@ package enum KeyCommands {
 
     package static let touch: KeyedHandler = { keys, arguments throws(CommandError) in
         var count = 0
-        for index in 1..<arguments.count where keys.use(arguments[index]) { count += 1 }
+        for index in 1..<arguments.count where keys.recordUse(arguments[index]) { count += 1 }
         return .integer(count)
     }
 

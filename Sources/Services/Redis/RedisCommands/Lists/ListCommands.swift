@@ -28,11 +28,11 @@ package enum ListCommands {
 
     package static let popFirstOfMany: KeyedHandler = { keys, arguments throws(CommandError) in
         let request = try MultiPopRequest(arguments, start: "left", end: "right")
-        for place in request.places {
-            let items = try keys.change(arguments[place]) { (list: inout ListValue) throws(CommandError) in
+        for index in request.indexes {
+            let items = try keys.change(arguments[index]) { (list: inout ListValue) throws(CommandError) in
                 try list.pop(request.count, fromEnd: request.isFromEnd)
             }
-            if let items { return .array([.bytes(DatabaseID.name(of: arguments[place])), items]) }
+            if let items { return .array([.bytes(DatabaseID.name(of: arguments[index])), items]) }
         }
         return .nullArray
     }

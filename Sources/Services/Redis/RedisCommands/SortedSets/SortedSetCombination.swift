@@ -75,9 +75,10 @@ private struct Combination {
         while index < arguments.count {
             let left = arguments.count - index - 1
             if weighs, left >= sources.count, arguments.has("weights", at: index) {
-                for place in sources.indices {
+                for sourceIndex in sources.indices {
                     index += 1
-                    sources[place].weight = try arguments.double(index, CommandError("ERR weight value is not a float"))
+                    sources[sourceIndex].weight = try arguments.double(
+                        index, CommandError("ERR weight value is not a float"))
                 }
             } else if weighs, left >= 1, arguments.has("aggregate", at: index) {
                 index += 1

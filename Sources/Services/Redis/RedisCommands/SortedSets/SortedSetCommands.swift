@@ -58,10 +58,10 @@ package enum SortedSetCommands {
 
     package static let popFirstOfMany: KeyedHandler = { keys, arguments throws(CommandError) in
         let request = try MultiPopRequest(arguments, start: "min", end: "max")
-        for place in request.places {
-            let list = try pop(request.count, highest: request.isFromEnd, as: .pairs, keys, arguments[place])
+        for index in request.indexes {
+            let list = try pop(request.count, highest: request.isFromEnd, as: .pairs, keys, arguments[index])
             guard list.count > 0 else { continue }
-            return .array([.bytes(DatabaseID.name(of: arguments[place])), .nesting(list.items)])
+            return .array([.bytes(DatabaseID.name(of: arguments[index])), .nesting(list.items)])
         }
         return .nullArray
     }

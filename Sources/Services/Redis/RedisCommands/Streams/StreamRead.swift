@@ -22,7 +22,7 @@ struct StreamRead: Sendable {
     private(set) var member: (group: [UInt8], consumer: [UInt8])?
     private(set) var needsAcknowledgement = true
     /// The places of the keys. Their ids follow.
-    private(set) var places = 0..<0
+    private(set) var indexes = 0..<0
 
     /// XREADGROUP and XAUTOCLAIM stop at this many bytes of reply and bookkeeping, as if COUNT had been reached. They
     /// change the group, so they cannot fail afterwards for a reply that is too long.
@@ -32,8 +32,8 @@ struct StreamRead: Sendable {
 
     init(_ arguments: Arguments, isGroup: Bool) throws(CommandError) {
         var index = 1
-        while places.isEmpty, index < arguments.count { index += try readOption(arguments, index, isGroup: isGroup) }
-        guard !places.isEmpty else { throw .syntax }
+        while indexes.isEmpty, index < arguments.count { index += try readOption(arguments, index, isGroup: isGroup) }
+        guard !indexes.isEmpty else { throw .syntax }
         guard !isGroup || member != nil else { throw CommandError("ERR Missing GROUP option for XREADGROUP") }
     }
 
@@ -50,7 +50,7 @@ struct StreamRead: Sendable {
                 throw CommandError(
                     "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
             }
-            places = index + 1..<index + 1 + left / 2
+            indexes = index + 1..<index + 1 + left / 2
         } else if arguments.has("group", at: index), left > 1 {
             guard isGroup else { throw Self.needsGroup("GROUP") }
             member = (arguments.bytes(index + 1), arguments.bytes(index + 2))
@@ -69,9 +69,9 @@ struct StreamRead: Sendable {
         CommandError("ERR The \(option) option is only supported by XREADGROUP. You called XREAD instead.")
     }
 
-    /// The cursor of the key at `place`.
-    func cursor(_ place: Int, _ arguments: Arguments) throws(CommandError) -> Cursor {
-        let index = place + places.count
+    /// The cursor of the key at `streamIndex`.
+    func cursor(_ streamIndex: Int, _ arguments: Arguments) throws(CommandError) -> Cursor {
+        let index = streamIndex + indexes.count
         if arguments.has("$", at: index) {
             guard member == nil else { throw .endInGroup }
             return .end
@@ -90,9 +90,9 @@ struct StreamRead: Sendable {
     func read(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
         var results = [Reply]()
         var renderer = EntryRenderer(bytesMax: keys.repeatedBytesMax)
-        for place in places {
-            let stream = try keys.stream(arguments[place])
-            let cursor = try cursor(place, arguments)
+        for index in indexes {
+            let stream = try keys.stream(arguments[index])
+            let cursor = try cursor(index, arguments)
             guard let stream else { continue }
             let positions: Range<Int> =
                 switch cursor {
@@ -101,7 +101,7 @@ struct StreamRead: Sendable {
                 case .end, .undelivered: 0..<0
                 }
             let entries = try renderer.replies(in: positions, of: stream)
-            if !entries.isEmpty { results += [.bytes(DatabaseID.name(of: arguments[place])), .array(entries)] }
+            if !entries.isEmpty { results += [.bytes(DatabaseID.name(of: arguments[index])), .array(entries)] }
         }
         return results.isEmpty ? .nullArray : .keyed(results)
     }
@@ -130,11 +130,11 @@ extension StreamRead {
     func deliver(_ keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Reply {
         guard let (name, consumer) = member else { preconditionFailure("XREADGROUP without a group") }
         var steps: [(cursor: Cursor, deliveries: Int)] = []
-        for place in places {
-            guard let stream = try keys.stream(arguments[place]), let group = stream.group(named: name) else {
-                throw .noGroup(name, orKey: arguments[place], suffix: " in XREADGROUP with GROUP option")
+        for index in indexes {
+            guard let stream = try keys.stream(arguments[index]), let group = stream.group(named: name) else {
+                throw .noGroup(name, orKey: arguments[index], suffix: " in XREADGROUP with GROUP option")
             }
-            let cursor = try cursor(place, arguments)
+            let cursor = try cursor(index, arguments)
             let new = cursor == .undelivered && needsAcknowledgement ? stream.entries(after: group.lastID).count : 0
             steps.append((cursor, min(new, count)))
         }
@@ -142,10 +142,10 @@ extension StreamRead {
         var renderer = EntryRenderer()
         let now = keys.now
         let each = PendingEntry.byteCount(group: name.count, consumer: consumer.count)
-        for (place, step) in zip(places, steps) {
+        for (index, step) in zip(indexes, steps) {
             do throws(CommandError) {
                 let reply = try Self.delivering(step.deliveries, each: each) { growth, countMax throws(CommandError) in
-                    try keys.editStream(arguments[place], growth: growth) { stream in
+                    try keys.editStream(arguments[index], growth: growth) { stream in
                         guard let group = stream.group(named: name) else { return .null }
                         guard case .after(let id) = step.cursor else {
                             return deliverNew(min(count, countMax), &stream, group, consumer, &renderer, now: now)
@@ -153,7 +153,7 @@ extension StreamRead {
                         return deliverAgain(after: id, &stream, group, consumer, &renderer, now: now)
                     }
                 }
-                if !reply.isNull { results += [.bytes(DatabaseID.name(of: arguments[place])), reply] }
+                if !reply.isNull { results += [.bytes(DatabaseID.name(of: arguments[index])), reply] }
             } catch {
                 // Entries of earlier streams are delivered already, and the client has to get them.
                 if results.isEmpty { throw error }

@@ -21,8 +21,8 @@ struct CommonSubsequence {
     static func length(_ first: Span<UInt8>, _ second: Span<UInt8>) -> Int {
         var above = [UInt32](repeating: 0, count: second.count + 1)
         var row = above
-        for place in first.indices {
-            fill(&row, from: 0, above.span, first[place], second)
+        for index in first.indices {
+            fill(&row, from: 0, above.span, first[index], second)
             swap(&row, &above)
         }
         return Int(above[second.count])
@@ -32,9 +32,9 @@ struct CommonSubsequence {
         let width = second.count + 1
         var table = [UInt32](repeating: 0, count: (first.count + 1) * width)
         var above = [UInt32](repeating: 0, count: width)
-        for place in first.indices {
-            Self.fill(&table, from: (place + 1) * width, above.span, first[place], second)
-            for column in 0..<width { above[column] = table[(place + 1) * width + column] }
+        for index in first.indices {
+            Self.fill(&table, from: (index + 1) * width, above.span, first[index], second)
+            for column in 0..<width { above[column] = table[(index + 1) * width + column] }
         }
         trace(table.span, first, second)
     }

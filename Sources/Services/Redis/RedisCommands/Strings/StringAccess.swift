@@ -68,12 +68,12 @@ extension Reply {
     }
 
     /// A part of a string. A part of a large one is not copied: some hundred commands for it would need memory for all.
-    package init(_ value: StoredEntry.Value, _ places: ClosedRange<Int>) {
+    package init(_ value: StoredEntry.Value, _ range: ClosedRange<Int>) {
         switch value {
-        case .bytes(let bytes) where places.count == bytes.count: self = .bytes(bytes)
-        case .bytes(let bytes): self = .bytes(bytes.span.extracting(places))
-        case .blob(let blob) where places.count == blob.count: self = .blob(blob)
-        case .blob(let blob): self = .slice(blob, Range(places))
+        case .bytes(let bytes) where range.count == bytes.count: self = .bytes(bytes)
+        case .bytes(let bytes): self = .bytes(bytes.span.extracting(range))
+        case .blob(let blob) where range.count == blob.count: self = .blob(blob)
+        case .blob(let blob): self = .slice(blob, Range(range))
         case .tree: self = .error(.wrongType)
         }
     }
@@ -83,9 +83,9 @@ extension Reply {
 }
 
 /// A range of places as clients give it: both ends belong to it, and below zero they are counted from the end.
-package enum PlaceRange {
+package enum OffsetRange {
     /// The places among `count`; nil: none.
-    package static func places(from start: Int64, through end: Int64, in count: Int) -> ClosedRange<Int>? {
+    package static func range(from start: Int64, through end: Int64, in count: Int) -> ClosedRange<Int>? {
         let first = clamped(start, count)
         let last = min(clamped(end, count), count - 1)
         return first <= last ? first...last : nil
@@ -95,7 +95,7 @@ package enum PlaceRange {
     /// name the first.
     package static func isCrossed(_ start: Int64, _ end: Int64) -> Bool { start < 0 && end < 0 && start > end }
 
-    private static func clamped(_ place: Int64, _ count: Int) -> Int {
-        place < 0 ? max(0, count + Int(place)) : Int(place)
+    private static func clamped(_ offset: Int64, _ count: Int) -> Int {
+        offset < 0 ? max(0, count + Int(offset)) : Int(offset)
     }
 }

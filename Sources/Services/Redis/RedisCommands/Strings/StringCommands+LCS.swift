@@ -57,13 +57,13 @@ extension StringCommands {
         guard options.wantsMatches else { return .bytes(common.bytes) }
         var matches: [Reply] = []
         for match in common.matches where match.first.count >= options.lengthMin {
-            let places: [Reply] = [pair(match.first), pair(match.second)]
-            matches.append(.array(options.hasLengths ? places + [.integer(match.first.count)] : places))
+            let ranges: [Reply] = [pair(match.first), pair(match.second)]
+            matches.append(.array(options.hasLengths ? ranges + [.integer(match.first.count)] : ranges))
         }
         return .map([.text("matches"), .array(matches), .text("len"), .integer(common.bytes.count)])
     }
 
-    private static func pair(_ places: ClosedRange<Int>) -> Reply {
-        .array([.integer(places.lowerBound), .integer(places.upperBound)])
+    private static func pair(_ range: ClosedRange<Int>) -> Reply {
+        .array([.integer(range.lowerBound), .integer(range.upperBound)])
     }
 }

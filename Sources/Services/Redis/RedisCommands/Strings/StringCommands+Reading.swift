@@ -64,17 +64,17 @@ extension StringCommands {
         let start = try arguments.integer(2)
         let end = try arguments.integer(3)
         var reply = Reply.bytes([])
-        guard !PlaceRange.isCrossed(start, end) else {
+        guard !OffsetRange.isCrossed(start, end) else {
             _ = try keys.stringLength(arguments[1], isCounted: true)
             return reply
         }
         var shared: ClosedRange<Int>?
         try keys.readString(arguments[1]) { value in
-            guard let places = PlaceRange.places(from: start, through: end, in: value.count) else { return }
-            if places.count == value.count || places.count >= Reply.sharedMin {
-                shared = places
+            guard let indexes = OffsetRange.range(from: start, through: end, in: value.count) else { return }
+            if indexes.count == value.count || indexes.count >= Reply.sharedMin {
+                shared = indexes
             } else {
-                reply = .bytes(value.extracting(places))
+                reply = .bytes(value.extracting(indexes))
             }
         }
         guard let shared, let value = try keys.string(arguments[1], isCounted: false) else { return reply }

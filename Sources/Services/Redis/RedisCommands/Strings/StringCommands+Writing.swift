@@ -22,17 +22,17 @@ extension StringCommands {
 
     package static func setExpiring(_ unit: ExpiryUnit, _ name: String) -> KeyedHandler {
         { keys, arguments throws(CommandError) in
-            let options = StringOptions.plain(expiry: StringOptions.Expiry(unit: unit, place: 2))
+            let options = StringOptions.plain(expiry: StringOptions.Expiry(unit: unit, wordIndex: 2))
             let expiresAt = try options.expiresAt(arguments, now: keys.now, name)
             _ = try store(keys, arguments, value: 3, options, expiresAt: expiresAt)
             return .ok
         }
     }
 
-    /// Stores the word at `place` under the key if the options allow it. False: they do not. A time that is past has
+    /// Stores the word at `index` under the key if the options allow it. False: they do not. A time that is past has
     /// expired at once.
     private static func store(
-        _ keys: any Keyspace, _ arguments: Arguments, value place: Int, _ options: StringOptions, expiresAt: UInt64?
+        _ keys: any Keyspace, _ arguments: Arguments, value index: Int, _ options: StringOptions, expiresAt: UInt64?
     ) throws(CommandError) -> Bool {
         let key = arguments[1]
         if let comparison = options.comparison, try !comparison.holds(in: keys, arguments) { return false }
@@ -45,7 +45,7 @@ extension StringCommands {
         }
         do throws(CacheFault) {
             let outcome = try keys.put(
-                key, arguments.value(place), Deadlines(expiresAt: expiresAt ?? 0),
+                key, arguments.value(index), Deadlines(expiresAt: expiresAt ?? 0),
                 keepsDeadlines: options.keepsDeadlines, condition: options.condition)
             switch outcome {
             case .created, .replaced: return true

@@ -21,7 +21,7 @@ package struct StringOptions {
     /// When a key is to expire, and which word says so.
     struct Expiry {
         var unit: ExpiryUnit
-        var place: Int
+        var wordIndex: Int
     }
 
     static func plain(expiry: Expiry? = nil, presence: Presence = .any) -> StringOptions {
@@ -75,7 +75,7 @@ package struct StringOptions {
             let unit = ExpiryUnit(arguments, index), expiry == nil || expiry?.unit == unit
         else { throw .syntax }
         index += 1
-        expiry = Expiry(unit: unit, place: index)
+        expiry = Expiry(unit: unit, wordIndex: index)
     }
 
     var condition: CacheCondition {
@@ -89,14 +89,14 @@ package struct StringOptions {
     /// When the key is to expire, which may be past; nil: nothing was said. `name`: of the command.
     func expiresAt(_ arguments: Arguments, now: UInt64, _ name: String) throws(CommandError) -> UInt64? {
         guard let expiry else { return nil }
-        return try expiry.unit.time(arguments.integer(expiry.place), now: now, name)
+        return try expiry.unit.time(arguments.integer(expiry.wordIndex), now: now, name)
     }
 }
 
 /// `IFEQ value` or `IFNE value`.
 struct ValueComparison {
     private let wantsEqual: Bool
-    private let place: Int
+    private let wordIndex: Int
 
     /// Nil if the words at `index` are something else.
     init?(_ arguments: Arguments, at index: Int) throws(CommandError) {
@@ -104,14 +104,14 @@ struct ValueComparison {
             throw CommandError("ERR IFDEQ and IFDNE are not supported: use IFEQ or IFNE")
         }
         wantsEqual = arguments.has("ifeq", at: index)
-        place = index + 1
-        guard wantsEqual || arguments.has("ifne", at: index), place < arguments.count else { return nil }
+        wordIndex = index + 1
+        guard wantsEqual || arguments.has("ifne", at: index), wordIndex < arguments.count else { return nil }
     }
 
     /// For the key of word 1. An absent key equals nothing.
     func holds(in keys: any Keyspace, _ arguments: Arguments) throws(CommandError) -> Bool {
         var isEqual = false
-        try keys.string(arguments[1], isCounted: false)?.withBytes { isEqual = $0.isEqual(to: arguments[place]) }
+        try keys.string(arguments[1], isCounted: false)?.withBytes { isEqual = $0.isEqual(to: arguments[wordIndex]) }
         return isEqual == wantsEqual
     }
 }

@@ -17,8 +17,8 @@ struct ElementHead {
     /// Appends the low `byteCount` bytes of `number`, the highest first.
     @inline(__always)
     mutating func append(_ number: UInt64, byteCount: Int) {
-        for place in 0..<byteCount {
-            bytes[count + place] = UInt8(truncatingIfNeeded: number &>> UInt64(8 * (byteCount - 1 - place)))
+        for index in 0..<byteCount {
+            bytes[count + index] = UInt8(truncatingIfNeeded: number &>> UInt64(8 * (byteCount - 1 - index)))
         }
         count += byteCount
     }

@@ -68,16 +68,16 @@ extension Keyspace {
         }
     }
 
-    /// Reads the keys at `places`. A key that is named many times is read once, since each read may copy a kilobyte.
+    /// Reads the keys at `indexes`. A key that is named many times is read once, since each read may copy a kilobyte.
     func readEach<Value>(
-        _ places: Range<Int>, of arguments: Arguments, _ read: (Span<UInt8>) throws(CommandError) -> Value
+        _ indexes: Range<Int>, of arguments: Arguments, _ read: (Span<UInt8>) throws(CommandError) -> Value
     ) throws(CommandError) -> [Value] {
-        let sharesReads = places.count > 64
+        let sharesReads = indexes.count > 64
         var known: [[UInt8]: Value] = [:]
         var values: [Value] = []
-        for place in places {
-            let key = sharesReads ? arguments.bytes(place) : []
-            let value = if let found = known[key] { found } else { try read(arguments[place]) }
+        for index in indexes {
+            let key = sharesReads ? arguments.bytes(index) : []
+            let value = if let found = known[key] { found } else { try read(arguments[index]) }
             if sharesReads { known[key] = value }
             values.append(value)
         }

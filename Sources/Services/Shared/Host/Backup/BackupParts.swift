@@ -11,7 +11,7 @@ package protocol BackupSource: AnyObject {
 /// One service's part of a restore. Used on the first loop, one call at a time; a problem ends the restore.
 package protocol RestoreSink: AnyObject {
     /// Gets every block, from the header to the end, and acts on those that concern it.
-    func take(_ block: BackupBlock, completion: @escaping (Problem?) -> Void)
+    func restoreBlock(_ block: BackupBlock, completion: @escaping (Problem?) -> Void)
 
     /// Called once all sinks have taken the end block, so the restored job files are in force.
     func finish(completion: @escaping (Problem?) -> Void)

@@ -55,20 +55,20 @@ package struct BackupReader: Sendable {
     package mutating func read(_ bytes: Span<UInt8>) throws(BackupFault) -> [BackupBlock] {
         buffer.append(span: bytes)
         var blocks: [BackupBlock] = []
-        var place = 0
+        var index = 0
         if passed == 0 {
             guard try hasStart else { return [] }
-            place = Self.startBytes
+            index = Self.startBytes
         }
 
-        while let (block, length) = try block(at: place) {
-            guard try note(block) else { throw .damaged(at: passed + place) }
+        while let (block, length) = try block(at: index) {
+            guard try tallyBlock(block) else { throw .damaged(at: passed + index) }
             blocks.append(block)
-            place += length
+            index += length
         }
 
-        buffer.removeFirst(place)
-        passed += place
+        buffer.removeFirst(index)
+        passed += index
         return blocks
     }
 
@@ -89,30 +89,30 @@ package struct BackupReader: Sendable {
         }
     }
 
-    private func number(at place: Int, size: Int) -> UInt64 {
-        buffer[place..<place + size].reversed().reduce(0) { $0 << 8 | UInt64($1) }
+    private func number(at index: Int, size: Int) -> UInt64 {
+        buffer[index..<index + size].reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     /// Returns nil if the block has not fully arrived yet.
-    private mutating func block(at place: Int) throws(BackupFault) -> (BackupBlock, length: Int)? {
-        let damage = BackupFault.damaged(at: passed + place)
-        guard !hasEnded || place == buffer.count else { throw damage }
-        guard buffer.count >= place + Self.headBytes else { return nil }
-        let length = Int(number(at: place + 1, size: 4))
-        guard length <= Self.contentsMax, let kind = BackupBlock.Kind(rawValue: buffer[place]) else { throw damage }
-        let end = place + Self.headBytes + length
+    private mutating func block(at index: Int) throws(BackupFault) -> (BackupBlock, length: Int)? {
+        let damage = BackupFault.damaged(at: passed + index)
+        guard !hasEnded || index == buffer.count else { throw damage }
+        guard buffer.count >= index + Self.headBytes else { return nil }
+        let length = Int(number(at: index + 1, size: 4))
+        guard length <= Self.contentsMax, let kind = BackupBlock.Kind(rawValue: buffer[index]) else { throw damage }
+        let end = index + Self.headBytes + length
         guard buffer.count >= end + Self.checksumBytes else { return nil }
 
         let bytes = buffer
-        checksum = XXH3.hash(bytes.span.extracting(place..<end), seed: checksum)
+        checksum = XXH3.hash(bytes.span.extracting(index..<end), seed: checksum)
         guard checksum == number(at: end, size: Self.checksumBytes),
             let block = try? BackupBlock(kind, reading: bytes.span.extracting(end - length..<end))
         else { throw damage }
-        return (block, end + Self.checksumBytes - place)
+        return (block, end + Self.checksumBytes - index)
     }
 
     /// Adds the block to the totals. Returns false if it is not valid at this point in the file.
-    private mutating func note(_ block: BackupBlock) throws(BackupFault) -> Bool {
+    private mutating func tallyBlock(_ block: BackupBlock) throws(BackupFault) -> Bool {
         guard let header else {
             if case .header(let first) = block, first.time < WallTime(milliseconds: 1 << 47) { header = first }
             return header != nil

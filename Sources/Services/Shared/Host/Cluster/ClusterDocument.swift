@@ -54,7 +54,9 @@ package struct ClusterDocument {
     package func writePartitions(_ states: PartitionStates?, jobs: [UInt8]? = nil, to json: inout JSONWriter) {
         json.object { json in
             json.array("partitions") { json in
-                for partition in PartitionID.all { write(partition, states?[partition] ?? alone(partition), to: &json) }
+                for partition in PartitionID.all {
+                    write(partition, states?[partition] ?? singleNodeState(partition), to: &json)
+                }
             }
             json.key("epoch")
             json.integer(snapshot.placement.epoch)
@@ -64,7 +66,7 @@ package struct ClusterDocument {
         }
     }
 
-    private func alone(_ partition: PartitionID) -> PartitionState {
+    private func singleNodeState(_ partition: PartitionID) -> PartitionState {
         let own = [snapshot.own.id]
         return PartitionState(primary: own[0], reign: Reign.none.next, complete: own, owners: own)
     }

@@ -7,10 +7,10 @@ extension NodeCluster {
     /// Starts reporting the state of the partitions. Call it once every loop has its replicas.
     package func watch(_ replication: any ReplicatedPartitions) {
         self.replication = replication
-        watch = PartitionWatch(node, replication) { [unowned self] in take($0) }
+        watch = PartitionWatch(node, replication) { [unowned self] in handlePartitionNews($0) }
     }
 
-    private func take(_ news: PartitionWatch.News) {
+    private func handlePartitionNews(_ news: PartitionWatch.News) {
         if let lacking = news.unfilled {
             logger.warning(
                 "ready with incomplete data: the transfer has stalled",

@@ -240,7 +240,7 @@ package final class NodeCluster: @unchecked Sendable {
     }
 
     /// Asks a member that has become alive for its version.
-    func meet(_ id: NodeID) {
+    func requestVersion(_ id: NodeID) {
         loop.assertInLoop()
         guard view.snapshot[id]?.isPresent == true, id != view.snapshot.own.id else { return }
         ask(id, .figures) { [self] answer in
@@ -250,11 +250,13 @@ package final class NodeCluster: @unchecked Sendable {
 }
 
 extension NodeCluster: ClusterObserver {
-    package func keep(_ roster: Roster, departing: [RosterNode], completion: @escaping (_ failure: String?) -> Void) {
+    package func saveRoster(
+        _ roster: Roster, departing: [RosterNode], completion: @escaping (_ failure: String?) -> Void
+    ) {
         guard let dataDirectory else { return completion(nil) }
         loop.offload {
             do throws(HostFile.Fault) {
-                try dataDirectory.keep(roster, departing: departing)
+                try dataDirectory.save(roster, departing: departing)
                 return String?.none
             } catch {
                 return "\(error)"
@@ -279,7 +281,7 @@ extension NodeCluster: ClusterObserver {
             log(event)
             if event.state == .alive {
                 refusals.forget(event.id)
-                meet(event.id)
+                requestVersion(event.id)
             }
         }
 
@@ -310,24 +312,24 @@ extension NodeCluster: ClusterObserver {
         }
     }
 
-    package func asked(by peer: PeerIdentity, _ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
+    package func handleRequest(by peer: PeerIdentity, _ payload: [UInt8], completion: @escaping ([UInt8]) -> Void) {
         answer(payload, from: peer) { completion($0) }
     }
 
-    package func received(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
-        node.services.service(taking: type)?.received(type, payload, from: peer)
+    package func handlePeerMessage(_ type: FrameType, _ payload: [UInt8], from peer: PeerIdentity) {
+        node.services.service(taking: type)?.handlePeerMessage(type, payload, from: peer)
     }
 
-    package func unsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
-        node.services.service(taking: type)?.assumeIsolated { $0.unsent(type, payload, to: peer) }
+    package func handleUnsent(_ type: FrameType, _ payload: [UInt8], to peer: NodeID) {
+        node.services.service(taking: type)?.assumeIsolated { $0.handleUnsent(type, payload, to: peer) }
     }
 
-    package func lost(_ peer: NodeID) {
-        node.services.enterEach { $0.lost(peer) }
+    package func handleLinkLost(_ peer: NodeID) {
+        node.services.enterEach { $0.handleLinkLost(peer) }
     }
 
-    package func relinked(_ peer: NodeID) {
-        node.services.enterEach { $0.relinked(peer) }
+    package func handleReconnect(_ peer: NodeID) {
+        node.services.enterEach { $0.handleReconnect(peer) }
     }
 
     package func rejected(_ node: NodeID?, _ rejection: LinkRejection) {

@@ -50,7 +50,7 @@ struct FillingGate {
     }
 
     /// Takes the current number of incomplete partitions. Call it only while the gate is closed.
-    mutating func look(lacking: Int, now: MonotonicTime) -> Look {
+    mutating func recordProgress(lacking: Int, now: MonotonicTime) -> Look {
         if lacking < leastLacking {
             leastLacking = lacking
             progressAt = now
@@ -78,7 +78,7 @@ struct MigrationProgress {
     static let interval = Interval.seconds(1)
 
     /// Returns nil if there is nothing to report.
-    mutating func look(moving left: Int, now: MonotonicTime) -> News? {
+    mutating func recordProgress(moving left: Int, now: MonotonicTime) -> News? {
         guard left > 0 else {
             defer { told = nil }
             return told.map { _ in News(stage: .over, left: 0) }

@@ -48,7 +48,7 @@ final class PartitionWatch: @unchecked Sendable {
         self.tell = tell
         summary = node.clusterAtStart.partitions
         gate = FillingGate(now: group.loops[0].monotonicNow)
-        let timer = LoopTimer(loop: group.loops[0]) { [unowned self] in look() }
+        let timer = LoopTimer(loop: group.loops[0]) { [unowned self] in pollPartitions() }
         timer.start(onGrid: Self.interval)
         self.timer = timer
     }
@@ -74,7 +74,7 @@ final class PartitionWatch: @unchecked Sendable {
     /// Calls `completion` once this node is leaving and no partition needs it.
     func whenNeedless(_ completion: @escaping () -> Void) { waiters.append(completion) }
 
-    private func look() {
+    private func pollPartitions() {
         timer?.start(onGrid: Self.interval)
         oneLoop.assertSame()
         let before = summary
@@ -97,7 +97,9 @@ final class PartitionWatch: @unchecked Sendable {
             }
         }
 
-        let news = summary.census.flatMap { progress.look(moving: $0.moving, now: group.loops[0].monotonicNow) }
+        let news = summary.census.flatMap {
+            progress.recordProgress(moving: $0.moving, now: group.loops[0].monotonicNow)
+        }
         if summary != before || news != nil { tell(News(summary: summary, progress: news, unfilled: nil)) }
         if start >= nextCountAt, !summary.isFilled || summary.isLeaving { count() }
     }
@@ -115,7 +117,7 @@ final class PartitionWatch: @unchecked Sendable {
             isCounting = false
             nextCountAt = start + Self.now.since(start) * Self.restMin / 4
             guard timer != nil, !holdings.contains(nil) else { return }
-            take(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
+            handleHoldings(holdings.compactMap { $0 }.reduce(ReplicaHoldings(), +), of: round)
         }
 
         for loop in group.loops {
@@ -126,12 +128,12 @@ final class PartitionWatch: @unchecked Sendable {
         }
     }
 
-    private func take(_ holdings: ReplicaHoldings, of round: Int) {
+    private func handleHoldings(_ holdings: ReplicaHoldings, of round: Int) {
         oneLoop.assertSame()
         let before = summary
         var unfilled: Int?
         if !summary.isFilled {
-            let look = gate.look(lacking: holdings.lacking, now: group.loops[0].monotonicNow)
+            let look = gate.recordProgress(lacking: holdings.lacking, now: group.loops[0].monotonicNow)
             if case .givesUp(let lacking) = look { unfilled = lacking }
             summary.isFilled = gate.isOpen
         }

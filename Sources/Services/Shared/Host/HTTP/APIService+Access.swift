@@ -50,7 +50,7 @@ extension APIService {
         switch access.requester(of: exchange) {
         case .token(let token):
             exchange.caller = token
-            guard let wait = token.limiter?.take(now: EventLoop.nanoseconds) else { return token }
+            guard let wait = token.limiter?.acquire(now: EventLoop.nanoseconds) else { return token }
             respondLimited(exchange, token, wait)
         case .missing:
             exchange.respond(.unauthorized, "Send a token in the header Authorization: Bearer TOKEN.")

@@ -46,7 +46,7 @@ package final class APIService: HTTPService {
     // MARK: HTTPService
 
     package func admit(_ exchange: HTTPExchange) -> HTTPBodyPlan {
-        switch findWay(of: exchange) {
+        switch findHandler(of: exchange) {
         case .route(let index): .collect(max: node.api.routes[index].bodyMax(node))
         case .fallback: .collect(max: fallback(of: exchange)?.bodyMax ?? 0)
         case nil: .refused
@@ -58,7 +58,7 @@ package final class APIService: HTTPService {
         if exchange.match != nil, !access.isUnguarded, case .stranger = access.caller(of: exchange) {
             exchange.match = nil
         }
-        switch exchange.match.map({ way(of: $0) }) ?? findWay(of: exchange) {
+        switch exchange.match.map({ handlerKind(of: $0) }) ?? findHandler(of: exchange) {
         case .route(let index): respond(to: exchange, body: body, route: index)
         case .fallback: respondByFallback(to: exchange, body: body)
         case nil: break
@@ -84,7 +84,7 @@ package final class APIService: HTTPService {
         exchange.respond(refusal)
     }
 
-    package func answered(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64) {
+    package func recordAnswer(_ exchange: HTTPExchange, status: HTTPStatus, nanoseconds: UInt64) {
         let route = exchange.match?.route ?? recorders.count - 1
         recorders[route].record(status: status.code, nanoseconds: nanoseconds)
     }
@@ -94,7 +94,7 @@ package final class APIService: HTTPService {
     // MARK: Finding the way
 
     /// Finds the handler for a request. If there is none, or the request is not allowed, responds and returns nil.
-    private func findWay(of exchange: HTTPExchange) -> Way? {
+    private func findHandler(of exchange: HTTPExchange) -> Way? {
         let head = exchange.head
         let answer = router.match(head.method, head.path)
         if case .found(let match) = answer, case .fallback = handlers[match.route] {
@@ -157,14 +157,14 @@ package final class APIService: HTTPService {
         }
     }
 
-    private func way(of match: RouteMatch) -> Way {
+    private func handlerKind(of match: RouteMatch) -> Way {
         if case .fallback = handlers[match.route] { .fallback } else { .route(match.route) }
     }
 
     /// Returns the fallback if the request is one of its own, because it has its own error format.
     private func fallback(of exchange: HTTPExchange) -> (any HTTPFallback)? {
         if let match = exchange.match {
-            return if case .fallback = way(of: match) { fallback } else { nil }
+            return if case .fallback = handlerKind(of: match) { fallback } else { nil }
         }
         let head = exchange.head
         return front(claiming: head.path)

@@ -15,7 +15,7 @@ extension HTTPExchange {
 }
 
 extension NodeContext {
-    /// Calls `NodeRegistry.note` from any loop. Omit `members` to record a deletion.
+    /// Calls `NodeRegistry.logChange` from any loop. Omit `members` to record a deletion.
     package func audit(_ key: String, by author: String, _ members: ((inout JSONWriter) -> Void)? = nil) {
         let value = members.map { members in
             var json = JSONWriter()
@@ -23,7 +23,7 @@ extension NodeContext {
             return json.bytes
         }
         let first = group.loops[0]
-        first.executeHereOrThere { LoopParts.of(first).nodeCluster.registry.note(key, value, by: author) }
+        first.executeHereOrThere { LoopParts.of(first).nodeCluster.registry.logChange(key, value, by: author) }
     }
 }
 

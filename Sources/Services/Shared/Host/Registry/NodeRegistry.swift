@@ -63,7 +63,7 @@ package final class NodeRegistry: @unchecked Sendable {
 
     /// The loops have their parts, and the services have started.
     package func start(_ cluster: NodeCluster) {
-        endTimer = LoopTimer(loop: loop) { [unowned self] in tidy() }
+        endTimer = LoopTimer(loop: loop) { [unowned self] in removeExpired() }
         peers = RegistryPeers(cluster, self)
         publish()
     }
@@ -116,12 +116,12 @@ package final class NodeRegistry: @unchecked Sendable {
             completion(failure.map { .notKept($0) } ?? .done(pending: pending.sorted()))
         }
 
-        took(records) {
+        commitRecords(records) {
             failure = $0
             countdown.arrive()
         }
         for page in pages {
-            peers?.tell(page) {
+            peers?.broadcast(page) {
                 pending.formUnion($0)
                 countdown.arrive()
             }
@@ -129,20 +129,20 @@ package final class NodeRegistry: @unchecked Sendable {
     }
 
     /// Adds a change to this node's part of the audit list, and sets no value. `value` is JSON, or nil for a deletion.
-    package func note(_ key: String, _ value: [UInt8]?, by author: String) {
+    package func logChange(_ key: String, _ value: [UInt8]?, by author: String) {
         loop.assertInLoop()
-        changes.note(key, value, by: author, at: node.identity.peer.id, now: loop.now)
+        changes.logChange(key, value, by: author, at: node.identity.peer.id, now: loop.now)
         save { _ in }
     }
 
     /// Merges records from another node.
-    func learn(_ records: [RegistryRecord]) {
+    func mergeRecords(_ records: [RegistryRecord]) {
         let news = registry.merge(records, now: loop.now)
-        if !news.isEmpty { took(news) { _ in } }
+        if !news.isEmpty { commitRecords(news) { _ in } }
     }
 
     /// Logs, publishes and saves new records. If saving fails, `completion` gets the reason.
-    private func took(_ records: [RegistryRecord], completion: @escaping (_ failure: String?) -> Void) {
+    private func commitRecords(_ records: [RegistryRecord], completion: @escaping (_ failure: String?) -> Void) {
         changes.append(records)
         publish()
         save(completion: completion)
@@ -157,8 +157,8 @@ package final class NodeRegistry: @unchecked Sendable {
         }
     }
 
-    private func tidy() {
-        if registry.tidy(now: loop.now) { publish() } else { scheduleTidying() }
+    private func removeExpired() {
+        if registry.removeExpired(now: loop.now) { publish() } else { scheduleTidying() }
     }
 
     private func scheduleTidying() {
@@ -192,13 +192,13 @@ package final class NodeRegistry: @unchecked Sendable {
     func answer(_ question: [UInt8]) -> [UInt8] {
         switch try? RegistryMessage(decoding: question.span) {
         case .take(let records):
-            learn(records)
+            mergeRecords(records)
             let newer = records.compactMap { record in
                 registry[record.key].flatMap { $0.version > record.version ? $0 : nil }
             }
             return RegistryNews(records: RegistryMessage.pages(of: newer).first ?? []).bytes
         case .digest: return RegistryMessage.encode(digest: registry.digest)
-        case .compare(let range): return registry.news(for: range).bytes
+        case .compare(let range): return registry.missingRecords(for: range).bytes
         case .changes(let place, let limit): return changes.page(before: place, limit: limit).bytes
         case nil: return []
         }

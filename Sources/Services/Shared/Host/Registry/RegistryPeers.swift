@@ -52,10 +52,10 @@ package final class RegistryPeers {
     }
 
     /// Sends changes to all members, and calls `completion` with those that have not confirmed them.
-    func tell(_ records: [RegistryRecord], completion: @escaping (_ pending: [NodeID]) -> Void) {
+    func broadcast(_ records: [RegistryRecord], completion: @escaping (_ pending: [NodeID]) -> Void) {
         let question = RegistryMessage.take(records)
         askAll(question, RegistryNews.init(answer:)) { [registry] answers, missing in
-            registry.learn(answers.flatMap(\.records))
+            registry.mergeRecords(answers.flatMap(\.records))
             completion(missing)
         }
     }
@@ -119,7 +119,7 @@ package final class RegistryPeers {
     private func pull(from id: NodeID, after key: String?, _ end: @escaping (_ isWhole: Bool) -> Void) {
         ask(id, .compare(registry.range(after: key))) { [self] answer in
             guard let news = answer.flatMap(RegistryNews.init(answer:)) else { return end(false) }
-            registry.learn(news.records)
+            registry.mergeRecords(news.records)
             guard let next = news.next else { return end(true) }
             // Each page must advance the key, or the pull would never end.
             guard key.map({ $0.utf8.lexicographicallyPrecedes(next.utf8) }) ?? true else { return end(false) }

@@ -32,8 +32,8 @@ package enum Caller: Sendable {
 
     /// Counts one use against the token's rate limit at `now` (monotonic nanoseconds). Returns nil if the use is
     /// allowed, and otherwise the nanoseconds to wait.
-    package func take(now: UInt64) -> UInt64? {
+    package func acquirePermit(now: UInt64) -> UInt64? {
         guard case .token(let token) = self else { return nil }
-        return token.limiter?.take(now: now)
+        return token.limiter?.acquire(now: now)
     }
 }

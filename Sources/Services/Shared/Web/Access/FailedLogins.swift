@@ -15,7 +15,7 @@ package final class FailedLogins: Sendable {
     /// Seconds, from the first failure on.
     static let window: UInt64 = 60
     /// Addresses that are remembered.
-    static let places = sets * ways
+    static let slotCount = sets * ways
     private static let sets = 1_024
     private static let ways = 4
 
@@ -35,7 +35,7 @@ package final class FailedLogins: Sendable {
 
     package init(secret: HashSecret) {
         self.secret = secret
-        table = (0..<Self.places).map { _ in Place() }
+        table = (0..<Self.slotCount).map { _ in Place() }
     }
 
     /// The number of failed logins since the node started.
@@ -49,12 +49,12 @@ package final class FailedLogins: Sendable {
         let mark = hash >> Self.markShift
 
         while true {
-            let (place, seen) = place(of: mark, in: Int(hash & UInt64(Self.sets - 1)), now: now)
+            let (index, seen) = findSlot(of: mark, in: Int(hash & UInt64(Self.sets - 1)), now: now)
             let isKnown = isLive(seen, now: now) && seen >> Self.markShift == mark
             let count = isKnown ? min((seen & Self.countMask) + 1, Self.countMask) : 1
             let since = isKnown ? seen >> Self.secondShift : now
             let word = mark << Self.markShift | (since & Self.secondMask) << Self.secondShift | count
-            let (isDone, _) = table[place].word.compareExchange(expected: seen, desired: word, ordering: .relaxed)
+            let (isDone, _) = table[index].word.compareExchange(expected: seen, desired: word, ordering: .relaxed)
             // Another loop changed the slot first, so retry with its count.
             guard isDone else { continue }
             return count > Self.perWindowMax ? Self.window - Self.age(of: word, now: now) : nil
@@ -62,16 +62,16 @@ package final class FailedLogins: Sendable {
     }
 
     /// Returns the index and contents of the slot that has the hash bits `mark`, or else of the slot to replace.
-    private func place(of mark: UInt64, in set: Int, now: UInt64) -> (Int, UInt64) {
-        var poorest = (place: 0, word: UInt64(0), rank: UInt64.max)
-        for place in set * Self.ways..<(set + 1) * Self.ways {
-            let word = table[place].word.load(ordering: .relaxed)
+    private func findSlot(of mark: UInt64, in set: Int, now: UInt64) -> (Int, UInt64) {
+        var poorest = (index: 0, word: UInt64(0), rank: UInt64.max)
+        for index in set * Self.ways..<(set + 1) * Self.ways {
+            let word = table[index].word.load(ordering: .relaxed)
             let isLive = isLive(word, now: now)
-            if isLive, word >> Self.markShift == mark { return (place, word) }
+            if isLive, word >> Self.markShift == mark { return (index, word) }
             let rank = isLive ? word & Self.countMask : 0
-            if rank < poorest.rank { poorest = (place, word, rank) }
+            if rank < poorest.rank { poorest = (index, word, rank) }
         }
-        return (poorest.place, poorest.word)
+        return (poorest.index, poorest.word)
     }
 
     private func isLive(_ word: UInt64, now: UInt64) -> Bool {

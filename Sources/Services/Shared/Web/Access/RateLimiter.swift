@@ -38,7 +38,7 @@ package final class RateLimiter: Sendable {
 
     /// Counts one use at `now` (monotonic nanoseconds) and returns nil. If the limit is reached, counts nothing and
     /// returns the nanoseconds to wait.
-    package func take(now: UInt64) -> UInt64? {
+    package func acquire(now: UInt64) -> UInt64? {
         var seen = availableAt.load(ordering: .relaxed)
         while true {
             let next = max(seen, now) + interval

@@ -128,7 +128,7 @@ private enum TokenShapes {
         let queues = fields.optional("queues", patterns)
         let rate = fields.optional("rate", rate)
         let database = fields.optional("database", .integer(in: 0...DatabaseID.count - 1)) as Int?
-        if roles?.isEmpty ?? false { fields.fault("roles", "a token needs at least one role") }
+        if roles?.isEmpty ?? false { fields.addFault("roles", "a token needs at least one role") }
         guard let name, let digest, let roles else { return nil }
         return TokenEntry(
             name: name, digest: digest, roles: roles, keys: keys, queues: queues, rate: rate,

@@ -2,7 +2,7 @@ import Reactor
 
 /// Decides when a node looks at the whole cluster. Each look asks all members, so it is rare while nobody watches. A
 /// pure core.
-struct LookPace {
+struct MetricsPollSchedule {
     /// Between two looks without viewers. The timeline has a point for every two.
     static let idleInterval: UInt64 = 5_000
     /// Looks stay frequent for this long after the start, and after a request for the cluster's health.
@@ -14,7 +14,7 @@ struct LookPace {
 
     mutating func noteInterest(at now: MonotonicTime) { interestEnd = now + Self.interestTime }
 
-    mutating func noteLook(at now: MonotonicTime, wall: WallTime) {
+    mutating func notePoll(at now: MonotonicTime, wall: WallTime) {
         lookedAt = now
         slot = wall.milliseconds / Self.idleInterval
     }

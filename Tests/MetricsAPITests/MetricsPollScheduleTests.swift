@@ -3,9 +3,9 @@ import Testing
 
 @testable import MetricsAPI
 
-struct LookPaceTests {
+struct MetricsPollScheduleTests {
     @Test func aNodeLooksEveryFiveSecondsUnlessSomebodyHasAsked() {
-        var pace = LookPace()
+        var pace = MetricsPollSchedule()
         let seconds = (0..<30 as Range<UInt64>).filter { second in
             let now = MonotonicTime(milliseconds: second * 1_000)
             if second == 12 {
@@ -13,7 +13,7 @@ struct LookPaceTests {
                 pace.noteInterest(at: now)
             }
             guard pace.isDue(at: now, wall: WallTime(milliseconds: now.milliseconds)) else { return false }
-            pace.noteLook(at: now, wall: WallTime(milliseconds: now.milliseconds))
+            pace.notePoll(at: now, wall: WallTime(milliseconds: now.milliseconds))
             return true
         }
         #expect(seconds == [0, 5, 10] + Array(12...21) + [25])

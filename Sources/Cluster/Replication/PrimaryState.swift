@@ -2,7 +2,7 @@ import Cluster
 import Reactor
 
 /// The state that a primary keeps during its reign.
-struct Reigning: Sendable {
+struct PrimaryState: Sendable {
     enum Phase: Hashable, Sendable {
         /// The new primary reads the nodes in `waiting` before it serves, until `until` at the latest (Cache rule 5).
         case fetching(until: MonotonicTime, waiting: [NodeID])

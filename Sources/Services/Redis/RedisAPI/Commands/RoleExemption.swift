@@ -6,7 +6,7 @@ import Web
 
 /// Calls of a command that a token may make without the command's role. Frameworks send these in ordinary work, and
 /// would otherwise be given the admin token.
-enum Concession: Sendable {
+enum RoleExemption: Sendable {
     /// FLUSHDB, for a token that could list and delete every key anyway. Not in the database of queues and sessions.
     case cacheDatabase
     /// CONFIG GET of `ConfigParameter.open`.
