@@ -43,7 +43,9 @@ def fastapi_shop():
     app.get("/refused")(refuse)
     app.include_router(shops, prefix="/shops")
     app.include_router(tours, prefix="/v{version}")
+    admin.mount("/branches/{tenant}", Response())
     app.mount("/admin/{tenant}", admin)
+    app.mount("/teams/{id}", admin)
     app.mount("/static", Response())
     app.host("other.example.com", Router())
     return app
@@ -98,6 +100,8 @@ def test_a_node_gets_patterns_one_series_for_unknown_paths_and_errors(dev):
     (fastapi_shop, "/v2/tours/1", "/*/tours/{id}"),
     (fastapi_shop, "/admin/a/users/1", "/admin/{tenant}/users/{id}"),
     (fastapi_shop, "/admin/a/unknown", "/admin/{tenant}/{path}"),
+    (fastapi_shop, "/teams/a/users/1", "/*/users/{id}"),
+    (fastapi_shop, "/admin/a/branches/b/c", "/*/{path}"),
     (fastapi_shop, "/static/a/b.css", "/static/{path}"),
     (fastapi_shop, "http://other.example.com/unknown", "unmatched"),
     (starlette_shop, "/tours/007", "/tours/{id}"),

@@ -261,3 +261,12 @@ def test_repairs_are_limited_in_number_and_time(scripted, monkeypatch, skip_time
     count = len(node.requests)
     tribe.flush()
     assert ["are dropped" in caplog.text, "gave up on DELETE" in caplog.text, len(node.requests)] == [True, True, count]
+
+
+def test_values_that_cannot_be_cached_cause_one_warning_for_their_function(dev, key, caplog):
+    @tribe.cached(key + ":{name}")
+    def count_visits(name) -> dict[str, int]:
+        return {name: "many"}
+
+    assert [count_visits(name) for name in "ab"] == [{"a": "many"}, {"b": "many"}]
+    assert caplog.text.count("nothing is cached") == 1

@@ -114,3 +114,10 @@ def test_a_dead_job_triggers_its_follow_up_and_can_be_retried(dev):
     assert told == [(7, "no such order")]
     assert [tribe.retry_job(id, safe=True), tribe.retry_job(id), testing.drain().completed] == [True, True, 1]
     assert [tribe.retry_job(id, safe=True), tribe.retry_job(id), testing.drain().completed] == [False, True, 1]
+
+
+def test_an_idempotency_key_cannot_serve_another_job(dev, key):
+    tribe.enqueue("mail", queue="keys", idempotency_key=key)
+    with pytest.raises(tribe.TribeError) as raised:
+        tribe.enqueue("booking", queue="keys", idempotency_key=key)
+    assert raised.value.status == 422

@@ -1,20 +1,24 @@
 """The Python client's values, time spans and job declarations, without a node."""
 import enum
+import importlib
 import json
+import sys
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
-from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
-from uuid import UUID
+from typing import TYPE_CHECKING, Annotated, Any, Literal, NamedTuple, Self
+from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pydantic
 import pytest
 import tribe_sdk as tribe
 from python_client import *
-from tribe_sdk import testing
+from tribe_sdk import step, testing
 from tribe_sdk._time import span_text
 from tribe_sdk._values import decode, encode, encode_plain
+from typing_extensions import TypedDict
 
 if TYPE_CHECKING:
     from http.server import HTTPServer
@@ -55,7 +59,42 @@ class SpecialLine(Line):
     reason: str = ""
 
 
+class Patch(pydantic.BaseModel):
+    name: str = "nobody"
+    email: str | None = pydantic.Field(None, alias="mail")
+    tags: list[str] = pydantic.Field(default_factory=list)
+    parts: dict[int, list["Patch"]] = pydantic.Field(default_factory=dict)
+
+
+class Cat(pydantic.BaseModel):
+    kind: Literal["cat"] = "cat"
+    id: UUID = pydantic.Field(default_factory=uuid4)
+
+
+class Dog(pydantic.BaseModel):
+    kind: Literal["dog"] = "dog"
+
+
+class Owned(pydantic.BaseModel):
+    _tenant: UUID = UUID(int=0)
+
+    @classmethod
+    def create(cls, tenant=0) -> Self:
+        owned = cls()
+        owned._tenant = UUID(int=tenant)
+        return owned
+
+
+class Partial(TypedDict):
+    id: int
+
+
 NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
+NeedsCurrency = Annotated[dict, pydantic.BeforeValidator(lambda data: data | {"currency": data["currency"]})]
+
+
+def round_trip(value, hint):
+    return decode(json.dumps(encode(value, hint)), hint)
 
 
 @pytest.mark.parametrize(("value", "hint"), [
@@ -80,6 +119,9 @@ def test_a_value_comes_back_as_it_was(value, hint):
     (Account(password="hunter2"), Account, "asterisks"), (iter([1]), list[int], "iterator"), (b"\xff", bytes, "bytes"),
     ({"a": iter([1])}, Any, "iterator"), ("\ud800", Any, "surrogates"), (object(), Any, "object"),
     ("hunter2", int, "valid integer"), (Colour, type(pytest), "Pydantic does not know the type"),
+    (Owned.create(7), Owned, "private attribute"), ({"id": 1, "extra": 2}, Partial, "another dict"),
+    (Decimal("12345678901234567.89"), float, "Decimal would come back as a float"), ("007", int, "str would"),
+    ({}, NeedsCurrency, "KeyError"),
 ])
 def test_a_value_that_json_would_change_gets_a_clear_error(value, hint, words):
     with pytest.raises(TypeError, match=words) as raised:
@@ -97,6 +139,54 @@ def test_a_value_that_contains_itself_is_refused():
 def test_a_time_in_the_repeated_hour_of_autumn_keeps_its_instant():
     second = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Brussels"))
     assert decode(json.dumps(encode(second, datetime)), datetime).timestamp() == second.timestamp()
+
+
+def test_midnight_does_not_become_a_date_in_a_payload():
+    with pytest.raises(TypeError, match="datetime would come back as a date"):
+        encode(NOON.replace(hour=0), date | datetime, marks_dates=False)
+
+
+def test_a_time_keeps_its_offset_but_not_its_named_zone():
+    restored = round_trip(datetime(2027, 3, 27, 9, tzinfo=ZoneInfo("Europe/Brussels")), datetime)
+    assert (restored + timedelta(days=1)).isoformat() == "2027-03-28T09:00:00+01:00"
+
+
+def test_a_model_keeps_which_fields_were_set():
+    patch = Patch(name="nobody", parts={1: [Patch(mail=None), Patch()]})
+    hint = pydantic.RootModel[list[Patch]]
+    assert round_trip(hint([patch]), hint).model_dump(exclude_unset=True) == [
+        {"name": "nobody", "parts": {1: [{"email": None}, {}]}}]
+    assert encode(Patch(), is_exact=False) == {"name": "nobody", "mail": None, "tags": [], "parts": {}}
+
+
+def test_an_unset_field_travels_if_its_default_would_not_restore_it():
+    patch = Patch()
+    patch.tags.append("new")
+    assert round_trip(patch, Patch).tags == ["new"]
+    cat = Cat()
+    assert round_trip(cat, Annotated[Dog | Cat, pydantic.Field(discriminator="kind")]) == cat
+
+
+def test_whatever_a_validator_raises_means_that_the_value_does_not_fit():
+    with pytest.raises(ValueError, match="KeyError"):
+        decode('{"cents": 1}', NeedsCurrency)
+
+
+def test_self_and_iterable_are_annotations_that_travel():
+    class Special(Owned):
+        pass
+
+    def repeat(numbers) -> Iterable[int] | None:
+        return numbers
+
+    seen = []
+
+    @tribe.job
+    def build(numbers: Iterable[int]):
+        seen.extend([step.run("a", Owned.create), step.run("b", Special.create), step.run("c", repeat, numbers)])
+
+    testing.run(build.prepare([1, 2]))
+    assert seen == [Owned(), Special(), [1, 2]]
 
 
 def test_the_marks_are_those_of_typescript():
@@ -182,6 +272,26 @@ def test_two_jobs_cannot_have_one_name():
 
     with pytest.raises(ValueError, match="Two jobs are called 'mail'"):
         tribe.job(name="mail")(lambda: None)
+
+
+def test_a_factory_cannot_declare_one_name_twice():
+    def declare(number):
+        return tribe.job(name="sync")(lambda: number)
+
+    declare(1)
+    with pytest.raises(ValueError, match="Two jobs are called 'sync'"):
+        declare(2)
+
+
+def test_a_module_can_be_loaded_again_but_cannot_declare_one_name_twice(tmp_path, monkeypatch):
+    source = "import tribe_sdk\n@tribe_sdk.job\ndef sync(): pass\n"
+    (tmp_path / "declared_once.py").write_text(source)
+    (tmp_path / "declared_twice.py").write_text(source.replace("sync", "mail") * 2)
+    monkeypatch.syspath_prepend(tmp_path)
+    importlib.reload(importlib.import_module("declared_once"))
+    del sys.modules["declared_once"]
+    with pytest.raises(ValueError, match="Two jobs are called 'mail'"):
+        importlib.import_module("declared_twice")
 
 
 def test_options_are_sent_as_a_node_takes_them():

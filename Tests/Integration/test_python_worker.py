@@ -61,8 +61,17 @@ def test_an_async_handler_that_hangs_or_exits_leaves_its_neighbours_alone(enqueu
     assert "in hang_async" in error_of(hanging)["detail"]
 
     (tmp_path / "go").touch()
-    assert result_of(neighbour) == result_of(enqueue("identify"))
+    assert result_of(neighbour) != result_of(enqueue("identify"))
     assert outcomes_of(neighbour) == ["completed"]
+
+
+def test_what_a_stopped_async_handler_has_started_ends_before_its_attempt_is_reported(enqueue, work):
+    hanging = enqueue("hang_in_a_subprocess")
+    worker = work()
+    assert error_of(hanging)["class"] == "TimeoutError"
+    _, runner, subprocess = worker.wait_for_note("started").split()
+    assert not is_running(int(runner))
+    wait_until(lambda: not is_running(int(subprocess)), "the handler's subprocess has ended")
 
 
 def test_a_handler_that_never_frees_the_gil_is_killed_and_its_neighbours_are_released(enqueue, work, tmp_path):

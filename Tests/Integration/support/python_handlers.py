@@ -62,6 +62,13 @@ async def hang_async():
 
 
 @tribe.job(timeout=1)
+async def hang_in_a_subprocess():
+    process = await asyncio.create_subprocess_exec("sleep", "60")
+    note("started", os.getpid(), process.pid)
+    await process.wait()
+
+
+@tribe.job(timeout=1)
 def hold_the_gil():
     sum(range(10**15))
 

@@ -216,7 +216,7 @@ class _Lookup:
         try:
             text = to_json(encode(value, self.hint))
         except TypeError as error:
-            warn_once(f"nothing is cached under '{self.template}': {error}")
+            warn_once(f"nothing is cached under '{self.template}': {error}", f"uncached {self.template}")
             await self._give_back_lease()
             return _Found(value, "")
 

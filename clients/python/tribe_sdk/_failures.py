@@ -28,6 +28,8 @@ _GRAVEST_FIRST: list[Blame] = ["service", "application", "request", "visitor"]
 _MISSING_ROW_CLASSES = {"ObjectDoesNotExist", "NoResultFound", "Http404"}
 _UNSENT_CLASSES = {"ValidationError", "FieldError"}
 _REQUEST_CLASSES = {"IntegrityError", "DataError", "ValidationError", "SMTPRecipientsRefused", *_MISSING_ROW_CLASSES}
+_DJANGO_REQUEST_CLASSES = {"PermissionDenied", "BadRequest", "SuspiciousOperation"}
+"""Other libraries use these names for failures of their own."""
 _APPLICATION_CLASSES = {
     "ProgrammingError", "FieldError", "MultipleObjectsReturned", "MultipleResultsFound", "SMTPAuthenticationError",
 }
@@ -72,15 +74,15 @@ def blame_of(error: BaseException) -> Blame:
         return "request" if status in (404, 409, 410, 422) else "application"
 
     classes = _class_names(error)
-    if classes & _REQUEST_CLASSES:
+    if classes & _REQUEST_CLASSES or _class_names(error, "django.") & _DJANGO_REQUEST_CLASSES:
         return "request"
     return "application" if classes & _APPLICATION_CLASSES else "service"
 
 
 def status_of(error: object) -> int:
-    """The HTTP status, wherever requests, httpx, aiohttp, Stripe, Resend, Google and AWS put it. 0: there is none."""
+    """The HTTP status, wherever requests, httpx, aiohttp, Flask, Stripe, Resend, Google and AWS put it. 0: none."""
     names = ["http_status", "status_code", "status"]
-    if type(error).__module__.startswith(("resend", "google")):
+    if _class_names(error, ("resend", "google", "werkzeug.")):
         names.append("code")
     for value in [*_attributes(error, *names), _aws_member(error, "ResponseMetadata", "HTTPStatusCode")]:
         if isinstance(value, str) and value.isascii() and value.isdigit() and len(value) == 3:
@@ -168,8 +170,10 @@ def _causes(error: object) -> list[object]:
     return chain
 
 
-def _class_names(error: BaseException) -> set[str]:
-    return {kind.__name__ for each in _causes(error) for kind in type(each).__mro__}
+def _class_names(error: object, modules: str | tuple[str, ...] = "") -> set[str]:
+    """The classes of an error and its causes, with their bases, whose module's name begins with one of `modules`."""
+    kinds = (kind for each in _causes(error) for kind in type(each).__mro__)
+    return {kind.__name__ for kind in kinds if str(kind.__module__).startswith(modules)}
 
 
 def _attributes(error: object, *names: str) -> Iterator[Any]:

@@ -3,12 +3,15 @@ import contextlib
 import functools
 import inspect
 import sys
+import types
 import typing
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any
 
-_known_hints: weakref.WeakKeyDictionary[Callable[..., Any], dict[str, Any]] = weakref.WeakKeyDictionary()
+_Hints = dict[tuple[str, Any], Any]
+"""By the parameter's name and by the class that `Self` stands for."""
+_known_hints: weakref.WeakKeyDictionary[Callable[..., Any], _Hints] = weakref.WeakKeyDictionary()
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:
@@ -25,15 +28,39 @@ def hint_of(function: Callable[..., Any], name: str) -> Any:
 
     Each is resolved by itself and at first use, because another may name what exists only under TYPE_CHECKING.
     """
-    hints: dict[str, Any] = {}
+    hints: _Hints = {}
     with contextlib.suppress(TypeError):  # Not every callable has a hash and weak references.
         hints = _known_hints.setdefault(getattr(function, "__func__", function), hints)
-    if name not in hints:
+    owner = _owner_of(function)
+    if (name, owner) not in hints:
         try:
-            hints[name] = _resolve_hint(function, name)
+            hints[name, owner] = _make_concrete(_resolve_hint(function, name), owner)
         except Exception:  # noqa: BLE001 (an annotation is any expression)
-            hints[name] = Any
-    return hints[name]
+            hints[name, owner] = Any
+    return hints[name, owner]
+
+
+def _owner_of(function: Callable[..., Any]) -> Any:
+    """The class of a bound method, or `Any`."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    if not inspect.ismethod(function):
+        return Any
+    return function.__self__ if isinstance(function.__self__, type) else type(function.__self__)
+
+
+def _make_concrete(hint: Any, owner: Any) -> Any:
+    """Replaces `Self`, which Pydantic cannot resolve here, and `Iterable`, of which it would make an iterator."""
+    if hint is typing.Self:
+        return owner
+    origin = typing.get_origin(hint) or hint
+    arguments = tuple(_make_concrete(each, owner) for each in typing.get_args(hint))
+    if origin is Iterable:
+        return types.GenericAlias(list, arguments or Any)
+    if arguments == typing.get_args(hint):
+        return hint
+    generic: Any = typing.Union if origin is types.UnionType else origin
+    return generic[arguments]
 
 
 def _resolve_hint(function: Callable[..., Any], name: str) -> Any:

@@ -4,6 +4,7 @@ import dataclasses
 import functools
 import inspect
 import os
+import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Generic, Unpack, overload
@@ -88,6 +89,8 @@ class Job(Generic[P, T]):
         self.keep_result = keep_result
         self.waits_for_breakers = waits_for_breakers
         self.is_async = inspect.iscoroutinefunction(function)
+        self.module_spec = getattr(sys.modules.get(self.__module__), "__spec__", None)
+        """Each loading of a module makes a new one. A script or a notebook has none."""
         self._signature = signature_of(function)
         self._whole_payload = _whole_payload_parameter(name, self._signature)
 
@@ -201,12 +204,22 @@ def job(
 def _register(declared: Job[..., Any]) -> None:
     if not is_name(declared.name):
         raise ValueError(f"{declared.name!r} is no name for a job: it needs 1 to 512 bytes without control characters")
-    # A module that is loaded again declares the same functions again.
     earlier = registry.get(declared.name, declared)
-    if _origin_of(earlier) != _origin_of(declared):
+    if earlier.function != declared.function and not _is_reloaded(earlier, declared):
         origins = f"{_origin_of(earlier)} and {_origin_of(declared)}"
         raise ValueError(f"Two jobs are called '{declared.name}': {origins}; give one of them another name=")
     registry[declared.name] = declared
+
+
+def _is_reloaded(earlier: Job[..., Any], later: Job[..., Any]) -> bool:
+    """Whether the same definition has run again, because its module was reloaded or its notebook's cell was rerun."""
+    if _origin_of(earlier) != _origin_of(later):
+        return False
+    if later.module_spec is not None:
+        return later.module_spec is not earlier.module_spec
+    # The closures that a factory makes share their code.
+    first, second = (getattr(inspect.unwrap(each.function), "__code__", None) for each in (earlier, later))
+    return first is not second
 
 
 def _origin_of(declared: Job[..., Any]) -> str:

@@ -213,7 +213,7 @@ class Run:
             if len(to_json(result).encode()) <= RESULT_BYTES_MAX:
                 return {"result": result}
             reason = "it has more than 64 KiB"
-        warn_once(f"the result of a job '{self.type}' is not kept: {reason}")
+        warn_once(f"the result of a job '{self.type}' is not kept: {reason}", f"result {self.type}")
         return {}
 
     def _with_open_step(self, message: str) -> str:

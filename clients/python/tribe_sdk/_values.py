@@ -9,9 +9,11 @@ import functools
 import json
 import math
 import re
-from collections.abc import Hashable, Iterator
+import typing
+from collections.abc import Hashable, Iterable, Iterator
 from datetime import datetime
 from decimal import Decimal
+from enum import Enum
 from typing import Any
 
 import pydantic
@@ -28,20 +30,23 @@ SAFE_INTEGER_MAX = 2**53 - 1
 def encode(value: Any, hint: Any = Any, *, marks_dates: bool = True, is_exact: bool = True) -> Any:
     """Returns the value as JSON data with marks. Raises TypeError if JSON cannot hold it, or if it does not fit `hint`.
 
-    With `is_exact`, it also raises TypeError if `typed(unmarked(data), hint)` would give something else.
+    With `is_exact`, it also raises TypeError if `typed(unmarked(data), hint)` would give something else. A model's
+    unset fields are then left out, since its annotation restores them.
     """
     try:
         _refuse_lost_value(value)
-        value = typed(value, hint)
-        dumped = _adapter_of(hint).dump_python(value, by_alias=True, round_trip=True, warnings=False)
+        fitted = typed(value, hint)
+        unset = _find_unset_fields(fitted) if is_exact and hint is not Any else None
+        dumped = _adapter_of(hint).dump_python(fitted, exclude=unset, by_alias=True, round_trip=True, warnings=False)
         data = marked(dumped, marks_dates)
         restored = typed(unmarked(data), hint)
-    except (ValueError, TypeError, RecursionError, pydantic.PydanticUserError) as error:
+        change = _find_change(value, restored) if is_exact else None
+    except Exception as error:  # A model's own code may raise anything.
         target = "JSON" if hint is Any else _name_of(hint)
         raise TypeError(f"this {type(value).__name__} cannot travel as {target}: {_reason_of(error)}") from error
 
-    if is_exact and (change := _find_change(value, restored)):
-        raise TypeError(f"{change}; annotate its exact type")
+    if change:
+        raise TypeError(change)
     return data
 
 
@@ -67,7 +72,9 @@ def typed(data: Any, hint: Any) -> Any:
         return data
     try:
         return _adapter_of(hint).validate_python(data, strict=False)
-    except (TypeError, pydantic.PydanticUserError) as error:
+    except ValueError:
+        raise
+    except Exception as error:  # Pydantic passes on whatever else a validator raises.
         raise ValueError(_reason_of(error)) from error
 
 
@@ -166,8 +173,42 @@ def _refuse_lost_value(value: Any) -> None:
         raise ValueError("an iterator can be read only once; pass a list")  # noqa: TRY004
 
 
+def _find_unset_fields(value: Any) -> dict[Any, Any] | None:
+    """The fields that their defaults restore, in all of a value's models, in the form of Pydantic's `exclude`."""
+    unset: dict[Any, Any] = {}
+    parts: Iterable[tuple[Any, Any]]
+    if isinstance(value, pydantic.RootModel):
+        return _find_unset_fields(value.root)
+    if isinstance(value, pydantic.BaseModel):
+        parts = value
+        unset = {name: True for name in type(value).model_fields if _is_restored_by_default(value, name)}
+    elif isinstance(value, dict):
+        parts = value.items()
+    elif isinstance(value, list | tuple):
+        parts = enumerate(value)
+    elif dataclasses.is_dataclass(value):
+        parts = [(field.name, getattr(value, field.name, None)) for field in dataclasses.fields(value)]
+    else:
+        return None
+    return {key: inner for key, part in parts if (inner := _find_unset_fields(part))} | unset or None
+
+
+def _is_restored_by_default(model: pydantic.BaseModel, name: str) -> bool:
+    """A literal may tell the members of a union apart, and a factory such as `uuid4` would give another value."""
+    field = type(model).model_fields[name]
+    if name in model.model_fields_set or typing.get_origin(field.annotation) is typing.Literal:
+        return False
+    value = getattr(model, name)
+    if field.default_factory in (list, dict, set):
+        return not value
+    return type(value) is type(field.default) and bool(value == field.default)
+
+
 def _find_change(sent: Any, restored: Any) -> str | None:
     """Says how a value has changed on its way through JSON. A tuple that has become a list does not count."""
+    is_same_model = isinstance(sent, pydantic.BaseModel) and type(sent) is type(restored)
+    if is_same_model and _find_change(sent.__pydantic_private__, restored.__pydantic_private__):
+        return f"a private attribute of {type(sent).__name__} would be lost; make it a field"
     pairs = _pair_parts(sent, restored)
     if pairs is not None:
         return next(filter(None, (_find_change(*pair) for pair in pairs)), None)
@@ -180,13 +221,21 @@ def _find_change(sent: Any, restored: Any) -> str | None:
         is_same = isinstance(sent, type(restored)) and sent == restored
     elif isinstance(sent, dict | list | tuple | pydantic.BaseModel) or dataclasses.is_dataclass(sent):
         is_same = False
+    elif isinstance(sent, datetime):
+        # `==` is false for a time in the hour that autumn repeats, but subtraction is right.
+        is_same = isinstance(restored, datetime) and _is_aware(sent) == _is_aware(restored) and not sent - restored
     else:
-        # Only types are compared here, because `==` is false for a time in the hour that autumn repeats.
-        is_same = isinstance(sent, type(restored))
+        has_equality = isinstance(sent, Enum) or any("__eq__" in vars(kind) for kind in type(sent).__mro__[:-1])
+        is_same = isinstance(sent, type(restored)) and (not has_equality or sent == restored)
     if is_same:
         return None
     article = "another" if type(sent) is type(restored) else "a"
-    return f"a value of type {type(sent).__name__} would come back as {article} {type(restored).__name__}"
+    change = f"a value of type {type(sent).__name__} would come back as {article} {type(restored).__name__}"
+    return f"{change}; annotate its exact type, or convert it first"
+
+
+def _is_aware(time: datetime) -> bool:
+    return time.utcoffset() is not None
 
 
 def _pair_parts(sent: Any, restored: Any) -> list[tuple[Any, Any]] | None:
@@ -232,4 +281,6 @@ def _reason_of(error: Exception) -> str:
         return " ".join([*map(str, first["loc"]), first["msg"]])
     if isinstance(error, pydantic.PydanticSchemaGenerationError):
         return "Pydantic does not know the type; use an id, a dataclass or a model"
-    return str(error).partition("\n")[0]
+    if isinstance(error, ValueError | TypeError | NameError | RuntimeError):
+        return str(error).partition("\n")[0]
+    return f"its own code has raised {type(error).__name__}"

@@ -3,7 +3,7 @@
 Their routers leave the matched route in the request's scope, but its pattern lacks the prefixes of mounts and of
 `include_router`. So the prefix is taken from the request's path, with names in place of its parameters' values.
 """
-from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping, MutableMapping
 from typing import Any
 
 from . import track
@@ -60,13 +60,36 @@ def _find_route(scope: Scope) -> str:
     for route in _routes_to_endpoint(scope):
         prefix = _find_prefix(scope["path"], route, values)
         if prefix is not None:
+            if _has_shadowed_parameter(scope, list(route.param_convertors)):
+                return _UNKNOWN_PREFIX + str(route.path_format)
             outer_values = {name: value for name, value in values.items() if name not in route.param_convertors}
             return _pattern_of_prefix(prefix, outer_values) + str(route.path_format)
 
     # Only a mount sets this. The mounted application has no routes, like StaticFiles, or none that matches.
     if "app_root_path" in scope:
-        return _pattern_of_prefix(scope["root_path"], values) + "/{path}"
+        is_shadowed = _has_shadowed_parameter(scope, [])
+        return (_UNKNOWN_PREFIX if is_shadowed else _pattern_of_prefix(scope["root_path"], values)) + "/{path}"
     return UNMATCHED
+
+
+def _has_shadowed_parameter(scope: Scope, route_names: list[str]) -> bool:
+    """The scope has only the innermost value of each name, so an outer one could not be found in the path."""
+    if "app_root_path" not in scope:
+        return False
+    path = scope["path"].removeprefix(scope["app_root_path"])
+    names = [*_mount_parameters(scope.get("router"), path), *route_names]
+    return len(set(names)) < len(names)
+
+
+def _mount_parameters(router: Any, path: str) -> Iterator[str]:
+    """The names of the parameters of the mounts that a path passes through."""
+    for route in getattr(router, "routes", []):
+        if not hasattr(route, "path_regex"):  # Such as a `Host`.
+            yield from _mount_parameters(route, path)
+        elif hasattr(route, "routes") and (match := route.path_regex.match(path)):
+            yield from (name for name in route.param_convertors if name != "path")
+            yield from _mount_parameters(route, "/" + match["path"])
+            return
 
 
 def _routes_to_endpoint(scope: Scope) -> list[Any]:

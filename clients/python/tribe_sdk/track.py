@@ -92,7 +92,7 @@ def _add_own_metric(kind: str, name: str, value: object, labels: Mapping[str, ob
             valid[label] = _name(str(text).lower() if isinstance(text, bool) else text)
         else:
             rule = f"it takes {_LABELS_MAX} names of letters, digits and _, except 'metric'"
-            warn_once(f"{subject} ignores the label '{label}': {rule}")
+            warn_once(f"{subject} ignores the label '{label}': {rule}", f"{subject} label")
     _events().add({"kind": kind, "name": _name(name), "value": number, "labels": valid})
 
 

@@ -64,7 +64,7 @@ class Runner:
 
         self._send({
             "kind": "hello",
-            "types": {name: {"timeout": job.timeout, "is_async": job.is_async} for name, job in registry.items()},
+            "types": {name: {"timeout": job.timeout} for name, job in registry.items()},
             "queues": sorted({job.options.get("queue") or "default" for job in registry.values()} | further_queues),
             "settings": dataclasses.asdict(read_settings()),
         })

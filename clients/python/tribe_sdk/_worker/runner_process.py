@@ -78,7 +78,11 @@ class RunnerProcess(asyncio.Protocol):
         self.maybe_exit()
 
     def maybe_exit(self) -> None:
-        if self.retired.is_set() and not self.assignments and not self._exit_timer:
+        if self.retired.is_set() and not self.assignments:
+            self.ask_to_exit()
+
+    def ask_to_exit(self) -> None:
+        if not self._exit_timer:
             self.send({"kind": "exit"})
             self._exit_timer = asyncio.get_running_loop().call_later(KILL_SECONDS, self.kill)
 

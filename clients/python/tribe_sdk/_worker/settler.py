@@ -97,14 +97,14 @@ class Settler:
             refusal = error
 
         if refusal.status not in (400, 413, 422):
-            warn_once(f"a node refuses the worker's reports: {refusal}")
+            warn_once(f"a node refuses the worker's reports: {refusal}", "refused reports")
             return [503] * len(batch)
         # One invalid settlement, such as a result that is nested too deeply, gets the whole batch refused.
         if len(batch) > 1:
             return [status for each in batch for status in await self._send([each])]
         if "result" not in batch[0]:
             return [refusal.status]
-        warn_once(f"the result of a job is not kept: {refusal}")
+        warn_once(f"the result of a job is not kept: {refusal}", "refused result")
         del batch[0]["result"]
         return await self._send(batch)
 

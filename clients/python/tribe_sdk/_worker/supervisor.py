@@ -229,15 +229,20 @@ class Supervisor:
             assignment.timer.cancel()
         assignment.timer = self._loop.call_later(KILL_SECONDS, runner.kill)
         runner.send({"kind": "abort", "number": number, "ending": ending})
-        # An interruption may leave a lock held or a connection half used.
-        if not runner.types[assignment.type]["is_async"]:
-            runner.retire()
+        # An interruption may leave a lock held, and a cancelled task leaves its threads and subprocesses running.
+        runner.retire()
 
     def _handle_ended(self, runner: RunnerProcess, message: dict[str, Any]) -> None:
+        assignment = runner.assignments[message["number"]]
         if message["pause"]:
-            self._paused_until[runner.assignments[message["number"]].type] = time.monotonic() + message["pause"]
-        self._end_run(runner, message["number"], message["ending"])
-        runner.maybe_exit()
+            self._paused_until[assignment.type] = time.monotonic() + message["pause"]
+        if assignment.forced_ending and len(runner.assignments) == 1:
+            # The runner's exit ends what the handler has started, and `_watch_exit` then reports the attempt.
+            assignment.forced_ending = message["ending"]
+            runner.ask_to_exit()
+        else:
+            self._end_run(runner, message["number"], message["ending"])
+            runner.maybe_exit()
 
     def _end_run(self, runner: RunnerProcess, number: int, ending: Ending) -> None:
         assignment = runner.assignments.pop(number)

@@ -27,7 +27,7 @@ from .._failures import describe
 from .._io import ASYNC, BLOCKING, IO, P, T, finish
 from .._job_options import EnqueueOptions, check_options
 from .._job_requests import get_job
-from .._jobs import Prepared, further_queues, job
+from .._jobs import Prepared, further_queues, job, registry
 from .._runs import Run, current_job
 from .._values import encode
 from ._results import WorkerLost, result_of
@@ -106,6 +106,8 @@ class Backend(BaseTaskBackend):
         async def run_async(payload: Any, /) -> Any:
             return await self._run_task(ASYNC, task, payload)
 
+        if task.module_path in _declared_tasks:  # Its module was loaded again.
+            registry.pop(task.module_path, None)
         declare = job(name=task.module_path, queue=task.queue_name, timeout=self._timeout, keep_result=True)
         declare(run_async if inspect.iscoroutinefunction(task.func) else run_blocking)
         _declared_tasks[task.module_path] = task
