@@ -3,7 +3,9 @@ import json
 
 import dashboard
 import pytest
+import tokens
 from browser import Page
+from cluster import tribe
 from dashboard import JUDGE, assert_tables_fit, click, show
 from dashboard_jobs import open_page, rows, texts, wait_for_text
 from expectations import post_json
@@ -121,6 +123,31 @@ def test_the_warnings_of_status_are_shown_and_leave_the_score_alone(browser, axe
         show(page, "cluster")
         assert [text.lower() for text in texts(page, ".warnings li")] == warnings
         assert page.evaluate(f"{axe}; {JUDGE}") == []
+
+
+def test_a_single_node_is_well_although_a_cluster_would_refuse_some_of_its_calls(browser, node):
+    with RESPConnection(node.resp_port) as redis:
+        assert redis.pipeline([["EVAL", "return redis.call('INCR', KEYS[1])", 2, "a", "b"]]) == [1]
+    assert "all is well" in tribe("status", "--url", f"http://127.0.0.1:{node.port}").stdout
+    page = open_page(browser, node.port, "cluster")
+    wait_for_text(page, "A cluster would refuse these calls")
+    show(page, "overview")
+    page.wait("document.querySelector('.verdict:not(.idle)')", "the status has answered")
+    assert texts(page, ".verdict h1") == ["All is well"]
+    assert texts(page, "nav .badge") == []
+
+
+def test_a_token_without_the_role_read_is_told_so_and_still_sees_jobs(browser, start_node, tmp_path):
+    node = start_node(tokens=tokens.write(tmp_path / "tokens", [tokens.entry("mailer", ["jobs"])]))
+    page = browser.open(f"http://127.0.0.1:{node.port}/")
+    page.wait("document.activeElement.name === 'token'", "it asks for a token", 60)
+    page.type(tokens.text("mailer"))
+    page.press("Enter")
+    page.wait("/role.*read/.test(document.querySelector('main.overview .problem')?.textContent)", "it names the role")
+    assert texts(page, ".link p") == ["Needs the role read"]
+    assert texts(page, ".waiting") == []
+    show(page, "jobs")
+    wait_for_text(page, "No jobs yet.")
 
 
 def test_all_is_well_only_once_status_has_said_so_and_a_hidden_page_does_not_ask(browser, node):

@@ -11,6 +11,7 @@ import { live, page, watch } from './live.js'
 import { onCursor } from './plot.js'
 import { ago } from './format.js'
 import { badge, newsLine, shape } from './parts.js'
+import { readRefusal } from './trouble.js'
 import { overview } from './views/overview.js'
 import { application } from './views/application.js'
 import { jobs } from './views/jobs.js'
@@ -170,6 +171,7 @@ function navigation() {
 
 function link() {
   const { now } = live
+  if (readRefusal()) return h.p(shape('idle'), h.span('Needs the role read'))
   if (live.link === 'lost')
     return h.p(shape('bad'), h.span('No answer', now && h.small(`for ${ago(now.time).replace(' ago', '')}`)))
   if (!now) return h.p(shape('idle'), h.span('Connecting'))

@@ -61,6 +61,16 @@ export const toneOf = (...checks) =>
 /** Until the status has answered or failed, nobody knows whether all is well. */
 export const isStatusPending = () => !live.status?.data && !live.status?.problem
 
+/** The node's refusal of a token without the role read. Such a token gets no live figures. */
+export const readRefusal = () => (live.status?.problem?.code === 'forbidden' ? live.status.problem : null)
+
+/** A single node also warns of calls that a cluster would refuse. As in `tribe status`, it is still well. */
+function risksOf({ nodes = [], warnings = [] }) {
+  if (nodes.length !== 1) return warnings
+  const [{ id, figures }] = nodes
+  return (figures?.warnings ?? []).map((text) => `${id} ${text}`)
+}
+
 /** What `tribe status` reports beyond the health checks. It changes neither the score nor any alert. */
 export function statusFindings() {
   const { data, problem } = live.status ?? {}
@@ -68,7 +78,7 @@ export function statusFindings() {
 
   // A lost node has several issues in the status, and the health checks already name it.
   const isReported = live.now.health.issues.some(({ check }) => check === 'nodes' || check === 'cluster')
-  return [...(isReported ? [] : (data?.issues ?? [])), ...(data?.warnings ?? [])]
+  return [...(isReported ? [] : (data?.issues ?? [])), ...risksOf(data ?? {})]
 }
 
 /** Capitalises a sentence, unless it begins with the name of a node. @param {string} text */

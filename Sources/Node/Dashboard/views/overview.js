@@ -5,8 +5,8 @@ import { query } from '../api.js'
 import { bytes, count, exact, milliseconds, percent, plural, span } from '../format.js'
 import { endedAlerts, firingIn, lastMinute, live, line, Past, perMinute } from '../live.js'
 import { plot, shadeLegend, tableSwitch } from '../plot.js'
-import { empty, meter, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
-import { isStatusPending, troubles } from '../trouble.js'
+import { empty, meter, problem, rangeSelector, section, shape, share, state, stateIn, table } from '../parts.js'
+import { isStatusPending, readRefusal, troubles } from '../trouble.js'
 import { errorList, loadErrors } from './errors.js'
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine']
@@ -33,7 +33,7 @@ export const overview = {
   },
   draw() {
     const { now } = live
-    if (!now) return h.p({ class: 'waiting' }, 'Loading…')
+    if (!now) return problem(readRefusal()) ?? h.p({ class: 'waiting' }, 'Loading…')
     return [
       verdict(now),
       plots(now),
