@@ -9,13 +9,11 @@ from types import SimpleNamespace
 import pydantic
 import pytest
 import tribe_sdk as tribe
-from django.core.exceptions import PermissionDenied
 from python_client import *
 from python_client import CUT, reply
 from tribe_sdk import _hidden_work
 from tribe_sdk._failures import blame_of, describe
 from waiting import wait_until
-from werkzeug.exceptions import BadGateway, BadRequest, NotFound
 
 
 class Response(SimpleNamespace):
@@ -56,9 +54,7 @@ def invalid_form():
     (error_of("OperationalError", sqlstate="40P01"), "request"), (error_of(sqlstate="42000", errno=1226), "service"),
     (error_of(response=property(lambda _: 1 / 0)), "service"),
     (ExceptionGroup("", [error_of(status=404), OSError()]), "service"),
-    (NotFound(), "request"), (type("NoTour", (NotFound,), {})(), "request"), (error_of(cause=NotFound()), "request"),
-    (BadRequest(), "application"), (BadGateway(), "service"), (error_of(code=404), "service"),
-    (PermissionDenied(), "request"), (error_of("PermissionDenied"), "service"),
+    (error_of(code=404), "service"), (error_of("PermissionDenied"), "service"),
 ])
 def test_a_failure_is_blamed_by_sql_state_then_status_then_class(error, blame):
     assert blame_of(error) == blame

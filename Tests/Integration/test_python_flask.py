@@ -3,9 +3,12 @@ import flask
 import pytest
 import tribe_sdk as tribe
 import tribe_sdk.flask
+from django.core.exceptions import PermissionDenied
 from python_client import *
 from python_frameworks import counted_routes, reported_errors
 from tribe_sdk import testing, track
+from tribe_sdk._failures import blame_of
+from werkzeug.exceptions import BadGateway, BadRequest, NotFound
 
 
 def create_app():
@@ -65,3 +68,17 @@ def test_each_run_has_a_new_context_of_the_last_application():
         testing.run(awaiting.prepare())
     assert endings == [None, failure.value]
     assert not flask.has_app_context()
+
+
+def caused_by(cause):
+    error = RuntimeError()
+    error.__cause__ = cause
+    return error
+
+
+@pytest.mark.parametrize("error, blame", [
+    (NotFound(), "request"), (type("NoTour", (NotFound,), {})(), "request"), (caused_by(NotFound()), "request"),
+    (BadRequest(), "application"), (BadGateway(), "service"), (PermissionDenied(), "request"),
+])
+def test_a_frameworks_refusal_is_no_outage(error, blame):
+    assert blame_of(error) == blame
