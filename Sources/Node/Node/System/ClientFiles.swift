@@ -20,7 +20,8 @@ enum ClientFiles {
                 .anywhere { _, exchange, _ in browser.answer(exchange) })),
         APIRoute(
             Route(
-                .get, "/assets/\(wheelName)", .getPythonClient, .anywhere { _, exchange, _ in wheel.answer(exchange) })),
+                .get, "/assets/\(wheelName)", .getPythonClient,
+                .anywhere { _, exchange, _ in wheel.answer(exchange) })),
     ]
 
     // Not video/mp2t, which `.ts` stands for in the registry of media types.
