@@ -125,7 +125,7 @@ struct RefreshLeasesTests {
         #expect(shard.grantedAt(token, "k") == Version(time: 1, node: 1))
         _ = shard.get("k", 2)
         let directives = try shard.giveUp(token, "k")
-        guard case .validateLease(_, let next) = directives.first else {
+        guard case .grant(_, let next) = directives.first else {
             Issue.record("nothing was granted")
             return
         }
@@ -148,7 +148,7 @@ struct RefreshLeasesTests {
         _ = shard.get("k", 2)
         _ = shard.get("k", 3)
         let directives = shard.invalidated("k")
-        guard case .validateLease(let waiter, let next) = directives.first, directives.count == 1 else {
+        guard case .grant(let waiter, let next) = directives.first, directives.count == 1 else {
             Issue.record("\(directives)")
             return
         }
@@ -171,7 +171,7 @@ struct RefreshLeasesTests {
         let after = try #require(shard.grantedAt(token, "k"))
         #expect(isInvalid(tags, 7, after))
         let directives = try shard.giveUp(token, "k")
-        guard case .validateLease(_, let next) = directives.first else {
+        guard case .grant(_, let next) = directives.first else {
             Issue.record("nothing was granted")
             return
         }
@@ -186,7 +186,7 @@ struct RefreshLeasesTests {
         _ = shard.get("a1", 11)
         let directives = shard.invalidated(prefix: "a")
         let granted = directives.map { directive -> RefreshLeases.WaiterID? in
-            guard case .validateLease(let waiter, _) = directive else { return nil }
+            guard case .grant(let waiter, _) = directive else { return nil }
             return waiter
         }
         #expect(granted == [.init(11), .init(10)])
@@ -212,7 +212,7 @@ struct RefreshLeasesTests {
         _ = shard.get("k", 3, lease: .seconds(5), wait: 60_000)
         #expect(shard.leases.wakeAt == 2_000)
         let directives = shard.tick(1_000)
-        guard case .validateLease(let waiter, let next) = directives.first, directives.count == 1 else {
+        guard case .grant(let waiter, let next) = directives.first, directives.count == 1 else {
             Issue.record("\(directives)")
             return
         }
@@ -243,7 +243,7 @@ struct RefreshLeasesTests {
         let answer = shard.get("k", 3)
         #expect(answer == .waiting)
         let directives = shard.tick()
-        guard case .validateLease(.init(2), _) = directives.first else {
+        guard case .grant(.init(2), _) = directives.first else {
             Issue.record("\(directives)")
             return
         }
@@ -254,7 +254,7 @@ struct RefreshLeasesTests {
         _ = try shard.granted("k", 1, lease: .seconds(2))
         _ = shard.get("k", 2, wait: 2_000)
         let directives = shard.tick(2_000)
-        guard case .validateLease(.init(2), _) = directives.first, directives.count == 1 else {
+        guard case .grant(.init(2), _) = directives.first, directives.count == 1 else {
             Issue.record("\(directives)")
             return
         }
@@ -273,7 +273,7 @@ struct RefreshLeasesTests {
         let token = try shard.granted("k", 1)
         _ = shard.get("k", 2)
         let directives = try shard.giveUp(token, "k")
-        guard case .validateLease(.init(2), let next) = directives.first, directives.count == 1 else {
+        guard case .grant(.init(2), let next) = directives.first, directives.count == 1 else {
             Issue.record("\(directives)")
             return
         }
@@ -290,7 +290,7 @@ struct RefreshLeasesTests {
         for waiter in [2, 3, 3, 99] as [UInt64] { shard.leases.cancelWaiter(.init(waiter)) }
         #expect(shard.leases.waiterCount == 1)
         let directives = try shard.giveUp(token, "k")
-        guard case .validateLease(.init(4), _) = directives.first, directives.count == 1 else {
+        guard case .grant(.init(4), _) = directives.first, directives.count == 1 else {
             Issue.record("\(directives)")
             return
         }

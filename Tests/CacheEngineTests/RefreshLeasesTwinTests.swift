@@ -80,7 +80,7 @@ private struct NaiveLeases {
             return []
         }
         let next = flights[index].waiters.removeFirst()
-        return [.validateLease(next.id, grant(index, lease: next.lease, at: moment))]
+        return [.grant(next.id, grant(index, lease: next.lease, at: moment))]
     }
 
     mutating func passOn(prefix: String, at moment: RefreshLeases.Moment) -> [RefreshLeases.Directive] {
@@ -209,7 +209,7 @@ private struct Duel {
         #expect(directives == expected, label)
         for directive in directives {
             counts["\(directive)".prefix(8).description, default: 0] += 1
-            guard case .validateLease(let waiter, let token) = directive else { continue }
+            guard case .grant(let waiter, let token) = directive else { continue }
             granted.append((token, keyOfWaiter[waiter] ?? ""))
         }
     }

@@ -126,7 +126,7 @@ struct ReplicationCoreTests {
         #expect(
             words(core.handleStateMessage(.answer(round: 2, isSound: true, time: Self.moment(9_000).wall), from: peer))
                 == [])
-        #expect(words(core.readTags(of: peer.node)) == ["trust"])
+        #expect(words(core.handleTagsRead(of: peer.node)) == ["trust"])
     }
 
     /// A version from a clock that is far ahead would beat every later write to its key.
@@ -158,7 +158,7 @@ struct ReplicationCoreTests {
             else { continue }
             let copy = CopyID(node: peer.id, boot: peer.boot)
             _ = core.handleStateMessage(.answer(round: round, isSound: true, time: time), from: copy)
-            _ = core.readTags(of: peer.id)
+            _ = core.handleTagsRead(of: peer.id)
         }
     }
 

@@ -53,8 +53,8 @@ package struct Edition: Hashable, Sendable {
         if reign != other.reign { return reign > other.reign }
         if primary.node != other.primary.node {
             let index = order.firstIndex(of: primary.node) ?? order.count
-            let otherPlace = order.firstIndex(of: other.primary.node) ?? order.count
-            return index == otherPlace ? primary.node < other.primary.node : index < otherPlace
+            let otherIndex = order.firstIndex(of: other.primary.node) ?? order.count
+            return index == otherIndex ? primary.node < other.primary.node : index < otherIndex
         }
         if primary.boot != other.primary.boot { return primary.boot > other.primary.boot }
         return edit > other.edit

@@ -21,7 +21,7 @@ extension PartitionReplica {
                 return answerRecord(to: copy.node)
             }
             if case .leaseRequest(let number, let until) = message.body {
-                return grant(number, until: until, to: copy.node, in: message.reign)
+                return grantLease(number, until: until, to: copy.node, in: message.reign)
             }
             if !holdBack(message, from: copy, &store) { handleFromPrimary(message, copy, &store) }
         case .receipts(let receipts): if !holdBack(message, from: copy, &store) { handleReceipts(receipts, of: copy) }
@@ -78,8 +78,8 @@ extension PartitionReplica {
             guard view.peer(copy.node)?.copy == copy else { return }
             reigning?.volunteers.insert(copy.node)
             reigning?.vacant[copy.node] = nil
-        case .outOfMemory: surrendered(copy)
-        case .leaseGrant(let vote): polled(vote, by: copy)
+        case .outOfMemory: handleOutOfMemory(copy)
+        case .leaseGrant(let vote): handleLeaseGrant(vote, by: copy)
         case .record, .receipts, .replicate, .compare, .exchange, .offer, .dismiss, .pull, .part, .leaseRequest:
             preconditionFailure("not a copy's")
         }

@@ -119,7 +119,7 @@ extension PartitionReplica {
 
     /// Handles a copy whose node has no room for it. The copy may hold entries that no other node has, for example
     /// after a split, so the primary pulls those before it dismisses the copy (Cache rules 18, 22).
-    mutating func surrendered(_ copy: CopyID) {
+    mutating func handleOutOfMemory(_ copy: CopyID) {
         guard view.peer(copy.node)?.copy == copy else { return }
         // The copy repeats its request until it is dismissed. A repeat must not restart a pull that is still running.
         if hasDeclined(copy.node), reigning?.session(with: copy.node) != nil { return }

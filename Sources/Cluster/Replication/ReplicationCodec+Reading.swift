@@ -48,7 +48,7 @@ extension ReplicationCodec {
                     session: try reader.number(), root: try reader.number(), time: try reader.number(),
                     leavesTombstones: try reader.flag()))
         case .ready: body = .ready(session: try reader.number())
-        case .surrender: body = .outOfMemory
+        case .outOfMemory: body = .outOfMemory
         case .pull: body = .pull(number: try reader.number(), keyHash: try reader.number(), start: try start(&reader))
         case .part:
             let number = try reader.number(UInt64.self)
@@ -56,8 +56,8 @@ extension ReplicationCodec {
             let next = try start(&reader)
             let bytes = try reader.raw(Int(try reader.number(UInt32.self)))
             body = .part(.init(number: number, version: version, bytes: bytes, next: next > 0 ? next : nil))
-        case .poll: body = .leaseRequest(number: try reader.number(), until: try reader.time())
-        case .polled: body = .leaseGrant(try vote(&reader))
+        case .leaseRequest: body = .leaseRequest(number: try reader.number(), until: try reader.time())
+        case .leaseGrant: body = .leaseGrant(try vote(&reader))
         }
         try reader.finish()
         return ReplicationMessage(partition: partition, reign: reign, body: body)

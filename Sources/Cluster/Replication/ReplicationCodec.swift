@@ -16,8 +16,9 @@ import Structures
 ///                 drop: reason 1, tombstone 1;
 ///                 clear, stub: nothing; edit: the base's key hash 8 and version 10, length 4, bytes
 ///     receipt     id 16 | executed at 8 | touched 8 | length 2, or FFFF and length 4 | outcome
-///     poll        number 8 | until 8
-///     polled      number 8 | until 8 | tenure 8 | others until 8
+///     leaseRequest
+///                 number 8 | until 8
+///     leaseGrant  number 8 | until 8 | tenure 8 | others until 8
 ///     pull        number 8 | key hash 8 | start 8
 ///     part        number 8 | version 10 | next start 8, or zero | length 4 | bytes
 ///     compare     session 8 | mode 1 | time 8 | floor 8 | root 8 | cursor 8 | wants receipts 1
@@ -30,7 +31,7 @@ import Structures
 ///     acknowledge stream 8 | sequence 8 | pressure 1
 ///     receipts    count 2 | receipts
 ///
-/// The body of `equal`, `differs`, `ready` and `dismiss` is one 8-byte number; `gap`, `holding` and `surrender` have
+/// The body of `equal`, `differs`, `ready` and `dismiss` is one 8-byte number; `gap`, `holding` and `outOfMemory` have
 /// none. Numbers are little-endian, and each message has exactly one encoding.
 package enum ReplicationCodec {
     enum Kind: UInt8 {
@@ -49,11 +50,11 @@ package enum ReplicationCodec {
         case dismiss = 12
         case offer = 13
         case ready = 14
-        case surrender = 15
+        case outOfMemory = 15
         case pull = 16
         case part = 17
-        case poll = 18
-        case polled = 19
+        case leaseRequest = 18
+        case leaseGrant = 19
     }
 
     static let bucketCount = 256
@@ -175,11 +176,11 @@ package enum ReplicationCodec {
         case .dismiss: .dismiss
         case .offer: .offer
         case .ready: .ready
-        case .outOfMemory: .surrender
+        case .outOfMemory: .outOfMemory
         case .pull: .pull
         case .part: .part
-        case .leaseRequest: .poll
-        case .leaseGrant: .polled
+        case .leaseRequest: .leaseRequest
+        case .leaseGrant: .leaseGrant
         }
     }
 

@@ -5,7 +5,7 @@ import Synchronization
 final class NodeAddresses: Sendable {
     /// Scheme, host and port, without a slash at the end. At least one.
     let all: [String]
-    /// The place of the node that answers; -1: none is known to.
+    /// The index of the node that answers; -1: none is known to.
     private let chosen = Atomic(-1)
 
     /// `list`: addresses with commas between, as applications have them in `TRIBE_URL`.

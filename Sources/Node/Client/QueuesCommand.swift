@@ -26,7 +26,8 @@ extension QueuesCommand {
             abstract: "List queues with job counts.",
             discussion: """
                 LATER: scheduled, held and retrying jobs. OLDEST: how long the oldest ready job has waited. \
-                The line of a queue that stands still ends with the cause. --json prints one object per line.
+                The line of a queue that stands still ends with the cause, if that is known. \
+                --json prints one object per line.
 
                 EXAMPLES
                   tribe queues list

@@ -193,7 +193,7 @@ final class SickNetwork {
             perform(
                 process.replication.handleStateMessage(try! StateMessage(decoding: payload.span), from: CopyID(peer)),
                 process)
-            perform(process.replication.readTags(of: peer.id), process)
+            perform(process.replication.handleTagsRead(of: peer.id), process)
         default:
             let path = Array(payload[2..<2 + Int(payload[1])])
             if let answer = Answer(rawValue: payload[0]) {

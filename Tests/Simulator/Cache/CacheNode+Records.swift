@@ -44,7 +44,7 @@ extension CacheNode {
             guard let message = try? StateMessage(decoding: payload.span) else { return }
             perform(core.handleStateMessage(message, from: sender))
             // Nothing here has tags.
-            perform(core.readTags(of: peer.id))
+            perform(core.handleTagsRead(of: peer.id))
         case .exchange: receivedExchange(payload, from: peer.id)
         case .hello, .goodbye, .ping, .pong, .membership, .request, .response, .cancel, .tags, .publish, .jobs:
             preconditionFailure("\(type) is not of the cache")

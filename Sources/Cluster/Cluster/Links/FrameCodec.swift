@@ -97,23 +97,23 @@ package struct FrameDecoder: Sendable {
     package mutating func next() throws(FrameFault) -> Frame? {
         if let fault { throw fault }
         do {
-            while let (frame, opened) = try cut() {
+            while let (frame, opened) = try parseFrame() {
                 kind = kind ?? opened
                 start += frame.size
-                if start == bytes.count { forget(keepingCapacity: true) }
-                if let whole = try join(frame) { return whole }
+                if start == bytes.count { clearBuffer(keepingCapacity: true) }
+                if let whole = try joinParts(frame) { return whole }
             }
             return nil
         } catch {
             fault = error
-            forget(keepingCapacity: false)
+            clearBuffer(keepingCapacity: false)
             joined = []
             throw error
         }
     }
 
     /// Returns the frame itself or the message that it completes, or nil if more parts will follow.
-    private mutating func join(_ frame: Frame) throws(FrameFault) -> Frame? {
+    private mutating func joinParts(_ frame: Frame) throws(FrameFault) -> Frame? {
         guard frame.type.mayBeCut, frame.flags != 0 else { return frame }
         guard frame.flags == Frame.part || frame.flags == Frame.lastPart else { throw .reserved }
         let isLast = frame.flags == Frame.lastPart
@@ -133,13 +133,13 @@ package struct FrameDecoder: Sendable {
         return Frame(type: frame.type, stream: frame.stream, payload: joined)
     }
 
-    private mutating func forget(keepingCapacity: Bool) {
+    private mutating func clearBuffer(keepingCapacity: Bool) {
         bytes.removeAll(keepingCapacity: keepingCapacity)
         start = 0
     }
 
     /// The first frame in the buffer, and the kind of link that it opens.
-    private func cut() throws(FrameFault) -> (Frame, LinkKind?)? {
+    private func parseFrame() throws(FrameFault) -> (Frame, LinkKind?)? {
         let waiting = bytes.span.extracting(start..<bytes.count)
         guard waiting.count >= FrameCodec.headerSize else { return nil }
         // Check the header before the payload arrives, or a stranger could make this node buffer a megabyte.

@@ -19,9 +19,9 @@ struct HomeOwners {
     /// The number of owners per partition.
     let owners: Int
     let caps: PlacementCaps
-    /// Indexed by node place, then by partition.
+    /// Indexed by node index, then by partition.
     let scores: [[Double]]
-    /// For each partition the places of all nodes, strongest claim first.
+    /// For each partition the indexes of all nodes, strongest claim first.
     let claims: [[UInt16]]
     /// Each node's zone number. Where possible, at most `zoneMax` owners of a partition share a zone.
     private let zones: [Int]

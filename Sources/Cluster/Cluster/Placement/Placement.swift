@@ -10,7 +10,7 @@ package struct Placement: Sendable {
     package let epoch: UInt64
     /// The number of owners per partition: the number of home owners, or of present nodes if that is lower.
     package let ownerCount: Int
-    /// `ownerCount` places for each partition, the primary first.
+    /// `ownerCount` indexes for each partition, the primary first.
     private let owners: [UInt16]
 
     /// - Parameter absent: nodes that own nothing for now. Ids outside the roster are ignored.
@@ -29,8 +29,8 @@ package struct Placement: Sendable {
     }
 
     /// The low 53 bits of XXH3 with seed 0, or 1 if they are all zero. The input is the sorted ids, each followed by a
-    /// zero byte; the counts of home owners and of owners, one byte each; and for each partition the places of its home
-    /// owners, then of its owners, two bytes each, little-endian.
+    /// zero byte; the counts of home owners and of owners, one byte each; and for each partition the indexes of its
+    /// home owners, then of its owners, two bytes each, little-endian.
     private static func epoch(order: PlacementOrder, ownerCount: Int, owners: [UInt16]) -> UInt64 {
         var bytes: [UInt8] = []
         for node in order.nodes {

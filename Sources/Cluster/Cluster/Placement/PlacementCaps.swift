@@ -4,7 +4,7 @@
 /// A node holds a partition at most once. One whose share of all copies would exceed the number of partitions holds
 /// each of them once, and the others share the rest by weight.
 struct PlacementCaps {
-    /// Indexed by node place.
+    /// Indexed by node index.
     let primaries: [Int]
     let copies: [Int]
 

@@ -3,11 +3,11 @@
 ///
 /// It is computed once per roster, because it costs far more than the `Placement` that each membership change needs.
 package struct PlacementOrder: Equatable, Sendable {
-    /// Sorted by id. A node's *place* is its index in this array.
+    /// Sorted by id. Other arrays name a node by its index here.
     package let nodes: [PlacementNode]
     /// The number of home owners per partition: `replicas`, or the number of nodes if that is lower.
     package let homeCount: Int
-    /// `nodes.count` places for each partition, one after the other.
+    /// `nodes.count` indexes for each partition, one after the other.
     private let nodeIndexes: [UInt16]
 
     package static let nodesMax = 1_000
@@ -35,7 +35,7 @@ package struct PlacementOrder: Equatable, Sendable {
         self.nodeIndexes = indexes
     }
 
-    /// The places of all nodes: the primary, then the other home owners, then the rest.
+    /// The indexes of all nodes: the primary, then the other home owners, then the rest.
     package func nodeIndexes(of partition: PartitionID) -> ArraySlice<UInt16> {
         let start = Int(partition.rawValue) * nodes.count
         return nodeIndexes[start..<start + nodes.count]

@@ -1,6 +1,6 @@
 /// Numbers the nodes' zones. A node without a zone gets one of its own.
 struct PlacementZones {
-    /// Indexed by node place.
+    /// Indexed by node index.
     let numbers: [Int]
     let count: Int
 

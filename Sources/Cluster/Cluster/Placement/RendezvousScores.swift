@@ -57,7 +57,7 @@ enum RendezvousScores {
         return 64 << fractionBits - log
     }
 
-    /// For each partition, the places of all nodes, lowest score first. Ties go to the lower place.
+    /// For each partition, the indexes of all nodes, lowest score first. Ties go to the lower index.
     static func claims(by scores: [[Double]]) -> [[UInt16]] {
         guard let first = scores.first else { return [] }
         var pairs: [(score: Double, node: UInt16)] = []

@@ -58,7 +58,7 @@ package struct RosterKeeper: Sendable {
     }
 
     package enum Directive: Hashable, Sendable {
-        /// Save the roster, then call `kept`.
+        /// Save the roster, then call `handleSaved`.
         case persist(Roster)
         /// The roster is now in force.
         case adopted(Roster)
@@ -76,7 +76,7 @@ package struct RosterKeeper: Sendable {
         case refused(write: Int)
     }
 
-    /// `kept` is the roster in the data directory. It must belong to the same cluster as `file`.
+    /// `handleSaved` is the roster in the data directory. It must belong to the same cluster as `file`.
     package init(file: Roster, kept: Roster?) {
         precondition(kept.map { $0.cluster == file.cluster } ?? true, "a roster of another cluster was kept")
         // Here, equal generations mean that the file was edited while the node was down, not that operators conflict.

@@ -1,7 +1,7 @@
 package import Cluster
 import Reactor
 
-// As nodes send it to each other. A histogram and a sketch are mostly zeros, so they go as pairs of place and value
+// As nodes send it to each other. A histogram and a sketch are mostly zeros, so they go as pairs of index and value
 // unless that would take more.
 
 extension ApplicationFigures {

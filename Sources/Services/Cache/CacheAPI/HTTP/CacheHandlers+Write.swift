@@ -220,7 +220,7 @@ extension CacheHandlers {
             }
         }
         guard let list = head[.ifNoneMatch] else { return .always }
-        switch readTags(list, "If-None-Match", .weak, &faults) {
+        switch readEntityTags(list, "If-None-Match", .weak, &faults) {
         case nil: return .always
         case .any: return .ifAbsent
         case .one(let version): return .ifNotVersion([version])
@@ -232,10 +232,10 @@ extension CacheHandlers {
     static func readIfMatch(_ head: HTTPRequestHead, _ faults: inout [Problem.Fault]) -> EntityTags? {
         refuseRepeated([(.ifMatch, "If-Match")], head, &faults)
         guard let list = head[.ifMatch] else { return nil }
-        return readTags(list, "If-Match", .strong, &faults)
+        return readEntityTags(list, "If-Match", .strong, &faults)
     }
 
-    private static func readTags(
+    private static func readEntityTags(
         _ list: Span<UInt8>, _ header: String, _ comparison: EntityTags.Comparison,
         _ faults: inout [Problem.Fault]
     ) -> EntityTags? {

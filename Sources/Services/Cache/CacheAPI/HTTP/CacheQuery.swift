@@ -36,8 +36,8 @@ struct CacheQuery {
         guard !query.isEmpty else { return }
         var fields = QueryFields(query)
         for name in allowed {
-            guard let value = fields.bytes(name.rawValue), let index = fields.range(of: name.rawValue) else { continue }
-            read(name, value, raw: query.extracting(index))
+            guard let value = fields.bytes(name.rawValue), let range = fields.range(of: name.rawValue) else { continue }
+            read(name, value, raw: query.extracting(range))
         }
         faults += fields.allFaults
         if stale != nil, ttl == nil { fault(.stale, "Without a ttl an entry never becomes stale: add ttl=.") }

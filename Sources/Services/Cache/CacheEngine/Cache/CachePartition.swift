@@ -44,8 +44,8 @@ struct CachePartition: ~Copyable {
 }
 
 /// The partitions of one table: those whose number modulo `loopCount` is `loop`. A partition's index in this set is
-/// called its *place*. The partitions of durable databases come last. Each of those is tied to a cache partition, its
-/// *home*, and stays empty unless the home is on this loop.
+/// called its *local partition*. The partitions of durable databases come last. Each of those is tied to a cache
+/// partition, its *home*, and stays empty unless the home is on this loop.
 @safe
 struct PartitionSet: ~Copyable {
     let loop: Int

@@ -204,7 +204,7 @@ extension CacheShard {
             let directive = directives[done]
             done += 1
             switch directive {
-            case .validateLease(let id, let token): directives += passLease(token, to: id, answersLater)
+            case .grant(let id, let token): directives += passLease(token, to: id, answersLater)
             case .answerFresh(let id): answer(unpark(id.rawValue), .fresh, answersLater)
             case .answerMiss(let id): answer(unpark(id.rawValue), .miss, answersLater)
             case .answerMoved(let id): answer(unpark(id.rawValue), .moved, answersLater)

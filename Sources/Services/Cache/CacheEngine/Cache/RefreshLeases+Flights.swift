@@ -132,7 +132,7 @@ extension RefreshLeases {
         let waiter = dequeue(first)
         flights[flight].loadName = waiter.loadName
         let token = grant(flight, lease: waiter.lease, at: moment, using: &generator)
-        directives.append(.validateLease(waiter.id, token))
+        directives.append(.grant(waiter.id, token))
     }
 
     mutating func end(_ flight: Int) {

@@ -14,7 +14,7 @@ package import Reactor
 ///   deleted all the time is loaded at most once per delete, and is never stale.
 ///
 /// A tag has no list of its keys, so invalidating it cannot void their leases directly. Instead a lease remembers when
-/// it was granted, and the PUT that stores the value checks for later invalidations (see `grant`).
+/// it was granted, and the PUT that stores the value checks for later invalidations (see `validateLease`).
 ///
 /// The numbers of leases and waiters are limited. Past a limit the answer is an immediate miss, and the caller loads
 /// without stampede control. The shard limits their memory. No operation costs more for a key with many waiters: they
@@ -89,7 +89,7 @@ package struct RefreshLeases: Sendable {
 
     package enum Directive: Hashable, Sendable {
         /// The waiter now holds the lease and should load.
-        case validateLease(WaiterID, LeaseToken)
+        case grant(WaiterID, LeaseToken)
         /// A value was stored, so read the table again and answer the waiter with the key's current entry.
         case answerFresh(WaiterID)
         /// The waiter gets a miss, because it timed out or was dismissed.

@@ -1,10 +1,10 @@
 import HeapModule
 package import Reactor
 
-/// A queue with at most one deadline per *place*, which is the index of a replica on its loop. A pure core.
+/// A queue with at most one deadline per local partition. A pure core.
 ///
-/// Postponing a deadline costs nothing until the old deadline is due, when the place is requeued. An earlier deadline
-/// is queued at once, and the old heap entry is skipped.
+/// Postponing a deadline costs nothing until the old deadline is due, when the partition is requeued. An earlier
+/// deadline is queued at once, and the old heap entry is skipped.
 package struct DeadlineQueue: Sendable {
     private struct Entry: Comparable, Sendable {
         let time: MonotonicTime
@@ -16,9 +16,9 @@ package struct DeadlineQueue: Sendable {
     }
 
     private var heap: Heap<Entry> = []
-    /// Each place's deadline, or `.never` for none.
+    /// Each partition's deadline, or `.never` for none.
     private var times: [MonotonicTime]
-    /// The time of each place's valid heap entry, or `.never` for none.
+    /// The time of each partition's valid heap entry, or `.never` for none.
     private var queued: [MonotonicTime]
 
     package init(count: Int) {
@@ -36,7 +36,7 @@ package struct DeadlineQueue: Sendable {
     /// A lower bound on the next deadline.
     package var next: MonotonicTime { heap.min?.time ?? .never }
 
-    /// Returns the next place that is due and clears its deadline. Nil if none is due.
+    /// Returns the next partition that is due and clears its deadline. Nil if none is due.
     package mutating func popDue(now: MonotonicTime) -> Int? {
         while let entry = heap.min, entry.time <= now {
             heap.removeMin()

@@ -161,7 +161,7 @@ extension ReplicationHub {
     }
 
     private func noteTags(of id: NodeID) {
-        if !tags.isReading(id) { perform(core.readTags(of: id)) }
+        if !tags.isReading(id) { perform(core.handleTagsRead(of: id)) }
     }
 }
 

@@ -41,7 +41,7 @@ extension JobMachine {
             try database.prepare("DELETE FROM \(rows) = ?").bind(queue.id.rawValue).run()
         }
         tables.keys.forgetWake()
-        // The places of all later queues change.
+        // The indexes of all later queues change.
         queues = try QueueTable(database)
         waitCounts[name] = nil
         return .leftovers(leftovers)

@@ -108,11 +108,11 @@ extension JobMachine {
             let type = state == .ready || state == .dead ? filter.type : nil
             return try lists.next(max, state, in: queues.rows[queueIndex].id, type: type, after: position)
         }
-        return try merged(filter, state, after: position, max: max)
+        return try mergedPositions(filter, state, after: position, max: max)
     }
 
     /// The jobs of a state in all queues, in that state's order.
-    private func merged(
+    private func mergedPositions(
         _ filter: JobFilter, _ state: JobState, after position: JobPosition?, max: Int
     ) throws(DatabaseFault) -> [JobPosition] {
         var found: [JobPosition] = []

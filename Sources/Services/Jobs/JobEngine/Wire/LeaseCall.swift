@@ -2,7 +2,7 @@ package import Cluster
 
 /// A lease on its way to a node that leads some of its queues' partitions:
 ///
-///     call  id 16 | waits 1 | waited 4 | place 2 | nodes 2 | count 4 | (partition 2 | lease) …
+///     call  id 16 | waits 1 | waited 4 | index 2 | nodes 2 | count 4 | (partition 2 | lease) …
 package struct LeaseCall: Hashable, Sendable {
     /// The request id. A retry keeps the same id, so that nothing is leased twice.
     package var id: WriteID

@@ -13,7 +13,7 @@ struct SubscriberQuestion: Sendable {
     /// The limit on the channel bytes in one message. No client can subscribe to a single name that exceeds it.
     private static let bytesMax = 48 << 10
 
-    /// The places of the channels, in groups that each fit one message.
+    /// The indexes of the channels, in groups that each fit one message.
     fileprivate var pages: [[Int]] {
         var pages: [[Int]] = []
         var room = 0

@@ -8,7 +8,7 @@ struct CarriedTexts {
     private var unhashed: [ArgumentList] = []
     private var calls: [ScriptName: ArgumentList] = [:]
 
-    mutating func note(_ command: Command, _ arguments: Arguments) {
+    mutating func recordText(_ command: Command, _ arguments: Arguments) {
         if command.isScript, !command.namesScript { unhashed.append(ArgumentList(arguments)) }
     }
 

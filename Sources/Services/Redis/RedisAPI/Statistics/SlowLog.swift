@@ -30,7 +30,7 @@ struct SlowLogEntry: Sendable {
     let time: UInt64
     let microseconds: UInt64
     let words: [[UInt8]]
-    /// The place of the first key in the whole command, of which `words` may have only the start.
+    /// The index of the first key in the whole command, of which `words` may have only the start.
     let keyIndex: Int?
     let address: String
     let clientName: [UInt8]

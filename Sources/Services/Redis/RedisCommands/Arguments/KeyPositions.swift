@@ -54,10 +54,10 @@ package struct KeyPositions: Sendable, Equatable {
 
     package var isNone: Bool { first == 0 }
 
-    /// The places depend on the words of a call, not only on how many there are.
+    /// The indexes depend on the words of a call, not only on how many there are.
     package var isMovable: Bool { search != .fixed }
 
-    /// The places of the keys in a call. A malformed call may have none, and its handler must then touch none.
+    /// The indexes of the keys in a call. A malformed call may have none, and its handler must then touch none.
     package func indexes(in arguments: Arguments) -> KeyIndexes {
         switch search {
         case .fixed: return indexes(in: arguments.count)
@@ -69,7 +69,7 @@ package struct KeyPositions: Sendable, Equatable {
         }
     }
 
-    /// The places of fixed keys among `count` words, a number of words that the command takes.
+    /// The indexes of fixed keys among `count` words, a number of words that the command takes.
     package func indexes(in count: Int) -> KeyIndexes {
         guard first > 0 else { return KeyIndexes(0..<0) }
         let end = min(last < 0 ? count + last : last, count - 1) + 1
@@ -129,7 +129,7 @@ package struct KeyPositions: Sendable, Equatable {
     }
 }
 
-/// The places of the keys in one call, in ascending order.
+/// The indexes of the keys in one call, in ascending order.
 package struct KeyIndexes: Sequence, IteratorProtocol, Sendable {
     /// Word 1 is a key too, and comes before the range.
     private var includesFirstWord: Bool

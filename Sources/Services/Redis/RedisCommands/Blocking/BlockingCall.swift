@@ -3,7 +3,7 @@ package import Reactor
 
 /// A call that takes from whichever of its keys has something: a blocking command, LMPOP or ZMPOP.
 ///
-/// It holds only places and options, so it is the same before and after the call is bound to a database.
+/// It holds only indexes and options, so it is the same before and after the call is bound to a database.
 package struct BlockingCall: Sendable {
     private enum Form: Sendable {
         /// The keys, then a timeout.
@@ -18,7 +18,7 @@ package struct BlockingCall: Sendable {
     private let form: Form
     /// Milliseconds, where zero is for ever. Nil if the call does not block.
     package let timeout: UInt64?
-    /// The places of the keys that it takes from.
+    /// The indexes of the keys that it takes from.
     package let indexes: Range<Int>
     /// The streams, as positions among the keys, whose id is `$`.
     package private(set) var unresolvedKeys: [Int] = []

@@ -25,7 +25,7 @@ struct GeoRequest {
     private(set) var withDistance = false
     private(set) var withHash = false
     private(set) var withCoordinates = false
-    /// The place of the key to store the result under.
+    /// The index of the key to store the result under.
     private(set) var destination: Int?
     private(set) var storesDistances = false
 

@@ -167,7 +167,7 @@ private struct FieldRequest {
         read("fxx", arguments) ? true : read("fnx", arguments) ? false : nil
     }
 
-    /// The places of the rest of the words. `width`: words for each field.
+    /// The indexes of the rest of the words. `width`: words for each field.
     func readFields(_ arguments: Arguments, width: Int = 1) throws(CommandError) -> Range<Int> {
         guard index + 1 < arguments.count, arguments.has("fields", at: index) else {
             throw CommandError("ERR FIELDS and their number must follow the options, of which each kind may stand once")

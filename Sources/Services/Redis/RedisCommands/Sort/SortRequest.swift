@@ -10,7 +10,7 @@ package struct SortRequest {
     private(set) var sorts = true
     private(set) var weight: SortPattern?
     private(set) var outputs: [SortPattern] = []
-    /// The place of the key to store the result under.
+    /// The index of the key to store the result under.
     private(set) var destination: Int?
     private var offset = 0
     /// Negative for no limit.

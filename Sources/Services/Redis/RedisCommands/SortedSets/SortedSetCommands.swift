@@ -162,7 +162,7 @@ struct AddOptions {
     var onlyLess = false
     var countsUpdates = false
     var increments = false
-    /// The place of the first word behind them.
+    /// The index of the first word behind them.
     var end = 2
 
     /// Nil if the options leave the member out. Throws only with `increments`, before anything changes.

@@ -20,7 +20,7 @@ package struct SortedSetRange {
 
     private let bounds: Bounds
 
-    /// `lower` and `upper` are the places of the words.
+    /// `lower` and `upper` are the indexes of the words.
     init(_ unit: Unit, _ arguments: Arguments, lower: Int, upper: Int) throws(CommandError) {
         switch unit {
         case .rank: bounds = .ranks(try arguments.integer(lower), try arguments.integer(upper))

@@ -21,7 +21,7 @@ struct StreamRead: Sendable {
     private(set) var timeout: UInt64?
     private(set) var member: (group: [UInt8], consumer: [UInt8])?
     private(set) var needsAcknowledgement = true
-    /// The places of the keys. Their ids follow.
+    /// The indexes of the keys. Their ids follow.
     private(set) var indexes = 0..<0
 
     /// XREADGROUP and XAUTOCLAIM stop at this many bytes of reply and bookkeeping, as if COUNT had been reached. They

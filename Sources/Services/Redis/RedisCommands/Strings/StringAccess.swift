@@ -82,16 +82,16 @@ extension Reply {
     package static let sharedMin = 16 << 10
 }
 
-/// A range of places as clients give it: both ends belong to it, and below zero they are counted from the end.
+/// A range of offsets as clients give it: both ends belong to it, and below zero they are counted from the end.
 package enum OffsetRange {
-    /// The places among `count`; nil: none.
+    /// The offsets among `count`; nil: none.
     package static func range(from start: Int64, through end: Int64, in count: Int) -> ClosedRange<Int>? {
         let first = clamped(start, count)
         let last = min(clamped(end, count), count - 1)
         return first <= last ? first...last : nil
     }
 
-    /// Ends that are both before the first place and stand in the wrong order name no place. Without this, they would
+    /// Ends that are both before the first offset and stand in the wrong order name no offset. Without this, they would
     /// name the first.
     package static func isCrossed(_ start: Int64, _ end: Int64) -> Bool { start < 0 && end < 0 && start > end }
 
