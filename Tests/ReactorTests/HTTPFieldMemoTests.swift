@@ -5,30 +5,45 @@ import Testing
 struct HTTPFieldMemoTests {
     private static let fields = "Host: a\r\nAuthorization: Bearer one \r\nX-Empty:\r\nConnection: keep-alive\r\n\r\n"
 
-    private func read(_ text: String, by decoder: inout HTTPRequestDecoder) -> String {
+    private static let writes = [
+        "Host: a\r\nContent-Length: 3\r\nAccept: */*\r\nidempotency-key: k1 \r\nAuthorization: Bearer one\r\n\r\nabc",
+        "Idempotency-Key:\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: x\r\nContent-Length:3\r\n\r\nabc",
+        "Host: a\r\nContent-Length: 0\r\n\r\n", "Host: a\r\nIdempotency-Key: k1\r\nIdempotency-Key: k2\r\n\r\n",
+    ]
+
+    /// Every event in `text`, with all that a head says.
+    private func read(_ text: String, by decoder: inout HTTPRequestDecoder) -> [String] {
         let (bytes, head) = (Array(text.utf8), HTTPRequestHead())
         func string(_ span: Span<UInt8>) -> String { String(decoding: [UInt8](span: span), as: UTF8.self) }
+        var events: [String] = []
+        var start = 0
         do {
-            let (event, consumed) = try decoder.next(bytes.span, into: head)
-            guard event == .head else { return "\(event)" }
-            let fields = (0..<head.fieldCount).map { "\(string(head.name(at: $0)))=\(string(head.value(at: $0)))" }
-            return "\(consumed) \(head.method) \(string(head.path)) \(string(head.query)) \(head.versionMinor) "
-                + "\(head.keepAlive) \(head.body) \(fields) \(string(head.valueOrEmpty(of: .authorization)))"
+            while true {
+                let (event, consumed) = try decoder.next(bytes.span.extracting(start...), into: head)
+                start += consumed
+                events.append("\(event) \(start)")
+                if event == .incomplete { return events }
+                guard event == .head else { continue }
+                let fields = (0..<head.fieldCount).map { "\(string(head.name(at: $0)))=\(string(head.value(at: $0)))" }
+                events.append(
+                    "\(head.method) \(string(head.path)) \(string(head.query)) \(head.versionMinor) \(head.keepAlive) "
+                        + "\(head.body) \(fields) \(string(head.valueOrEmpty(of: .authorization)))")
+            }
         } catch {
-            return "\(error)"
+            return events + ["\(error)"]
         }
     }
 
-    private func warmDecoder() -> HTTPRequestDecoder {
+    private func warmDecoder(_ fields: String = fields) -> HTTPRequestDecoder {
         var decoder = HTTPRequestDecoder(limits: HTTPLimits())
-        for _ in 0..<2 { _ = read("GET /first HTTP/1.1\r\n" + Self.fields, by: &decoder) }
+        for _ in 0..<2 { _ = read("POST /first HTTP/1.1\r\n" + fields, by: &decoder) }
         let remembers = decoder.remembersFields
         #expect(remembers)
         return decoder
     }
 
-    private func expectSameReading(of text: String) {
-        var warm = warmDecoder()
+    private func expectSameReading(of text: String, after fields: String = fields) {
+        var warm = warmDecoder(fields)
         var fresh = HTTPRequestDecoder(limits: HTTPLimits())
         let readings = (read(text, by: &warm), read(text, by: &fresh))
         #expect(readings.0 == readings.1, "\(text.debugDescription)")
@@ -44,16 +59,54 @@ struct HTTPFieldMemoTests {
         expectSameReading(of: line + Self.fields + "GET /next")
     }
 
-    @Test func anyChangedOrMissingByte() {
-        let bytes = Array(("GET /x HTTP/1.1\r\n" + Self.fields).utf8)
+    @Test(arguments: [fields] + writes)
+    func anyChangedAddedOrMissingByte(_ fields: String) {
+        let bytes = Array(("PUT /x HTTP/1.1\r\n" + fields + "GET / HTTP/1.1\r\nHost: b\r\n\r\n").utf8)
+        func check(_ bytes: some Collection<UInt8>) {
+            expectSameReading(of: String(decoding: bytes, as: UTF8.self), after: fields)
+        }
         for index in bytes.indices {
-            expectSameReading(of: String(decoding: bytes[..<index], as: UTF8.self))
-            for byte in Array("z \r\n:".utf8) {
-                var changed = bytes
-                changed[index] = byte
-                expectSameReading(of: String(decoding: changed, as: UTF8.self))
+            check(bytes[..<index])
+            check(bytes[..<index] + bytes[(index + 1)...])
+            for byte in Array("z0 \t\r\n:\0".utf8) {
+                check(bytes[..<index] + [byte] + bytes[index...])
+                check(bytes[..<index] + [byte] + bytes[(index + 1)...])
             }
         }
+    }
+
+    @Test(arguments: [
+        "", " 0", " 12", "5", "  5", " 5 ", " +5", " 5, 5", " 99999999999999999999", " 5\r\nContent-Length: 6",
+        " 5\r\nTransfer-Encoding: chunked", " 5\nTransfer-Encoding: chunked", " 5\r\n 6", " 5\r\n\r\nGET / HTTP/1.1",
+        " 5\rX: y", " " + String(repeating: "0", count: 2_000) + "5", " " + String(repeating: "0", count: 70_000),
+    ])
+    func anyValueInTheVaryingFields(_ value: String) {
+        for (length, key) in [(value, " k"), (" 5", value), (value, value)] {
+            let fields =
+                "Content-Length:\(length)\r\nAccept: */*\r\nidempotency-key:\(key)\r\nAuthorization: Bearer one"
+            let text = "PUT /x HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n123456789012GET /next"
+            expectSameReading(of: text, after: Self.writes[0])
+        }
+    }
+
+    @Test func otherLengthsAndKeysAreNoMisses() {
+        var decoder = HTTPRequestDecoder(limits: HTTPLimits())
+        for length in 1...12 {
+            let body = String(repeating: "x", count: length)
+            let fields = "Host: a\r\nIdempotency-Key: \(body)\r\nContent-Length: \(length)\r\n\r\n"
+            _ = read("POST / HTTP/1.1\r\n" + fields + body, by: &decoder)
+        }
+        let remembers = decoder.remembersFields
+        #expect(remembers)
+    }
+
+    @Test func writesLeaveTheMemoOfReads() {
+        var decoder = warmDecoder()
+        for number in 1...8 {
+            _ = read("PUT / HTTP/1.1\r\nHost: h\(number)\r\nContent-Length: 1\r\n\r\nx", by: &decoder)
+        }
+        let remembers = decoder.remembersFields
+        #expect(remembers)
     }
 
     @Test func fourMissesInARowEndIt() {

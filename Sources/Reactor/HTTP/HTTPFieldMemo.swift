@@ -1,12 +1,31 @@
-/// The field lines of a connection's last request without a body, and their parsed form.
+/// The field lines of a connection's last request, and their parsed form.
 ///
-/// Most clients repeat their fields byte for byte, and then only the request line has to be read. A memo holds only
-/// bytes that the validator and http_parser have both passed, and no field that frames a body.
+/// Most clients repeat their fields byte for byte, except for the values of `Content-Length` and `Idempotency-Key`.
+/// Then only those two lines and the request line have to be read. A memo holds only bytes that the validator and
+/// http_parser have both passed, and it never says how a body is framed.
 final class HTTPFieldMemo {
+    /// A field whose value may differ in the next head. The offsets count from the start of `lines`.
+    struct VaryingField {
+        let position: Int
+        let lineStart: Int
+        let afterColon: Int
+        let lineEnd: Int
+    }
+
+    /// The offsets in a head that repeats a memo.
+    struct Match {
+        /// The lines of the varying fields, each with its line break.
+        var lines = InlineArray<2, Range<Int>>(repeating: 0..<0)
+        var lineCount = 0
+        var end: Int
+    }
+
     /// From the first field through the empty line, so that a match is the whole rest of a head.
     let lines: [UInt8]
     /// Their positions count from the start of `lines`.
     let fields: [HTTPRequestHead.Field]
+    /// In the order of their lines.
+    let varying: [VaryingField]
     let firsts: InlineArray<64, UInt8>
     let counts: InlineArray<64, UInt8>
     let keepAlive: Bool
@@ -27,12 +46,46 @@ final class HTTPFieldMemo {
         self.keepAlive = keepAlive
         self.firsts = firsts
         self.counts = counts
+        let length = Int(firsts[Int(HTTPFieldName.contentLength.rawValue)]) - 1
+        let key = Int(firsts[Int(HTTPFieldName.idempotencyKey.rawValue)]) - 1
+        var varying: [VaryingField] = []
+        for position in fields.indices where position == length || position == key {
+            let end = position + 1 < fields.count ? Int(fields[position + 1].nameStart) : lines.count - 2
+            varying.append(
+                VaryingField(
+                    position: position, lineStart: Int(fields[position].nameStart),
+                    afterColon: Int(fields[position].nameEnd) + 1, lineEnd: end))
+        }
+        self.varying = varying
+    }
+
+    var hasContentLength: Bool { counts[Int(HTTPFieldName.contentLength.rawValue)] > 0 }
+
+    /// Nil unless the field lines that begin at `start` repeat this memo. The varying values are not checked.
+    @inline(__always)
+    func match(_ bytes: Span<UInt8>, from start: Int) -> Match? {
+        var match = Match(end: start)
+        var known = 0
+        for field in varying {
+            guard repeats(known..<field.afterColon, in: bytes, at: match.end) else { return nil }
+            let valueStart = match.end + field.afterColon - known
+            guard let lineFeed = bytes.extracting(valueStart...).firstIndex(of: .lineFeed) else { return nil }
+            let lineStart = match.end + field.lineStart - known
+            match.end = valueStart + lineFeed + 1
+            match.lines[match.lineCount] = lineStart..<match.end
+            match.lineCount += 1
+            known = field.lineEnd
+        }
+        guard repeats(known..<lines.count, in: bytes, at: match.end) else { return nil }
+        match.end += lines.count - known
+        return match
     }
 
     /// Takes constant time, because a proxy sends the tokens of different clients over one connection.
-    func isPrefix(of bytes: Span<UInt8>) -> Bool {
+    private func repeats(_ part: Range<Int>, in bytes: Span<UInt8>, at start: Int) -> Bool {
         let lines = lines
-        return bytes.extracting(first: lines.count).isEqualInConstantTime(to: lines.span)
+        let candidate = bytes.extracting(start...).extracting(first: part.count)
+        return candidate.isEqualInConstantTime(to: lines.span.extracting(part))
     }
 }
 

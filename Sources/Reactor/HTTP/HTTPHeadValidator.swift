@@ -96,6 +96,12 @@ struct HTTPHeadValidator {
         return false
     }
 
+    /// Skips to `line`, and checks it as one whole field line. The skipped lines must have passed in an earlier head.
+    mutating func passField(_ line: Range<Int>, of bytes: Span<UInt8>) -> Bool {
+        position = UInt16(line.lowerBound)
+        return (try? advance(over: bytes.extracting(first: line.upperBound))) == false && state == .line
+    }
+
     /// Reads from `start` to the end of the state or of the bytes, and returns where it stopped.
     private mutating func readCurrentState(_ bytes: Span<UInt8>, _ start: Int) throws(HTTPFault) -> Int {
         switch state {

@@ -21,6 +21,15 @@ extension HTTPRequestDecoder {
             var targetEnd = 0
             var isComplete = false
 
+            init() {}
+
+            init(of head: HTTPRequestHead) {
+                // Only C reads through this pointer, and C lets `char` alias any bytes.
+                unsafe base = UnsafeRawPointer(head.base).assumingMemoryBound(to: CChar.self)
+                unsafe fields = head.fields
+                fieldMax = head.fieldCount
+            }
+
             static func of(_ parser: UnsafeMutablePointer<http_parser>?) -> UnsafeMutablePointer<Report>? {
                 unsafe parser?.pointee.data?.assumingMemoryBound(to: Report.self)
             }
@@ -57,8 +66,7 @@ extension HTTPRequestDecoder {
         /// parser and the validator disagree.
         mutating func readHead(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Bool {
             guard let report = read(head, passedBy: gate) else { return false }
-            return isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
-                && report.isComplete == (gate.body == .none)
+            return agreesOnFields(report, with: gate)
         }
 
         /// The same for a validator that has read only the request line.
@@ -66,20 +74,36 @@ extension HTTPRequestDecoder {
             read(head, passedBy: gate) != nil
         }
 
+        /// Continues after `readRequestLine` with only the lines of `match` and the empty line.
+        mutating func readVaryingFields(
+            _ head: HTTPRequestHead, _ match: HTTPFieldMemo.Match, passedBy gate: HTTPHeadValidator
+        ) -> Bool {
+            var report = Report(of: head)
+            for index in 0..<match.lineCount {
+                guard read(match.lines[index], into: &report) else { return false }
+            }
+            return read(match.end - 2..<match.end, into: &report) && agreesOnFields(report, with: gate)
+        }
+
+        private func agreesOnFields(_ report: Report, with gate: HTTPHeadValidator) -> Bool {
+            isFramed(gate.body) && report.fieldCount == Int(gate.fieldCount)
+                && report.isComplete == (gate.body == .none)
+        }
+
+        /// Parses a part of the report's head. Returns false if the parser stops early.
+        @inline(__always)
+        private mutating func read(_ part: Range<Int>, into report: inout Report) -> Bool {
+            guard let base = unsafe report.base else { return false }
+            return unsafe run(base + part.lowerBound, part.count, Self.headSettings, &report) == part.count
+        }
+
         /// Reads as far as the validator has. Nil if the two disagree about the request line.
         @inline(__always)
         private mutating func read(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) -> Report? {
             unsafe http_parser_init(&raw, HTTP_REQUEST)
-            var report = Report()
-            unsafe report.fields = head.fields
-            report.fieldMax = head.fieldCount
-            let base = unsafe head.base
-            let consumed = unsafe base.withMemoryRebound(to: CChar.self, capacity: gate.length) { base in
-                unsafe report.base = UnsafePointer(base)
-                return unsafe run(base, gate.length, Self.headSettings, &report)
-            }
+            var report = Report(of: head)
             let agrees =
-                consumed == gate.length && isVersion(gate.versionMinor) && isMethod(gate.method)
+                read(0..<gate.length, into: &report) && isVersion(gate.versionMinor) && isMethod(gate.method)
                 && report.targetStart == Int(gate.targetStart) && report.targetEnd == Int(gate.targetEnd)
             return agrees ? report : nil
         }

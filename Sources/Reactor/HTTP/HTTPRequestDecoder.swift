@@ -104,7 +104,7 @@ package struct HTTPRequestDecoder: ~Copyable {
     ) throws(HTTPFault) -> (event: Event, consumed: Int) {
         let bytes = input.extracting(droppingFirst: start)
         if gate.length == 0, let memo, let length = try readRepeatedHead(bytes, memo, into: head) {
-            phase = .idle
+            beginBody(head.body)
             memoMisses = 0
             return (.head, start + length)
         }
@@ -115,14 +115,17 @@ package struct HTTPRequestDecoder: ~Copyable {
         guard parser.readHead(head, passedBy: passed) else { throw .readingsDiffer }
         head.index()
         head.setRequestLine(passed)
-        switch passed.body {
-        case .none:
-            phase = .idle
-            memoizeFields(head, passedBy: passed)
+        memoizeFields(head, passedBy: passed)
+        beginBody(passed.body)
+        return (.head, start + passed.length)
+    }
+
+    private mutating func beginBody(_ body: HTTPRequestHead.Body) {
+        switch body {
+        case .none: phase = .idle
         case .length(let length): phase = .length(length)
         case .chunked: phase = .chunkSize
         }
-        return (.head, start + passed.length)
     }
 
     /// Returns the length of the head, or nil if it has to be read in full.
@@ -130,25 +133,34 @@ package struct HTTPRequestDecoder: ~Copyable {
         _ input: Span<UInt8>, _ memo: HTTPFieldMemo, into head: HTTPRequestHead
     ) throws(HTTPFault) -> Int? {
         let bytes = input.extracting(first: gate.limits.headerMax)
-        guard let lineFeed = bytes.firstIndex(of: .lineFeed), memo.isPrefix(of: bytes.extracting((lineFeed + 1)...))
-        else { return nil }
+        guard let lineFeed = bytes.firstIndex(of: .lineFeed), let match = memo.match(bytes, from: lineFeed + 1) else {
+            return nil
+        }
         var line = gate
         _ = try line.advance(over: bytes.extracting(first: lineFeed + 1))
         // The rules for fields depend on the version, and an absolute target has to match `Host`.
         guard line.state == .line, line.versionMinor == 1, line.authorityStart == 0 else { return nil }
-        let length = line.length + memo.lines.count
-        head.load(bytes.extracting(first: length), fieldCount: memo.fields.count)
-        guard parser.readRequestLine(head, passedBy: line) else { throw .readingsDiffer }
-        head.recall(memo, behind: line)
-        return length
+        var fields = line
+        for index in 0..<match.lineCount {
+            guard fields.passField(match.lines[index], of: bytes) else { return nil }
+        }
+        head.load(bytes.extracting(first: match.end), fieldCount: memo.fields.count)
+        guard parser.readRequestLine(head, passedBy: line),
+            match.lineCount == 0 || parser.readVaryingFields(head, match, passedBy: fields)
+        else { throw .readingsDiffer }
+        head.recall(memo, match, from: line.length, passedBy: fields)
+        return match.end
     }
 
     /// A connection's first request is not remembered, because many connections have no second.
     private mutating func memoizeFields(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) {
+        // A connection that mixes reads and writes keeps the memo of its reads.
+        if gate.body != .none, let memo, !memo.hasContentLength { return }
         if memo != nil { memoMisses += 1 }
         let isWanted = hasReadHead && memoMisses < HTTPFieldMemo.missesMax
         hasReadHead = true
-        let isFit = gate.seen == .host && gate.versionMinor == 1 && gate.length <= HTTPFieldMemo.headMax
+        let isPlain = gate.seen.subtracting(.contentLength) == .host
+        let isFit = isPlain && gate.versionMinor == 1 && gate.length <= HTTPFieldMemo.headMax
         memo = isWanted && isFit ? head.memo(from: Int(gate.targetEnd) + " HTTP/1.1\r\n".utf8.count) : nil
     }
 

@@ -229,13 +229,27 @@ extension HTTPRequestHead {
             counts: counts, keepAlive: line.keepAlive)
     }
 
-    /// Replaces all steps after `load`, for a head whose field lines match `memo`. `gate` has read its request line.
-    func recall(_ memo: HTTPFieldMemo, behind gate: HTTPHeadValidator) {
+    /// Replaces all steps after `load`, for a head whose field lines begin at `start` and match `memo`. `gate` has read
+    /// its request line and its varying fields.
+    func recall(_ memo: HTTPFieldMemo, _ match: HTTPFieldMemo.Match, from start: Int, passedBy gate: HTTPHeadValidator)
+    {
         let known = memo.fields
         let fields = unsafe fields
-        let start = UInt16(gate.length)
         precondition(known.count == fieldCount, "\(known.count) fields in room for \(fieldCount)")
-        for position in known.indices { unsafe fields[position] = known[position].moved(by: start) }
+        var offset = UInt16(start)
+        var next = 0
+        for index in 0..<match.lineCount {
+            let varying = memo.varying[index]
+            let lineEnd = match.lines[index].upperBound
+            for position in next...varying.position { unsafe fields[position] = known[position].moved(by: offset) }
+            let afterColon = Int(unsafe fields[varying.position].nameEnd) + 1
+            let value = readable(0, UInt16(lineEnd)).trimmingBlanks(afterColon..<lineEnd - 2)
+            unsafe fields[varying.position].valueStart = UInt16(value.lowerBound)
+            unsafe fields[varying.position].valueEnd = UInt16(value.upperBound)
+            offset = UInt16(lineEnd) &- UInt16(varying.lineEnd)
+            next = varying.position + 1
+        }
+        for position in next..<known.count { unsafe fields[position] = known[position].moved(by: offset) }
         firsts = memo.firsts
         counts = memo.counts
         setRequestLine(gate, keepAlive: memo.keepAlive)
