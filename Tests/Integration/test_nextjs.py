@@ -132,7 +132,7 @@ def test_the_page_quotes_the_example():
     assert len(quoted) == GUIDE.count("```ts")
     for name, code in quoted:
         source = (EXAMPLE / name).read_text()
-        assert source.endswith(code) if name == "lib/services.ts" else source == code, name
+        assert source == code, name
 
 
 def test_the_live_component_follows_the_user_and_gathers_refreshes(tmp_path):
