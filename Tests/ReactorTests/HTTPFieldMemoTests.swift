@@ -27,7 +27,9 @@ struct HTTPFieldMemoTests {
                 let fields = (0..<head.fieldCount).map { "\(string(head.name(at: $0)))=\(string(head.value(at: $0)))" }
                 events.append(
                     "\(head.method) \(string(head.path)) \(string(head.query)) \(head.versionMinor) \(head.keepAlive) "
-                        + "\(head.body) \(fields) \(string(head.valueOrEmpty(of: .authorization)))")
+                        + "\(head.body) \(head.expectsContinue) \(fields) "
+                        + string(head.valueOrEmpty(of: .authorization))
+                )
             }
         } catch {
             return events + ["\(error)"]
@@ -100,13 +102,34 @@ struct HTTPFieldMemoTests {
         #expect(remembers)
     }
 
-    @Test func writesLeaveTheMemoOfReads() {
-        var decoder = warmDecoder()
-        for number in 1...8 {
-            _ = read("PUT / HTTP/1.1\r\nHost: h\(number)\r\nContent-Length: 1\r\n\r\nx", by: &decoder)
+    @Test(arguments: [true, false], ["1\r\n\r\nx", "0\r\n\r\n"])
+    func writesNeverEndTheMemoOfReads(isWarm: Bool, rest: String) {
+        var decoder = isWarm ? warmDecoder() : HTTPRequestDecoder(limits: HTTPLimits())
+        for round in 0..<8 {
+            for number in 1...8 {
+                _ = read("PUT / HTTP/1.1\r\nHost: h\(number)\r\nContent-Length: " + rest, by: &decoder)
+            }
+            let survives = decoder.remembersFields
+            #expect(survives == (isWarm || round > 0))
+            _ = read("GET / HTTP/1.1\r\n" + Self.fields, by: &decoder)
         }
-        let remembers = decoder.remembersFields
-        #expect(remembers)
+    }
+
+    @Test(arguments: [
+        "Expect: 100-continue\r\nContent-Length: 1\r\n\r\nx", "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+    ])
+    func otherFramingIsReadInFull(_ rest: String) {
+        var decoder = HTTPRequestDecoder(limits: HTTPLimits())
+        let readings = (0..<4).map { _ in read("PUT / HTTP/1.1\r\nHost: a\r\n" + rest, by: &decoder) }
+        #expect(Set(readings).count == 1)
+    }
+
+    @Test(arguments: -1...1)
+    func aKeyThatFillsTheHead(excess: Int) {
+        let text = "PUT /x HTTP/1.1\r\n" + Self.writes[0]
+        let room = HTTPLimits().headerMax - (text.utf8.count - "abc".count)
+        let key = "k1" + String(repeating: "k", count: room + excess)
+        expectSameReading(of: text.replacing("k1", with: key), after: Self.writes[0])
     }
 
     @Test func fourMissesInARowEndIt() {

@@ -1,9 +1,14 @@
-/// The field lines of a connection's last request, and their parsed form.
+/// The field lines of an earlier request on a connection, and their parsed form.
 ///
 /// Most clients repeat their fields byte for byte, except for the values of `Content-Length` and `Idempotency-Key`.
 /// Then only those two lines and the request line have to be read. A memo holds only bytes that the validator and
 /// http_parser have both passed, and it never says how a body is framed.
 final class HTTPFieldMemo {
+    /// A write has a field that frames a body.
+    enum Kind: Int {
+        case read, write
+    }
+
     /// A field whose value may differ in the next head. The offsets count from the start of `lines`.
     struct VaryingField {
         let position: Int
@@ -15,8 +20,8 @@ final class HTTPFieldMemo {
     /// The offsets in a head that repeats a memo.
     struct Match {
         /// The lines of the varying fields, each with its line break.
-        var lines = InlineArray<2, Range<Int>>(repeating: 0..<0)
-        var lineCount = 0
+        var varyingLines = InlineArray<2, Range<Int>>(repeating: 0..<0)
+        var varyingCount = 0
         var end: Int
     }
 
@@ -32,7 +37,7 @@ final class HTTPFieldMemo {
 
     /// Longer heads are not remembered.
     static let headMax = 1 << 10
-    /// After this many misses in a row, a connection stops remembering.
+    /// After this many misses in a row, a connection stops remembering requests of that kind.
     static let missesMax: UInt8 = 4
     /// A connection that has been idle for this long frees its memo.
     static let idleTime = Interval.seconds(2)
@@ -46,10 +51,10 @@ final class HTTPFieldMemo {
         self.keepAlive = keepAlive
         self.firsts = firsts
         self.counts = counts
-        let length = Int(firsts[Int(HTTPFieldName.contentLength.rawValue)]) - 1
-        let key = Int(firsts[Int(HTTPFieldName.idempotencyKey.rawValue)]) - 1
+        func isFirst(_ name: HTTPFieldName, at position: Int) -> Bool { firsts[Int(name.rawValue)] == position + 1 }
         var varying: [VaryingField] = []
-        for position in fields.indices where position == length || position == key {
+        for position in fields.indices
+        where isFirst(.contentLength, at: position) || isFirst(.idempotencyKey, at: position) {
             let end = position + 1 < fields.count ? Int(fields[position + 1].nameStart) : lines.count - 2
             varying.append(
                 VaryingField(
@@ -59,25 +64,25 @@ final class HTTPFieldMemo {
         self.varying = varying
     }
 
-    var hasContentLength: Bool { counts[Int(HTTPFieldName.contentLength.rawValue)] > 0 }
+    var kind: Kind { counts[Int(HTTPFieldName.contentLength.rawValue)] > 0 ? .write : .read }
 
     /// Nil unless the field lines that begin at `start` repeat this memo. The varying values are not checked.
     @inline(__always)
     func match(_ bytes: Span<UInt8>, from start: Int) -> Match? {
         var match = Match(end: start)
-        var known = 0
+        var compared = 0
         for field in varying {
-            guard repeats(known..<field.afterColon, in: bytes, at: match.end) else { return nil }
-            let valueStart = match.end + field.afterColon - known
+            guard repeats(compared..<field.afterColon, in: bytes, at: match.end) else { return nil }
+            let valueStart = match.end + field.afterColon - compared
             guard let lineFeed = bytes.extracting(valueStart...).firstIndex(of: .lineFeed) else { return nil }
-            let lineStart = match.end + field.lineStart - known
+            let lineStart = match.end + field.lineStart - compared
             match.end = valueStart + lineFeed + 1
-            match.lines[match.lineCount] = lineStart..<match.end
-            match.lineCount += 1
-            known = field.lineEnd
+            match.varyingLines[match.varyingCount] = lineStart..<match.end
+            match.varyingCount += 1
+            compared = field.lineEnd
         }
-        guard repeats(known..<lines.count, in: bytes, at: match.end) else { return nil }
-        match.end += lines.count - known
+        guard repeats(compared..<lines.count, in: bytes, at: match.end) else { return nil }
+        match.end += lines.count - compared
         return match
     }
 

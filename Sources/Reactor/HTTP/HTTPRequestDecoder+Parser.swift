@@ -4,7 +4,7 @@ import CHTTPParser
 // to fool both in the same way.
 
 extension HTTPRequestDecoder {
-    /// http_parser, reset for each request and given only whole sections that the validator has passed.
+    /// http_parser, reset for each request and given only sections and lines that the validator has passed.
     @safe
     struct Parser {
         private var raw = unsafe http_parser()
@@ -79,8 +79,8 @@ extension HTTPRequestDecoder {
             _ head: HTTPRequestHead, _ match: HTTPFieldMemo.Match, passedBy gate: HTTPHeadValidator
         ) -> Bool {
             var report = Report(of: head)
-            for index in 0..<match.lineCount {
-                guard read(match.lines[index], into: &report) else { return false }
+            for index in 0..<match.varyingCount {
+                guard read(match.varyingLines[index], into: &report) else { return false }
             }
             return read(match.end - 2..<match.end, into: &report) && agreesOnFields(report, with: gate)
         }

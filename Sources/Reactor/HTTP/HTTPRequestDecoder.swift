@@ -36,8 +36,8 @@ package struct HTTPRequestDecoder: ~Copyable {
     private var gate: HTTPHeadValidator
     private var parser = Parser()
     private var phase = Phase.idle
-    /// How many heads in a row could have matched a memo, and did not.
-    private var memoMisses: UInt8 = 0
+    /// By `HTTPFieldMemo.Kind`: how many memos have been dropped since the last match.
+    private var memoMisses = InlineArray<2, UInt8>(repeating: 0)
     private var hasReadHead = false
 
     /// `isSecure`: the connection speaks TLS.
@@ -56,10 +56,10 @@ package struct HTTPRequestDecoder: ~Copyable {
     /// Frees the memo of an idle connection.
     package mutating func forgetFields() {
         memo = nil
-        memoMisses = 0
+        memoMisses = InlineArray(repeating: 0)
     }
 
-    /// Whether the fields of the last request are remembered.
+    /// Whether the fields of an earlier request are remembered.
     package var remembersFields: Bool { memo != nil }
 
     /// Decodes the next event at the start of `input`.
@@ -105,7 +105,7 @@ package struct HTTPRequestDecoder: ~Copyable {
         let bytes = input.extracting(droppingFirst: start)
         if gate.length == 0, let memo, let length = try readRepeatedHead(bytes, memo, into: head) {
             beginBody(head.body)
-            memoMisses = 0
+            memoMisses[memo.kind.rawValue] = 0
             return (.head, start + length)
         }
         guard try gate.advance(over: bytes) else { return (.incomplete, start) }
@@ -140,24 +140,27 @@ package struct HTTPRequestDecoder: ~Copyable {
         _ = try line.advance(over: bytes.extracting(first: lineFeed + 1))
         // The rules for fields depend on the version, and an absolute target has to match `Host`.
         guard line.state == .line, line.versionMinor == 1, line.authorityStart == 0 else { return nil }
-        var fields = line
-        for index in 0..<match.lineCount {
-            guard fields.passField(match.lines[index], of: bytes) else { return nil }
+        var varying = line
+        for index in 0..<match.varyingCount {
+            guard varying.passField(match.varyingLines[index], of: bytes) else { return nil }
         }
         head.load(bytes.extracting(first: match.end), fieldCount: memo.fields.count)
         guard parser.readRequestLine(head, passedBy: line),
-            match.lineCount == 0 || parser.readVaryingFields(head, match, passedBy: fields)
+            match.varyingCount == 0 || parser.readVaryingFields(head, match, passedBy: varying)
         else { throw .readingsDiffer }
-        head.recall(memo, match, from: line.length, passedBy: fields)
+        head.recall(memo, match, from: line.length, passedBy: varying)
         return match.end
     }
 
     /// A connection's first request is not remembered, because many connections have no second.
     private mutating func memoizeFields(_ head: HTTPRequestHead, passedBy gate: HTTPHeadValidator) {
-        // A connection that mixes reads and writes keeps the memo of its reads.
-        if gate.body != .none, let memo, !memo.hasContentLength { return }
-        if memo != nil { memoMisses += 1 }
-        let isWanted = hasReadHead && memoMisses < HTTPFieldMemo.missesMax
+        let kind: HTTPFieldMemo.Kind = gate.seen.isDisjoint(with: [.contentLength, .chunked]) ? .read : .write
+        if let memo {
+            // A connection that mixes reads and writes keeps the memo of its reads.
+            if kind == .write, memo.kind == .read { return }
+            memoMisses[memo.kind.rawValue] += 1
+        }
+        let isWanted = hasReadHead && memoMisses[kind.rawValue] < HTTPFieldMemo.missesMax
         hasReadHead = true
         let isPlain = gate.seen.subtracting(.contentLength) == .host
         let isFit = isPlain && gate.versionMinor == 1 && gate.length <= HTTPFieldMemo.headMax

@@ -238,9 +238,9 @@ extension HTTPRequestHead {
         precondition(known.count == fieldCount, "\(known.count) fields in room for \(fieldCount)")
         var offset = UInt16(start)
         var next = 0
-        for index in 0..<match.lineCount {
+        for index in 0..<match.varyingCount {
             let varying = memo.varying[index]
-            let lineEnd = match.lines[index].upperBound
+            let lineEnd = match.varyingLines[index].upperBound
             for position in next...varying.position { unsafe fields[position] = known[position].moved(by: offset) }
             let afterColon = Int(unsafe fields[varying.position].nameEnd) + 1
             let value = readable(0, UInt16(lineEnd)).trimmingBlanks(afterColon..<lineEnd - 2)
