@@ -45,6 +45,8 @@ PARAMETERS = {
 }
 # The parameters of the query without which a route refuses, though the document calls them optional.
 NEEDED = {"/v1/schedules/next": ["cron"], "/v1/metrics/history": ["series"], "/v1/listen": ["grant"]}
+# A value of a parameter, and what a query needs beside it.
+COMPANIONS = {("state", "unfinished"): {"tag": "sweep"}}
 # The node lists neither the routes of QStash nor the streams of Upstash.
 UNLISTED = ["/v2/queues", "/v2/queues/sweep", "/v2/schedules", "/v2/dlq", "/v2/events", "/v2/logs",
             "/v2/flowControl/sweep", "/v2/globalParallelism", "/v2/keys"]
@@ -206,7 +208,8 @@ def targets(path: str, operation: dict, known: dict) -> list[str]:
         if parameter.get("in") == "query" and (name := parameter["name"]) not in needed:
             schema = parameter["schema"]
             values = ["true"] if schema.get("type") == "boolean" else [known[name]] if name in known else []
-            queries += [needed | {name: value} for value in schema.get("enum", values)]
+            queries += [needed | {name: value} | COMPANIONS.get((name, value), {})
+                        for value in schema.get("enum", values)]
     filled = re.sub(r"([^/]*)/\{(\w+)\}", fill, path)
     return [f"{filled}?{urlencode(query, quote_via=quote)}".rstrip("?") for query in queries]
 
