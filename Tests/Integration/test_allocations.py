@@ -12,9 +12,9 @@ pytestmark = pytest.mark.full
 # threads batch their work by timing.
 LIMITS = {
     1: {("GET", 1): 1.5, ("GET", 32): 0.5, ("SET", 1): 1.5, ("SET", 32): 0.5, ("HTTP GET", 1): 1.5,
-        ("HTTP PUT", 1): 4.5, ("enqueue", 1): 125},
+        ("HTTP PUT", 1): 4.5, ("enqueue", 1): 115},
     3: {("GET", 1): 10, ("GET", 32): 3, ("SET", 1): 52, ("SET", 32): 19, ("HTTP GET", 1): 10.5,
-        ("HTTP PUT", 1): 64, ("enqueue", 1): 440},
+        ("HTTP PUT", 1): 64, ("enqueue", 1): 410},
 }
 
 
