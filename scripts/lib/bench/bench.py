@@ -35,7 +35,8 @@ BENCHES = {"http": bench_http, "resp": bench_resp, "upstash": bench_upstash, "me
            "groups": bench_groups, "writes": bench_writes, "channels": bench_channels, "hits": bench_hits,
            "commands": bench_commands, "tails": bench_tails, "python": bench_python}
 # These help a user choose. The others are for contributors.
-COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python"}
+COMPARISONS = {"resp", "cluster", "types", "groups", "jobs", "http", "memory", "pauses", "hits", "commands", "python",
+               "tails"}
 
 
 def page(name: str) -> str:
