@@ -26,6 +26,9 @@ WORST_SHOWN = 5
 REST_SECONDS = 3
 # Linux adds a thread's time to its total when the thread goes to sleep.
 ACCOUNTING_SECONDS = 0.01
+# A server that takes less than this in ACCOUNTING_SECONDS is idle.
+IDLE_NANOSECONDS = 1_000_000
+IDLE_CHECKS_MAX = 100
 # No command is cheaper. A lower figure means that time was not counted.
 MICROSECONDS_MIN = 0.3
 
@@ -121,10 +124,20 @@ def with_preparations(chosen: list[Row]) -> list[Row]:
 
 
 def microseconds_each(server: Tribe | Redis, connection: RESPConnection, calls: list[Call]) -> float:
+    wait_until_idle(server.pids[0])
     before = cpu_nanoseconds(server.pids[0])
     run(connection, calls)
     time.sleep(ACCOUNTING_SECONDS)
     return (cpu_nanoseconds(server.pids[0]) - before) / 1_000 / len(calls)
+
+
+def wait_until_idle(pid: int) -> None:
+    """A snapshot that an earlier row began can outlast all pipelines of a cheap row, which would be charged for it."""
+    for _ in range(IDLE_CHECKS_MAX):
+        before = cpu_nanoseconds(pid)
+        time.sleep(ACCOUNTING_SECONDS)
+        if cpu_nanoseconds(pid) - before < IDLE_NANOSECONDS:
+            return
 
 
 def cpu_nanoseconds(pid: int) -> int:
