@@ -62,7 +62,7 @@ def main() -> int:
     command = " ".join(["scripts/bench", *words])
     text = report.section(command, result, report.verdicts(targets))
     print(text)
-    if arguments.write and arguments.name in COMPARISONS:
+    if arguments.write and arguments.name in (*COMPARISONS, "count"):
         # Their targets only repeat or divide their tables.
         sections = bench_groups.sections(result) if arguments.name == "groups" else {arguments.name: result}
         for name, part in sections.items():
