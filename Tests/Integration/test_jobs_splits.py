@@ -145,6 +145,8 @@ def run_apart(cluster, alone, use):
     assert alone.stop() == 0
     set_roster(cluster, cluster.nodes)
     alone.start()
+    # Until the others have read their new roster, they are a healthy cluster of their own.
+    cluster.wait_until_seen(alone.id, "alive", by=others)
     return used
 
 
