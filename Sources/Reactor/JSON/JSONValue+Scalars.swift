@@ -100,6 +100,8 @@ extension JSONValue {
 
     /// Appends the decoded bytes of a string, which are never longer than `content`.
     package func decode(into bytes: inout [UInt8]) {
+        // See `[UInt8].append(span:)`.
+        guard !content.isEmpty else { return }
         bytes.append(addingCapacity: content.count) { output in
             var decoder = JSONUnescaper(content)
             while let byte = decoder.next() {
