@@ -69,7 +69,9 @@ def revision() -> str:
 
 
 def version() -> str:
-    """The version of the program that was measured."""
+    """The version of the program that was measured. The sanitizers build their own, from the sources."""
+    if not TRIBE.exists():
+        return (REPOSITORY / "Sources/Services/Shared/Settings/TribeVersion.swift").read_text().split('"')[1]
     return subprocess.run([TRIBE, "--version"], capture_output=True, text=True, check=True).stdout.strip()
 
 
