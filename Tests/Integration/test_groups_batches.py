@@ -56,6 +56,8 @@ def test_reads_and_writes_of_many_parts_answer_in_order(cluster):
             assert post(client, "/db/8/pipeline", commands).json()[1:] == [{"result": each} for each in expected]
 
 
+# A loop ends its turn after a millisecond, also one that it spent waiting for a core.
+@pytest.mark.timed
 @pytest.mark.parametrize("front", ["resp", "rest"])
 @pytest.mark.parametrize("commands, appends_max", [
     ([("LPUSH", "recent", "a"), ("LTRIM", "recent", 0, 9)], 1),
@@ -66,16 +68,14 @@ def test_a_pipeline_shares_its_syncs(cluster, front, commands, appends_max):
     owner = primary(cluster)
     counts = []
     with group(owner) as redis, Connection(owner.port) as client:
-        # A loop ends its turn after a millisecond, also one that it spent waiting for a core. So the best try counts.
-        for _ in range(50):
+        # A loop may end its turn between two commands, so the best of several tries counts.
+        for _ in range(5):
             before = figure(owner, "tribe_group_appends_total")
             if front == "resp":
                 assert not any(isinstance(reply, Error) for reply in redis.pipeline(commands))
             else:
                 assert all("result" in reply for reply in post(client, "/db/8/pipeline", commands).json())
             counts.append(figure(owner, "tribe_group_appends_total") - before)
-            if counts[-1] <= appends_max:
-                break
     assert 1 <= min(counts) <= appends_max
 
 
