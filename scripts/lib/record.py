@@ -34,6 +34,7 @@ COMPACTION_SECONDS = 12
 COMMIT_SECONDS = 3
 # So many of the crashed node's jobs and elements come after that pause.
 LATE_WRITES = 50
+TRACE = {"traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", "baggage": "shop=7"}
 
 STRUCTURE_READS = [
     "JSON.GET tour", "TYPE tour", "BITCOUNT bits", "GETRANGE bits 100 105", "STRLEN bits", "EXPIRETIME bits",
@@ -84,6 +85,9 @@ class Recorder:
         self.enqueue("retrying")
         self.settle("retrying", "fail", error={"class": "Timeout", "message": "no answer"}, retryIn=FAR)
         self.ask("POST", f"/v1/jobs/{self.enqueue('cancelled')}/cancel")
+        traced = self.ask("POST", "/v1/jobs", {"type": "mail", "queue": "traced", "tags": ["shop"]},
+                          **{"Tribe-Trace": json.dumps(TRACE)})
+        self.paths[f"/v1/jobs/{traced['id']}"] = ()
 
         # These two change their state within a day.
         leased = self.enqueue("leased")
