@@ -65,7 +65,7 @@ final class JobDiskWorkerTests {
     @Test(arguments: [true, false]) func aDraftOutlastsNeitherACrashNorAClose(crashes: Bool) throws {
         try file.makeRingDraft()
         #expect(try StoredFile(file.ring + ".new").count == RedoLimits().ringBytes)
-        if crashes { try open() } else { work(.close(isDiverged: false)) }
+        if crashes { try open() } else { work(.close(.keep)) }
         #expect(HostFile.isMissing(file.ring + ".new"))
     }
 
@@ -142,7 +142,7 @@ final class JobDiskWorkerTests {
         tidy()
         #expect(vanished == [file.path + ending])
 
-        work(.close(isDiverged: false))
+        work(.close(.keep))
         try open()
         #expect(storage?.status.isUsed == true && file.damaged == nil)
     }
@@ -156,7 +156,7 @@ final class JobDiskWorkerTests {
         tidy()
         #expect(vanished == [file.path + endings[0]])
 
-        work(.close(isDiverged: false))
+        work(.close(.keep))
         if endings.count == 2 { _ = try JobSalvage(file, TestJobStore.partition, of: 16) }
         #expect(try JobMachine(try Database(file.path), TestJobStore.partition).queues.rows[0][.ready] == 2)
     }
@@ -167,7 +167,7 @@ final class JobDiskWorkerTests {
         tidy()
         #expect(vanished == [file.path])
 
-        work(.close(isDiverged: false))
+        work(.close(.keep))
         #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
         let salvage = try JobSalvage(file, TestJobStore.partition, of: 16)
         #expect(salvage.jobs == 1 && !salvage.lacksLatest)
@@ -177,7 +177,7 @@ final class JobDiskWorkerTests {
         enqueue()
         HostFile.remove(file.walPath)
         DiskFaults.during(DiskFaults(folder: folder, isFull: true)) {
-            if isClosing { work(.close(isDiverged: false)) } else { enqueue() }
+            if isClosing { work(.close(.keep)) } else { enqueue() }
         }
         #expect(throws: JobStoreFault.setAside(file.path + ".damaged")) { try open() }
         #expect(try JobSalvage(file, TestJobStore.partition, of: 16).lacksLatest)

@@ -25,10 +25,15 @@ struct RaftSimulationTests {
         arguments: [
             (Mutant.acknowledgeUnheld, Invariant.oneHistory), (.foundAgain, .oneGenesis), (.leadByOwnClock, .notEarly),
             (.ignoreReplacedLinks, .busyWorkers), (.forgetGrants, .busyWorkers), (.resendWholeWindow, .fewResends),
+            (.followSoleVoters, .soundDisks),
         ])
     func mishapsFindTheirBugs(mutant: Mutant, invariant: Invariant) {
         let outcomes = (1...20).lazy.map { ClusterSimulation(seed: $0, plane: .jobs, mutant: mutant).run() }
         #expect(outcomes.contains { $0.violation?.invariant == invariant })
+    }
+
+    @Test(.optimisedOnly) func aDiskThatGoesBackOverwritesNoSoundCopy() {
+        for seed in 1...100 as ClosedRange<UInt64> { #expect(OldDiskRun(seed: seed).run().violation == nil, "\(seed)") }
     }
 
     @Test(.optimisedOnly) func entriesThatWereCutTooEarlyAreMissed() {

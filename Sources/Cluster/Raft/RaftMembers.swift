@@ -51,6 +51,9 @@ package struct RaftMembers: Hashable, Sendable {
         !voters.isEmpty && voters.count(where: agrees) >= quorum
     }
 
+    /// Whether `member` is a majority by itself. There may be learners.
+    package func hasSoleVoter(_ member: RaftMember) -> Bool { voters.count == 1 && voters[0] == member }
+
     func isOnly(_ member: RaftMember) -> Bool { voters.count + learners.count == 1 && all[0] == member }
 
     /// The highest value that a majority has reached.

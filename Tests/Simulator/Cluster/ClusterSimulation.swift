@@ -111,6 +111,7 @@ package struct ClusterSimulation {
             (genesis.violation, genesis.world.trace), (mishaps.watch.violation, mishaps.world.trace),
             LeaseRun(seed: seed, mutant: mutant, keeping: keeping).run(),
             NarrowRun(seed: seed, mutant: mutant, keeping: keeping).run(),
+            OldDiskRun(seed: seed, mutant: mutant, keeping: keeping).run(),
         ]
         let (violation, trace) = endings.first { $0.0 != nil } ?? endings[0]
         return Outcome(

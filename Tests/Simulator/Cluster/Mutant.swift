@@ -148,6 +148,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case forgetGrants = "forget-grants"
     /// After each silence a leader sends a whole window again, without backoff.
     case resendWholeWindow = "resend-whole-window"
+    /// A sole voter serves and is followed, whatever the other copies report.
+    case followSoleVoters = "follow-sole-voters"
 
     // Durable databases.
 
@@ -198,7 +200,7 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .answerBeforeSync, .forgetVote, .countOldTerms, .refuseAsLearner, .keepIdentity, .readAtOnce, .cutLogEarly,
             .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce, .twoChangesAtOnce,
             .dropParkedLeases, .genesisWithoutAll, .foundAgain, .acknowledgeUnheld, .repeatTerms, .leadByOwnClock,
-            .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow:
+            .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters:
             .jobs
         case .replyBeforeLog, .checkLocally, .rewriteStaleEpoch, .dropWriteMarks, .trustFailedAppend, .expireOnStandby,
             .hideNewStart, .eraseChunkEpochs, .answerBeforeBatch, .keepGeneration, .ignoreBarrier, .batchWhileFrozen,

@@ -82,6 +82,7 @@ package enum Invariant: String, CaseIterable, Sendable {
     case ownTerm = "a leader commits only through an entry of its own term"
     case singleChanges = "voters change one at a time"
     case fewResends = "a slow link carries entries at most one and a half times"
+    case rightSoleVoters = "a sole voter gives way if and only if its disk has gone back"
     case oneGenesis = "jobs begin once"
     case keptJobs = "every acknowledged job is delivered"
     case settledStays = "no settled job is delivered"

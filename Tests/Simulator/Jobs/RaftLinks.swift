@@ -13,6 +13,8 @@ struct RaftLinks {
         case snapshot(RaftMachine)
         /// Nil: the snapshot was declined.
         case installed(LogIndex?)
+        /// See `ReportExchange`.
+        case report(JobReport)
         /// Sent by a `JobProcess`.
         case copy(CopyMessage)
         case pulse(RaftPulse)
@@ -174,6 +176,9 @@ struct RaftLinks {
                 writer.append(UInt8(9))
                 writer.append(pulse.logID)
                 writer.append(pulse.term.rawValue)
+            case .report(let report):
+                writer.append(UInt8(10))
+                writer.append(raw: report.bytes)
             case .clock(let wall):
                 writer.append(UInt8(6))
                 writer.append(wall)
@@ -211,6 +216,7 @@ struct RaftLinks {
             return .reply(
                 number, reader.remaining == 0 ? nil : try JobAnswer(reading: try reader.span(reader.remaining)))
         case 9: return .pulse(RaftPulse(logID: try reader.number(), term: try reader.term()))
+        case 10: return .report(try JobReport(reading: try reader.span(reader.remaining)))
         default: throw .invalid
         }
     }

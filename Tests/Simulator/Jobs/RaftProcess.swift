@@ -1,4 +1,5 @@
 package import Cluster
+import JobEngine
 package import Raft
 import Reactor
 import TestSupport
@@ -19,6 +20,8 @@ package struct RaftProcess: SimulatedProcess {
         var mayFillDisk = false
         /// The bandwidth for entries to the last machine. Nil for no limit.
         var bytesPerSecondToLast: UInt64?
+        /// Set for a `RaftProcess` that exchanges reports, and takes its terms from the wall clock.
+        var reports: ReportExchange.Configuration?
 
         func target(linked: [RaftMember]) -> RaftTarget {
             let nodes = copies.map { NodeID("n\($0 + 1)")! }
@@ -53,6 +56,8 @@ package struct RaftProcess: SimulatedProcess {
     private var configuration: Configuration
     private var links: RaftLinks
     private(set) var narrowLink: NarrowLink?
+    private var exchange: ReportExchange?
+    private let termMin: Term
     private var random: SeededRandom
     private let logID: UInt64 = 1
     /// The journal in use; the file `log` names it.
@@ -102,6 +107,8 @@ package struct RaftProcess: SimulatedProcess {
         own = RaftMember(id: id, uid: life!)
         links = RaftLinks(machine: start.machine, of: configuration.machines, own: own, at: start.moment.monotonic)
         narrowLink = configuration.bytesPerSecondToLast.map(NarrowLink.init)
+        exchange = configuration.reports.map { [own] in ReportExchange($0, own: own, at: start.moment.monotonic) }
+        termMin = exchange == nil ? .zero : Term(rawValue: start.moment.wall.milliseconds)
         journal = start.files["log"]?[0] ?? 0
         var applied: [RaftMachine] = []
         if var found = RaftStore(replaying: start.files["journal-\(journal)"] ?? [], applied: &applied) {
@@ -124,6 +131,7 @@ package struct RaftProcess: SimulatedProcess {
         case .persisted(let token): persisted(token, at: now, calls: &calls)
         case .reload(let configuration):
             self.configuration = configuration
+            if let reports = configuration.reports { exchange?.configuration = reports }
             if configuration.mutant == .twoChangesAtOnce { jumpToTarget(at: now) }
             adoptTarget(at: now)
         case .terminate:
@@ -133,13 +141,20 @@ package struct RaftProcess: SimulatedProcess {
         default: break
         }
         work(at: now, calls: &calls)
+        if let report = exchange?.review(core, linked: links.peers, at: now) {
+            for peer in links.peers { links.send(.report(report), to: peer, calls: &calls) }
+        }
         while let envelope = narrowLink?.dequeue(at: now) {
             links.send(.raft(envelope.message), to: envelope.to, calls: &calls)
         }
         if isLeaving, core?.role != .leader { calls.append(.exit) }
-        calls.append(
-            .wake(at: min(links.nextWake, core?.deadline ?? .never, narrowLink?.nextDue ?? .never, now + 60_000)))
+        let due = min(core?.deadline ?? .never, narrowLink?.nextDue ?? .never, exchange?.reportAt ?? .never)
+        calls.append(.wake(at: min(links.nextWake, due, now + 60_000)))
     }
+
+    var hasGivenWay: Bool { exchange?.stance == .givesWay }
+
+    private var isHeldBack: Bool { exchange.map { $0.stance != .serves } ?? false }
 
     // MARK: Starting
 
@@ -156,7 +171,9 @@ package struct RaftProcess: SimulatedProcess {
             (settings.underWayMin, settings.resendAfterMax) = (settings.underWayMax, settings.resendAfter)
         }
         core = RaftCore(
-            own: own, logID: logID, stored: store.stored, settings: settings, seed: random.next(), at: now)
+            own: own, logID: logID, stored: store.stored, settings: settings, seed: random.next(), termMin: termMin,
+            at: now)
+        exchange?.noteOpened(with: core!.members)
         adoptTarget(at: now)
     }
 
@@ -177,19 +194,29 @@ package struct RaftProcess: SimulatedProcess {
     private mutating func note(_ news: [RaftLinks.News], at now: MonotonicTime, calls: inout [SystemCall]) {
         for news in news {
             switch news {
-            case .up: adoptTarget(at: now)
+            case .up(let peer):
+                exchange?.receive(nil, from: peer)
+                adoptTarget(at: now)
             case .down(let peer, let isReset):
+                exchange?.receive(nil, from: peer)
                 core?.linkLost(to: peer, isReset: isReset, at: now)
                 core?.snapshotEnded(for: peer, at: nil, at: now)
                 adoptTarget(at: now)
+            case .message(.report(let report), let peer): exchange?.receive(report, from: peer)
             case .message(.raft(let message), let peer):
-                if !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
+                if case .append = message.body, !admit(peer, in: message.term, at: now) { continue }
+                if !isHeldBack, !isDeaf(to: message) { core?.receive(message, from: peer, at: now) }
             case .message(.snapshot(let machine), let peer):
                 installSnapshot(machine, from: peer, at: now, calls: &calls)
             case .message(.installed(let index), let peer): core?.snapshotEnded(for: peer, at: index, at: now)
             case .message: preconditionFailure("a message of another kind of run")
             }
         }
+    }
+
+    private mutating func admit(_ leader: RaftMember, in term: Term, at now: MonotonicTime) -> Bool {
+        guard let exchange else { return true }
+        return !isHeldBack && exchange.admit(leader, in: term, to: &core, linked: links.peers, at: now)
     }
 
     private func isDeaf(to message: RaftMessage) -> Bool {
@@ -204,7 +231,9 @@ package struct RaftProcess: SimulatedProcess {
         _ machine: RaftMachine, from peer: RaftMember, at now: MonotonicTime, calls: inout [SystemCall]
     ) {
         // The leader waits for an answer, also from a node that is busy with its disk.
-        guard let core else { return links.send(.installed(nil), to: peer, calls: &calls) }
+        guard admit(peer, in: machine.last.term, at: now), let core else {
+            return links.send(.installed(nil), to: peer, calls: &calls)
+        }
         guard core.needs(snapshotAt: machine.last) else {
             return links.send(.installed(core.committed), to: peer, calls: &calls)
         }
@@ -222,7 +251,7 @@ package struct RaftProcess: SimulatedProcess {
 
     private mutating func ask(_ bytes: [UInt8], at now: MonotonicTime) {
         let number = UInt64(littleEndian: bytes)
-        guard core != nil else { return news.append(.refused(number)) }
+        guard core != nil, !isHeldBack else { return news.append(.refused(number)) }
         // A command has a payload, a read has none.
         guard bytes.count > 8 else {
             if configuration.mutant == .readAtOnce, core!.role == .leader {
@@ -297,6 +326,9 @@ package struct RaftProcess: SimulatedProcess {
     }
 
     private mutating func send(_ envelope: RaftEnvelope, at now: MonotonicTime, calls: inout [SystemCall]) {
+        guard exchange?.maySend(to: envelope.to) != false else {
+            return core!.linkLost(to: envelope.to, isReset: false, at: now)
+        }
         if case .vote(let vote) = envelope.message.body, vote.isGranted, !vote.isPreVote {
             news.append(.votes(RaftHardState(term: envelope.message.term, vote: envelope.to)))
         }

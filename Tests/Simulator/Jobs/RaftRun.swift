@@ -33,7 +33,7 @@ package struct RaftRun {
         case .forgetRequestIDs, .snapshotWithoutKeys, .takeOldToken, .letTimeGoBack, .endLeasesAtOnce,
             .dropParkedLeases:
             part == .jobs
-        case .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow: false
+        case .ignoreReplacedLinks, .forgetGrants, .resendWholeWindow, .followSoleVoters: false
         default: part == .raft
         }
     }
@@ -221,7 +221,7 @@ private final class RaftOperators {
 }
 
 /// They write and read, mostly where the leader was last seen.
-private final class RaftClients {
+final class RaftClients {
     private var random: SeededRandom
     private let watch: RaftWatch
     private let end: SimulatedTime

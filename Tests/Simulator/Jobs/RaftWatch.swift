@@ -1,3 +1,4 @@
+import Cluster
 import Raft
 import Reactor
 
@@ -119,6 +120,9 @@ package final class RaftWatch {
             isAcknowledged ? .keptCommands : .oneHistory, world,
             "\(name) is at \(found.last) in another state than others, which had \(history[index].last)")
     }
+
+    /// The machine's disk has gone back to a time before its latest votes.
+    func forgetVotes(on machine: Int) { votes = votes.filter { $0.key.id.text != "n\(machine + 1)" } }
 
     // MARK: Clients
 

@@ -1,4 +1,5 @@
 import Cluster
+import JobEngine
 import Reactor
 
 /// Messages for operators about problems that go beyond a single copy. They give the cause, then the remedy.
@@ -7,6 +8,12 @@ enum JobNotices {
         "its jobs began apart from those of \(nodes.phrase), for example while it ran alone. If it never had a job, it "
             + "joins them in a moment. Otherwise run it alone until workers have finished its jobs, then stop it, move "
             + "the files jobs* out of its data directory, and start it in the cluster"
+    }
+
+    static func doubted(_ doubt: SoleVoterDoubt) -> String {
+        "\(doubt.voter) has kept its jobs alone, and \(doubt.opponents.phrase) has shared them, so one of them runs on "
+            + "an old data directory. Start \(doubt.missing.phrase) with its files, which settles it. Or stop the node "
+            + "with the old directory, and empty that"
     }
 
     static func diverged(_ count: Int, example: String) -> String {

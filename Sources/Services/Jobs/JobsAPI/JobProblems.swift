@@ -10,6 +10,10 @@ extension Problem {
         case .answer(.refused(let refusal)): self.init(refusal)
         case .answer: return nil
         case .unavailable(let outage, let mayStand):
+            if let doubt = outage.doubt {
+                self.init(.noQuorum, "This queue waits: \(JobNotices.doubted(doubt)).\(Self.mayStandText(mayStand))")
+                return
+            }
             let advice =
                 outage.isLasting
                 ? "If they are gone for good: tribe jobs recover \(outage.nodes.map(\.text).joined(separator: " "))"

@@ -8,6 +8,7 @@ extension JobService {
     package var findings: [Finding] {
         guard let held = parts?.partitions else { return [] }
         var findings = Self.findings(in: held.views)
+        if let doubt = held.doubt { findings.append(Finding(.soleVoterDoubted, JobNotices.doubted(doubt))) }
         let unlisted = held.views.flatMap { view -> [NodeID] in
             if case .blocked(let outage) = view.route { held.unlisted(in: outage) } else { [] }
         }

@@ -50,6 +50,10 @@ extension JobService.Parts {
             let detail = "Jobs have not begun, so none are lost. To begin without a node: tribe jobs begin."
             return completion(.failure(Problem(.conflict, detail)))
         }
+        if let doubt = partitions.doubt {
+            let detail = "A recovery could keep the wrong copy: \(JobNotices.doubted(doubt)). Then try again."
+            return completion(.failure(Problem(.conflict, detail)))
+        }
         if let problem = objection(toGivingUp: nodes) { return completion(.failure(problem)) }
 
         let blocked = partitions.views.filter { $0.outage?.nodes.contains(where: nodes.contains) == true }

@@ -22,6 +22,8 @@ package struct JobOutage: Hashable, Sendable {
     package var unlisted: [NodeID] = []
     /// Waiting is unlikely to help: the files are gone, or the outage has lasted a long time.
     package var isLasting: Bool
+    /// See `JobPartitionView.doubt`.
+    package var doubt: SoleVoterDoubt?
 
     package init(unreachable: [NodeID] = [], broken: [NodeID] = [], isLasting: Bool = false) {
         self.unreachable = unreachable
@@ -40,7 +42,7 @@ package enum JobPeer: Hashable, Sendable {
 }
 
 /// The copies of one job partition, pieced together from the reports of all nodes, and what follows from them. A pure
-/// value. Nothing here is needed for safety: a wrong view only sends a request to a node that turns it down.
+/// value. Raft's safety does not depend on it: a wrong view only sends a request to a node that turns it down.
 package struct JobPartitionView: Sendable {
     package let id: JobPartitionID
     /// The nodes that should have copies, the preferred leader first.
@@ -49,6 +51,8 @@ package struct JobPartitionView: Sendable {
     /// The leader of the highest term that has one.
     package let leader: RaftMember?
     package let members: RaftMembers
+    /// Set while a sole voter is doubted, and the voters that could settle this are missing (Job rule 83).
+    package let doubt: SoleVoterDoubt?
     /// The primary of a durable database that keeps its log here. If that node leads, its calls save a round trip.
     private let favourite: NodeID?
     /// See `LagMark`. Nil counts as the leader's last index.
@@ -56,16 +60,27 @@ package struct JobPartitionView: Sendable {
     private let revision: UInt32
     let peers: [NodeID: JobPeer]
 
-    /// - Parameter peers: any node that is missing from it counts as unreachable.
+    /// - Parameters:
+    ///   - peers: any node that is missing from it counts as unreachable.
+    ///   - listed: the nodes of the roster.
+    ///   - viewer: this node. If it reports itself as the leader, `SoleVoterHold` has allowed that.
     package init(
         _ id: JobPartitionID, _ manifest: JobManifest, homes: [NodeID], favourite: NodeID? = nil, mark: UInt64? = nil,
-        peers: [NodeID: JobPeer]
+        peers: [NodeID: JobPeer], listed: Set<NodeID> = [], viewer: RaftMember? = nil
     ) {
         let origin = manifest[id]
-        var copies: [RaftMember: JobReport.Copy] = [:]
-        for case (let node, .linked(let uid, let report)) in peers where report.copies[id]?.logID == origin.logID {
-            copies[RaftMember(id: node, uid: uid)] = report.copies[id]
+        let census = LogCensus(id, logID: origin.logID, peers: peers, listed: listed)
+        var copies = census.copies
+        var doubts: [SoleVoterDoubt] = []
+        for (member, copy) in census.copies where copy.members.hasSoleVoter(member) {
+            let vote = census.judge(soleVoter: member)
+            if case .doubted(let doubt) = vote, !doubt.missing.isEmpty { doubts.append(doubt) }
+            guard vote != .stands, member != viewer || !copy.isLeader else { continue }
+            // An opposed copy must attract no requests, make no other copy go, and found no recovery.
+            copies[member] = JobReport.Copy(logID: copy.logID, .missing)
+            copies[member]?.trouble = "other copies contradict it"
         }
+        doubt = doubts.min { $0.voter < $1.voter }
 
         let leader = copies.filter(\.value.isLeader).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }
         let known = copies.filter { $0.value.members != .none }
@@ -107,11 +122,11 @@ extension JobPartitionView {
 
         let out = members.voters.filter { !mayVote($0) }
         let lost = out.filter { peers[$0.id] != nil && copies[$0]?.state != .failed }
-        return .blocked(
-            JobOutage(
-                unreachable: out.map(\.id).filter { peers[$0] == nil },
-                broken: out.map(\.id).filter { peers[$0] != nil },
-                isLasting: !members.hasQuorum { !lost.contains($0) }))
+        var outage = JobOutage(
+            unreachable: out.map(\.id).filter { peers[$0] == nil }, broken: out.map(\.id).filter { peers[$0] != nil },
+            isLasting: !members.hasQuorum { !lost.contains($0) })
+        outage.doubt = doubt
+        return .blocked(outage)
     }
 
     private func mayVote(_ voter: RaftMember) -> Bool {

@@ -109,6 +109,13 @@ package struct JobFile: Sendable {
         return other
     }
 
+    /// Sets a used file aside and returns its new name. An unused file is deleted.
+    func retire(as reason: Aside, wasUsed: Bool) -> String? {
+        guard !wasUsed else { return setAside(as: reason) }
+        remove()
+        return nil
+    }
+
     /// A crash, or an operator, may have renamed only the database.
     func finishSettingAside(as other: JobFile) {
         guard HostFile.isMissing(path) else { return }

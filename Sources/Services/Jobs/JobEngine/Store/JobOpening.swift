@@ -37,18 +37,11 @@ package struct JobOpening: Sendable {
         var wasUsed = true
         if let copy = try openIfFitting(settings, &wasUsed) { return copy }
         guard let file else { throw .missing }
-        let aside = retire(file, wasUsed: wasUsed)
+        let aside = file.retire(as: .givenUp, wasUsed: wasUsed)
         guard purpose == .found, let copy = try openIfFitting(settings, &wasUsed) else {
             throw aside.map { .givenUp($0) } ?? .missing
         }
         return copy
-    }
-
-    /// Sets a used file aside and returns its new name. An unused file is deleted.
-    private func retire(_ file: JobFile, wasUsed: Bool) -> String? {
-        guard !wasUsed else { return file.setAside(as: .givenUp) }
-        file.remove()
-        return nil
     }
 
     /// A restored file of another log is left over from a restore that was cut short.
@@ -60,7 +53,8 @@ package struct JobOpening: Sendable {
             throw .file(path: file.restored.path, reason: "\(error); remove it, unless a restore has just ended")
         }
         if file.exists {
-            _ = retire(file, wasUsed: (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true)
+            let wasUsed = (try? JobDatabase(try Database(file.path), partition))?.isUsed ?? true
+            _ = file.retire(as: .givenUp, wasUsed: wasUsed)
         }
         try JobStoreFault.catching { try file.replace(with: file.restored) }
     }
@@ -88,9 +82,18 @@ package struct JobOpening: Sendable {
     }
 }
 
+/// What becomes of a copy's file once it is closed.
+package enum JobClosing: Sendable {
+    case keep
+    /// The copy differs from the others, and is set aside (Job rule 41).
+    case diverged
+    /// The copy is a sole voter from an earlier time. It is set aside, or deleted if it never had a job (Job rule 83).
+    case outvoted
+}
+
 extension JobDatabase {
     /// Entries that are not applied may hold jobs too.
-    fileprivate var isUsed: Bool {
+    var isUsed: Bool {
         machine.last.number > 0
             || log.unapplied.contains {
                 $0.content.kind == .command && !JobEntry.raises.contains($0.content.bytes)

@@ -20,7 +20,7 @@ final class JobManifestKeeper {
     /// The number of announcements of a new manifest that peers have not answered yet.
     private var telling = 0
     private let ask: (NodeID, [UInt8], @escaping ([UInt8]?) -> Void) -> Void
-    /// Called after each attempt to save the manifest, and when a peer may have confirmed it.
+    /// Called after each attempt to save the manifest, and when a peer may have confirmed or outranked it.
     private let onChange: () -> Void
 
     /// The time between two attempts to begin, or to learn that jobs have begun.
@@ -134,7 +134,7 @@ final class JobManifestKeeper {
                     telling -= tells
                     let answer = bytes.flatMap { try? JobManifestAnswer(reading: $0.span) }
                     perform(core.handleAnswer(node, question, answer, using: &random))
-                    if core.isUnconfirmed { onChange() }
+                    if core.isUnconfirmed || !core.outrankedBy.isEmpty { onChange() }
                     endChange()
                 }
             case .changed:

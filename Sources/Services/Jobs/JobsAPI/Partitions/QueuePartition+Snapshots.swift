@@ -21,11 +21,12 @@ extension QueuePartition {
 
     func receive(_ message: CopyMessage, from member: RaftMember) {
         if case .part(let part) = message { return receiveSnapshotPart(part, from: member) }
-        if let store { return store.receive(message, from: member) }
-        guard case .absent = state, case .raft(let raft) = message, case .append = raft.body,
-            raft.logID == origin?.logID
-        else { return }
-        host.send(.noCopy(logID: raft.logID), of: id, to: member)
+        guard !isHeldBack else { return }
+        if case .raft(let raft) = message, case .append = raft.body {
+            guard raft.logID == origin?.logID, admitLeader(member, in: raft.term) else { return }
+            if case .absent = state { return host.send(.noCopy(logID: raft.logID), of: id, to: member) }
+        }
+        store?.receive(message, from: member)
     }
 
     /// See `JobStore.handleLinkLost`.
@@ -37,7 +38,7 @@ extension QueuePartition {
 
     private func receiveSnapshotPart(_ part: SnapshotPart, from sender: RaftMember) {
         let answer = { [self] in host.send(.receipt(transfer: part.transfer, $0), of: id, to: sender) }
-        if let refusal = refusal(of: part) { return answer(refusal) }
+        if let refusal = refusal(of: part, from: sender) { return answer(refusal) }
         guard let file, download == nil || download?.deadline != nil else { return answer(.declined) }
         if part.offset == 0 {
             let snapshot = download?.snapshot ?? IncomingSnapshot(of: file, id)
@@ -69,8 +70,8 @@ extension QueuePartition {
     }
 
     /// Returns nil if the snapshot should be accepted.
-    private func refusal(of part: SnapshotPart) -> SnapshotReceipt? {
-        guard part.logID == origin?.logID else { return .declined }
+    private func refusal(of part: SnapshotPart, from sender: RaftMember) -> SnapshotReceipt? {
+        guard part.logID == origin?.logID, !isHeldBack, admitLeader(sender, in: part.term) else { return .declined }
         return switch state {
         case .open, .absent: part.refusal(by: host.own, store?.raft)
         case .closed, .unused, .busy, .closing: .declined
@@ -79,7 +80,7 @@ extension QueuePartition {
 
     private func install(_ download: Download, _ part: SnapshotPart, _ answer: @escaping (SnapshotReceipt) -> Void) {
         // Entries may have arrived while the file was checked.
-        if let refusal = refusal(of: part) {
+        if let refusal = refusal(of: part, from: download.sender) {
             discardDownload()
             return answer(refusal)
         }

@@ -35,6 +35,8 @@ actor QueuePartition: LoopActor {
     /// The origin of the log that `state` refers to. Nil until jobs have begun.
     private(set) var origin: JobManifest.Partition?
     var download: Download?
+    /// Present while the copy is the sole voter that it was opened as.
+    var hold: SoleVoterHold?
     /// A file that was set aside because it differed from the other copies. Nil again once an operator removes it.
     private(set) var divergedFile: String?
     /// A problem with the file, and advice for the operator.
@@ -103,7 +105,7 @@ actor QueuePartition: LoopActor {
     func adopt(_ target: RaftTarget?, _ settings: JobStoreSettings, headroom: Int?) {
         self.headroom = headroom
         store?.adopt(hasMajorityRoom: headroom != 0)
-        store?.adopt(target)
+        store?.adopt(isHeldBack ? nil : target)
         store?.adopt(settings)
         store?.adopt(host.clock)
     }
@@ -113,7 +115,7 @@ actor QueuePartition: LoopActor {
     }
 
     var isLeader: Bool {
-        if case .unused = state { true } else { store?.withReplica { $0.raft.role } == .leader }
+        if case .unused = state { true } else { servingStore?.withReplica { $0.raft.role } == .leader }
     }
 
     /// True if there is no file and no snapshot is arriving.
@@ -142,8 +144,8 @@ actor QueuePartition: LoopActor {
         case .open(let store):
             let raft = store.raft
             copy.state = .open
-            copy.isLeader = raft.role == .leader
-            copy.isSettled = raft.isSettled
+            copy.isLeader = raft.role == .leader && !isHeldBack
+            copy.isSettled = raft.isSettled && !isHeldBack
             copy.term = raft.hardState.term
             copy.last = raft.log.last
             copy.members = raft.members
@@ -170,7 +172,9 @@ actor QueuePartition: LoopActor {
     nonisolated func checkReadyJobs(for request: LeaseRequest, completion: @escaping JobStore.Completion) {
         let completion = LoopBound(completion, on: loop)
         assumeIsolated { partition in
-            guard let store = partition.store else { return completion.value(partition.isLeader ? .leased([]) : nil) }
+            guard let store = partition.servingStore else {
+                return completion.value(partition.isLeader ? .leased([]) : nil)
+            }
             store.checkReadyJobs(for: request, completion: completion.value)
         }
     }
@@ -189,7 +193,7 @@ actor QueuePartition: LoopActor {
         // A durable database that is served before the restore would report its keys as missing.
         if host.awaitsRestore, case .durable = command { return completion(.refused(.restoring)) }
 
-        if let store {
+        if let store = servingStore {
             guard case .durable = command else { return store.submit(command, id: id, completion: completion) }
             return store.submit(command, id: id, completion: addingDiskStatus(of: store, completion))
         }
@@ -202,7 +206,7 @@ actor QueuePartition: LoopActor {
     }
 
     private func answer(_ query: JobQuery, completion: @escaping JobStore.Completion) {
-        guard let store else { return completion(isLeader ? query.answerWithoutJobs : nil) }
+        guard let store = servingStore else { return completion(isLeader ? query.answerWithoutJobs : nil) }
         guard case .durable(let call) = query else { return store.submitQuery(query, completion: completion) }
         if host.awaitsRestore, call.request != .figures { return completion(.refused(.restoring)) }
         store.submitQuery(query, completion: addingDiskStatus(of: store, completion))
@@ -256,7 +260,7 @@ extension QueuePartition {
     /// Deletes the copy, because this node is no longer a member of the partition's Raft group.
     func remove() {
         if case .absent = state { trouble = nil }
-        guard store != nil, let file else { return }
+        guard servingStore != nil, let file else { return }
         close { [self] in
             loop.offload(file.remove) { [self] in
                 state = .absent
@@ -313,9 +317,12 @@ extension QueuePartition {
         openedAt = loop.monotonicNow
         openingCount += 1
         store.adopt(host.clock)
+        hold = SoleVoterHold(own: host.own, openedWith: store.raft.members)
 
         store.start { [self] event in
             switch event {
+            case .send(_, let member) where hold?.maySend(to: member) == false:
+                handleLinkLost(member.id, isReset: false)
             case .send(let message, let member): host.send(message, of: id, to: member)
             case .ready(let jobs): host.onReady(jobs)
             case .changed: host.reviewSoon()
@@ -405,37 +412,5 @@ extension QueuePartition {
 
     func log(_ level: Logger.Level, _ message: Logger.Message, _ metadata: Logger.Metadata = [:]) {
         host.logger.log(level: level, message, metadata: metadata.merging(["partition": "\(id.rawValue)"]) { $1 })
-    }
-}
-
-extension JobCommand {
-    /// The answer of a partition that has never had a job. Nil if the command needs the partition's file.
-    fileprivate var answerWithoutJobs: JobAnswer? {
-        switch self {
-        case .enqueue, .many, .configure, .setRules: nil
-        case .schedule(let request): if case .put = request.change { nil } else { .refused(.notFound) }
-        case .durable(let call): call.request == .claim ? nil : .refused(.conflict)
-        case .fire: .timings([])
-        case .removeDead, .resume: .changed(count: 0, hasMore: false)
-        case .lease: .leased([])
-        case .settle(let settlements): .settled(settlements.map { _ in .notFound })
-        case .cancel, .retry, .purge, .redrive, .step, .deleteQueue: .refused(.notFound)
-        }
-    }
-}
-
-extension JobQuery {
-    fileprivate var answerWithoutJobs: JobAnswer {
-        switch self {
-        case .job, .queue, .key, .runTimes, .steps: .refused(.notFound)
-        case .schedules: .schedules([])
-        case .timings: .timings([])
-        case .list: .jobs([], next: nil)
-        case .search: .found([], next: nil)
-        case .queues: .queues([])
-        case .filePart: .filePart(JobFilePart())
-        case .durable(let call):
-            call.request == .figures ? .durable(DurableLogAnswer(DurableLogState())) : .refused(.conflict)
-        }
     }
 }

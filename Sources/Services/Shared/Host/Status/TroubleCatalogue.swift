@@ -7,9 +7,8 @@ extension Trouble {
         versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched,
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
-        subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted, jobsAtRisk, jobsMoving,
-        jobNotice,
-        restoreAwaited, redoFilesFailing,
+        subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted, soleVoterDoubted,
+        jobsAtRisk, jobsMoving, jobNotice, restoreAwaited, redoFilesFailing,
     ]
 
     // MARK: Settings and access
@@ -157,6 +156,9 @@ extension Trouble {
         .degradesCluster,
         "jobs wait for …, which the roster no longer lists: put each back into cluster.json with a higher "
             + "generation, and start it", note: "then [remove one node at a time](operations.md#remove-a-node)")
+    package static let soleVoterDoubted = Trouble(
+        .degradesCluster, "nodes disagree about the jobs: …",
+        note: "see [A node on an old disk](job-store.md#a-node-on-an-old-disk)")
     package static let jobsAtRisk = Trouble(
         .degradesCluster, "… too few sound copies", example: "… job partitions have too few sound copies",
         note: "a node with copies is down or catching up, and another failure may stop jobs. Bring it "

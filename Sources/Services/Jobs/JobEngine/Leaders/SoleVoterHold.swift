@@ -1,0 +1,63 @@
+import Cluster
+package import Raft
+package import Reactor
+
+/// Holds back a copy that was opened as a sole voter: until the nodes within reach have reported, and for as long as
+/// they oppose it (Job rule 83). A pure core.
+///
+/// A copy that became the sole voter while it was open has seen the group shrink, and needs no hold. It must not have
+/// one either: during a shrink, reports that lag can seem to outvote it.
+package struct SoleVoterHold: Sendable {
+    package enum Stance: Hashable, Sendable {
+        case serves
+        /// The copy takes no requests, and exchanges no messages with other copies.
+        case waits
+        /// The copy has to be set aside.
+        case givesWay
+    }
+
+    package private(set) var stance = Stance.waits
+    private let own: RaftMember
+    /// The nodes that no longer hold the copy back, unless they oppose it.
+    private var heard: Set<NodeID> = []
+    /// When each other node within reach counts as heard.
+    private var deadlines: [NodeID: MonotonicTime] = [:]
+
+    /// The longest wait for a node that is present, but has not reported or is still opening its file.
+    package static let reportTimeMax = Interval.seconds(10)
+    /// The wait for a later manifest or roster, which takes longer to arrive than the report that hints at it.
+    package static let newsTime = Interval.seconds(3)
+
+    /// Returns nil if a copy that was opened with these members needs no hold.
+    package init?(own: RaftMember, openedWith members: RaftMembers) {
+        guard members.hasSoleVoter(own) else { return nil }
+        self.own = own
+    }
+
+    /// Call it when the reports change, and once a second. `revision` is that of this node's manifest.
+    package mutating func review(_ census: LogCensus, revision: UInt32, at now: MonotonicTime) {
+        var pending: [NodeID: MonotonicTime] = [:]
+        for (node, peer) in census.peers where node != own.id && !heard.contains(node) {
+            let deadline = min(deadlines[node] ?? .never, now + Self.wait(for: peer, census, revision: revision))
+            if deadline <= now { heard.insert(node) } else { pending[node] = deadline }
+        }
+        deadlines = pending
+
+        switch census.judge(soleVoter: own) {
+        case .stands: stance = deadlines.isEmpty ? .serves : .waits
+        case .doubted: stance = .waits
+        case .outvoted: stance = .givesWay
+        }
+    }
+
+    /// A link can come up between two reviews, and a node of 0.9.0 would follow whatever it is sent.
+    package func maySend(to member: RaftMember) -> Bool { stance == .serves && heard.contains(member.id) }
+
+    private static func wait(for peer: JobPeer, _ census: LogCensus, revision: UInt32) -> Interval {
+        guard case .linked(_, let report) = peer else { return reportTimeMax }
+        guard let copy = report.copies[census.id] else { return report.revision > revision ? newsTime : .zero }
+        guard copy.logID == census.logID else { return report.notes.use == .unused ? .zero : newsTime }
+        guard copy.state != .opening else { return reportTimeMax }
+        return copy.members.voters.allSatisfy { census.listed.contains($0.id) } ? .zero : newsTime
+    }
+}

@@ -1,0 +1,42 @@
+import Cluster
+import JobEngine
+import Raft
+import Reactor
+
+// Keeps a node on an old disk from overwriting the sound copies (Job rule 83). `SoleVoterHold` decides for the sole
+// voter, and `LogCensus` for the copies that it writes to.
+extension QueuePartition {
+    var isHeldBack: Bool { hold.map { $0.stance != .serves } ?? false }
+
+    /// The open store, unless it is held back.
+    var servingStore: JobStore? { isHeldBack ? nil : store }
+
+    /// Call it before this node's report is made. `others` is the state of the other nodes.
+    func reviewHold(among others: [NodeID: JobPeer]) {
+        guard hold != nil else { return }
+        let own = host.own
+        guard let store, let origin, store.withReplica({ $0.raft.members.hasSoleVoter(own) }) else {
+            hold = nil
+            return
+        }
+        guard hold?.stance != .givesWay else { return }
+
+        let census = LogCensus(id, logID: origin.logID, peers: others, listed: host.listed)
+        hold?.review(census, revision: host.manifest?.revision ?? 0, at: loop.monotonicNow)
+        if hold?.stance == .givesWay { store.close(.outvoted) }
+    }
+
+    /// Whether this node may take entries or a snapshot from `leader`. Call it before the copy learns of `term`.
+    func admitLeader(_ leader: RaftMember, in term: Term) -> Bool {
+        if store?.withReplica({ $0.raft.hasChosen(leader, in: term) }) == true { return true }
+        guard let origin else { return false }
+
+        var ownReport = JobReport()
+        ownReport.copies[id] = report
+        var nodes = host.peers.all
+        nodes[host.own.id] = .linked(host.own.uid, ownReport)
+        let claim = LogCensus(id, logID: origin.logID, peers: nodes, listed: host.listed).judge(leader: leader, in: term)
+        if claim == .opposed { store?.adopt(term) }
+        return claim == .credible
+    }
+}

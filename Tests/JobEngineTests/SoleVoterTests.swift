@@ -1,0 +1,214 @@
+import Cluster
+import JobEngine
+import Raft
+import Reactor
+import TestSupport
+import Testing
+
+private func member(_ name: String, life: UInt64 = 1) -> RaftMember {
+    RaftMember(id: NodeID(name)!, uid: NodeUID(high: life, low: 0))
+}
+
+private let a = member("a")
+private let b = member("b")
+private let c = member("c")
+private let d = member("d")
+private let partition = JobPartitionID(rawValue: 0)
+
+/// `a` is a sole voter, in a roster of `a`, `b` and `c`.
+private struct Nodes {
+    var peers: [NodeID: JobPeer] = [:]
+    var listed = Set([a, b, c].map(\.id))
+
+    init() { report(a, voters: [a], term: 900, isLeader: true) }
+
+    mutating func report(
+        _ member: RaftMember, voters: [RaftMember] = [], term: UInt64 = 5, last: UInt64 = 10, isLeader: Bool = false,
+        state: JobReport.Copy.State = .open, logID: UInt64 = 7
+    ) {
+        var copy = JobReport.Copy(logID: logID, state)
+        copy.term = Term(rawValue: term)
+        copy.last = LogPosition(index: LogIndex(rawValue: last), term: copy.term)
+        copy.members = RaftMembers(voters: voters)
+        copy.isLeader = isLeader
+        copy.isSettled = isLeader
+        var report = JobReport()
+        report.revision = 1
+        report.copies[partition] = copy
+        peers[member.id] = .linked(member.uid, report)
+    }
+
+    mutating func reportNoCopy(_ member: RaftMember, revision: UInt32 = 1) {
+        var report = JobReport()
+        report.revision = revision
+        peers[member.id] = .linked(member.uid, report)
+    }
+
+    var census: LogCensus { LogCensus(partition, logID: 7, peers: peers, listed: listed) }
+    var vote: SoleVote { census.judge(soleVoter: a) }
+
+    func view(at viewer: RaftMember) -> JobPartitionView {
+        let manifest = JobManifest(id: 1, revision: 1, partitions: [JobManifest.Partition(logID: 7, founder: a)])
+        return JobPartitionView(
+            partition, manifest, homes: [a, b, c].map(\.id), peers: peers, listed: listed, viewer: viewer)
+    }
+}
+
+private func doubt(missing: [RaftMember]) -> SoleVoterDoubt {
+    SoleVoterDoubt(voter: a.id, opponents: [b.id], missing: missing.map(\.id))
+}
+
+struct SoleVoterTests {
+    // MARK: The verdict
+
+    @Test(arguments: [[a, b, c], [b, c], [b, c, d]]) func twoSoundCopiesOutvoteASoleVoter(voters: [RaftMember]) {
+        var nodes = Nodes()
+        for sound in [b, c] { nodes.report(sound, voters: voters) }
+        #expect(nodes.vote == .outvoted)
+        nodes.listed = [a.id]
+        #expect(nodes.vote == .outvoted, "an old roster changes nothing")
+    }
+
+    @Test func aShrinkStandsAgainstTheVotersThatWereLeftBehind() {
+        var nodes = Nodes()
+        nodes.report(c, voters: [a, b, c], last: 10)
+        nodes.report(b, voters: [a, b], last: 11)
+        #expect(nodes.vote == .stands)
+    }
+
+    @Test func oneOpponentCastsDoubtUntilTheThirdVoterHasReported() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [a, b, c])
+        #expect(nodes.vote == .doubted(doubt(missing: [c])))
+        nodes.peers[c.id] = .awaited
+        #expect(nodes.vote == .doubted(doubt(missing: [])))
+        nodes.report(c, state: .opening)
+        #expect(nodes.vote == .doubted(doubt(missing: [])))
+        nodes.report(c, state: .failed)
+        #expect(nodes.vote == .doubted(doubt(missing: [c])))
+    }
+
+    @Test func theDoubtEndsIfTheThirdVoterCannotOppose() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [a, b, c])
+        nodes.reportNoCopy(c)
+        #expect(nodes.vote == .stands)
+        nodes.report(member("c", life: 2), state: .opening)
+        #expect(nodes.vote == .stands, "a wiped node is another member")
+        nodes.report(c, voters: [a, b, c], logID: 8)
+        #expect(nodes.vote == .stands, "another log has no say")
+        nodes.peers[c.id] = nil
+        nodes.listed.remove(c.id)
+        #expect(nodes.vote == .stands, "a removed node is not waited for")
+    }
+
+    // MARK: The other copies
+
+    @Test func aLeaderIsBelievedOnlyOnceItHasReportedItsTerm() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [a, b, c], term: 5)
+        #expect(nodes.census.judge(leader: b, in: Term(rawValue: 5)) == .credible)
+        #expect(nodes.census.judge(leader: b, in: Term(rawValue: 6)) == .unreported)
+        #expect(nodes.census.judge(leader: c, in: Term(rawValue: 5)) == .unreported)
+        #expect(nodes.census.judge(leader: a, in: Term(rawValue: 900)) == .opposed)
+        nodes.reportNoCopy(c)
+        #expect(nodes.census.judge(leader: a, in: Term(rawValue: 900)) == .credible)
+    }
+
+    @Test func anOutvotedCopyGetsNoRequestsAndFoundsNoRecovery() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [b, c, d], isLeader: true)
+        nodes.report(c, voters: [b, c, d], last: 9)
+        let view = nodes.view(at: c)
+        #expect(view.route == .leader(b.id) && view.bestCopy == b.id && view.doubt == nil)
+        #expect(view.members.voters == [b, c, d])
+    }
+
+    @Test func aDoubtBlocksRequestsAndNamesTheNodes() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [a, b, c])
+        var outage = JobOutage(unreachable: [c.id], broken: [a.id])
+        outage.doubt = doubt(missing: [c])
+        #expect(nodes.view(at: b).route == .blocked(outage))
+        nodes.peers[c.id] = .awaited
+        #expect(nodes.view(at: b).route == .awaited && nodes.view(at: b).doubt == nil)
+    }
+
+    @Test func aVoterThatHasSeenTheShrinkGoesOnLeadingAndTellsOfTheDoubt() {
+        var nodes = Nodes()
+        nodes.report(b, voters: [a, b, c])
+        #expect(nodes.view(at: a).route == .leader(a.id) && nodes.view(at: a).doubt == doubt(missing: [c]))
+    }
+
+    // MARK: The sole voter
+
+    private func makeHold() throws -> SoleVoterHold {
+        try #require(SoleVoterHold(own: a, openedWith: RaftMembers(voters: [a], learners: [b])))
+    }
+
+    @Test func onlyACopyThatWasOpenedAsTheSoleVoterIsHeld() {
+        #expect(SoleVoterHold(own: a, openedWith: RaftMembers(voters: [a, b])) == nil)
+        #expect(SoleVoterHold(own: a, openedWith: RaftMembers(voters: [b], learners: [a])) == nil)
+    }
+
+    @Test func aSoleVoterWritesOnlyToNodesThatItHasHeard() throws {
+        var nodes = Nodes()
+        var hold = try makeHold()
+        hold.review(nodes.census, revision: 1, at: 0)
+        #expect(hold.stance == .serves && !hold.maySend(to: b))
+
+        nodes.peers[b.id] = .awaited
+        hold.review(nodes.census, revision: 1, at: 10)
+        #expect(hold.stance == .waits)
+        nodes.report(b, voters: [a])
+        hold.review(nodes.census, revision: 1, at: 20)
+        #expect(hold.stance == .serves && hold.maySend(to: b))
+
+        // A restart of its learner does not pause it.
+        nodes.report(b, state: .opening)
+        hold.review(nodes.census, revision: 1, at: 30)
+        #expect(hold.stance == .serves)
+    }
+
+    @Test func aSoleVoterWaitsWhileItIsDoubtedAndGivesWayOnceOutvoted() throws {
+        var nodes = Nodes()
+        var hold = try makeHold()
+        nodes.report(b, voters: [a, b, c])
+        for now in [0, 3_600_000] as [MonotonicTime] { hold.review(nodes.census, revision: 1, at: now) }
+        #expect(hold.stance == .waits && !hold.maySend(to: b))
+        nodes.report(c, voters: [a, b, c])
+        hold.review(nodes.census, revision: 1, at: 3_600_001)
+        #expect(hold.stance == .givesWay && !hold.maySend(to: b))
+    }
+
+    @Test func eachWaitForANodeHasALimit() throws {
+        let cases: [(prepare: (inout Nodes) -> Void, wait: Interval)] = [
+            ({ $0.peers[b.id] = .awaited }, SoleVoterHold.reportTimeMax),
+            ({ $0.report(b, state: .opening) }, SoleVoterHold.reportTimeMax),
+            ({ $0.reportNoCopy(b, revision: 2) }, SoleVoterHold.newsTime),
+            ({ $0.report(b, voters: [b], logID: 8) }, SoleVoterHold.newsTime),
+            ({ $0.report(b, voters: [a, b, d]) }, SoleVoterHold.newsTime),
+        ]
+        for (prepare, wait) in cases {
+            var nodes = Nodes()
+            var hold = try makeHold()
+            prepare(&nodes)
+            hold.review(nodes.census, revision: 1, at: 0)
+            hold.review(nodes.census, revision: 1, at: MonotonicTime.zero + (wait - .milliseconds(1)))
+            #expect(hold.stance == .waits)
+            hold.review(nodes.census, revision: 1, at: .zero + wait)
+            #expect(hold.stance == .serves)
+        }
+    }
+
+    @Test func aNodeThatWasNeverHeardIsAwaitedAgainWhenItReturns() throws {
+        var nodes = Nodes()
+        var hold = try makeHold()
+        let moments: [(JobPeer?, MonotonicTime)] = [(.awaited, 0), (nil, 1_000), (.awaited, 60_000)]
+        for (peer, now) in moments {
+            nodes.peers[b.id] = peer
+            hold.review(nodes.census, revision: 1, at: now)
+            #expect(hold.stance == (peer == nil ? .serves : .waits))
+        }
+    }
+}
