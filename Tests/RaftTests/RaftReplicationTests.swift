@@ -63,6 +63,22 @@ struct RaftReplicationTests {
         }
     }
 
+    /// The link stays up while a file is closed, so nothing else tells the leader that entries were dropped.
+    @Test func aReopenedFollowerGetsTheEntriesThatItMissedAtOnce() throws {
+        var bench = RaftBench.led(by: "n1")
+        bench.run(200)
+        let open = try #require(bench["n3"].core)
+        bench.crash("n3")
+        _ = bench.propose("x", to: "n1")
+        bench.run(200)
+        bench["n3"].core = RaftCore(own: open.own, logID: 1, stored: bench["n3"].store.stored, seed: 1, at: bench.now)
+        bench.run(RaftSettings().heartbeat.milliseconds + 10)
+        #expect(bench["n3"].store.last.index == index(2))
+
+        bench.run(1_000)
+        #expect(bench["n1"].core?.log.lastIndex == index(2), "it was not demoted for lost entries")
+    }
+
     @Test func noMoreIsUnderWayToAFollowerThanTheWindowHolds() {
         var settings = RaftSettings()
         (settings.underWayMax, settings.messageMax) = (4_000, 1_000)

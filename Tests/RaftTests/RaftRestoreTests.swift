@@ -26,7 +26,11 @@ struct RaftRestoreTests {
             number: 1, previous: Self.position(100, 1), entries: [], committed: .zero, released: .zero)
         core.receive(RaftMessage(logID: 1, term: Term(rawValue: 2), .append(append)), from: leader, at: 1)
         let answers = core.takeWork().messages.map(\.message.body)
-        #expect(answers == [.appended(AppendEntriesResponse(number: 1, .matches(LogIndex(rawValue: 100))))])
+        let outcomes: [AppendEntriesResponse.Outcome] = [
+            .differs(candidate: Self.position(500, 2), last: LogIndex(rawValue: 500)),
+            .matches(LogIndex(rawValue: 100)),
+        ]
+        #expect(answers == outcomes.map { .appended(AppendEntriesResponse(number: 1, $0)) })
     }
 
     @Test(arguments: [101, 500] as [UInt64]) func aLaterTermAmongItsDeletedEntriesIsAContradiction(index: UInt64) {
