@@ -153,8 +153,10 @@ def test_new_nodes_that_reach_each_other_are_not_ready_while_the_cluster_refuses
         added = [ClusterMember("n2"), ClusterMember("n3")]
         for node in added:
             cluster.add(node)
+        # The old node takes a newer roster only if that has its own address, as it is written.
+        misspelt = [old.entry | {"host": "localhost"}, *(node.entry for node in added)]
         for node in added:
-            cluster.give_settings(node)
+            cluster.give_settings(node, nodes=misspelt)
             node.start()
         wait_until(lambda: all(one.states()[other.id] == "alive" for one in added for other in added),
                    "the new nodes are linked", 30)
@@ -169,8 +171,11 @@ def test_new_nodes_that_reach_each_other_are_not_ready_while_the_cluster_refuses
         holds_for(3, are_refused)
         assert old.takes_traffic()
 
-        cluster.give_settings(old)
+        # The old node's own file stays as it is.
+        cluster.generation += 1
+        cluster.give_settings(added[0])
         wait_until(lambda: all(node.takes_traffic() for node in cluster.nodes), "all nodes are ready", 60, 0.1)
+        assert len(old.states()) == 3
 
 
 def fill(node, size: float):

@@ -165,12 +165,12 @@ struct ClusterCoreTests {
 
     // MARK: Rosters
 
-    @Test func fourthNodeIsKnownToAllWhenOneFileHasIt() {
+    @Test(arguments: [true, false]) func fourthNodeIsKnownToAllWhenOneFileHasIt(isItsOwnFile: Bool) {
         let network = Self.started()
-        network.start("n4", Self.roster(2, 4))
+        if !isItsOwnFile { network.give("n1", .file(Self.roster(2, 4))) }
         network.run(for: 2_000)
-        #expect(network.core("n2").members.count == 3)
-        network.give("n1", .file(Self.roster(2, 4)))
+        #expect(network.core("n2").members.count == (isItsOwnFile ? 3 : 4))
+        network.start("n4", Self.roster(2, 4))
         #expect(network.run(atMost: 5_000) { network.isWhole && network.core("n3").members.count == 4 })
         for name in ["n1", "n2", "n3", "n4"] { #expect(network.kept[CoreNetwork.id(name)] == Self.roster(2, 4)) }
     }
@@ -243,8 +243,53 @@ struct ClusterCoreTests {
         #expect(network.run(atMost: 2_000) { network.isWhole })
     }
 
+    @Test func nodeWithAnOldFileFetchesTheRosterFromPeersThatItDoesNotList() {
+        let network = CoreNetwork()
+        for name in ["n2", "n3"] { network.start(name, Self.roster(3)) }
+        network.start("n1", Self.roster(2, 1))
+        #expect(network.run(atMost: 2_000) { network.isWhole })
+        network.run(for: 10_000)
+        #expect(network.isWhole && network.kept[CoreNetwork.id("n1")] == Self.roster(3))
+        #expect(network.nodes.values.allSatisfy { $0.core.departing.isEmpty && $0.core.conditions.isEmpty })
+    }
+
+    @Test func aRosterIsNotFetchedFromACopyAnotherClusterOrFarAhead() {
+        let moved = [RosterTests.node("n1", peer: 9_401), RosterTests.node("n2", peer: 9_402)]
+        let rosters = [
+            Roster(cluster: "test", generation: 5, nodes: moved, replicas: 2),
+            Roster(cluster: "other", generation: 5, nodes: Self.roster(5, 2).nodes, replicas: 2),
+            Self.roster(2 + RosterKeeper.generationLeap, 2), Self.roster(1, 2),
+        ]
+        for roster in rosters {
+            let network = CoreNetwork()
+            network.start("n1", Self.roster(1, 1))
+            network.start("n2", roster)
+            #expect(!network.run(atMost: 6_000) { network.core("n1").links.roster != Self.roster(1, 1) })
+        }
+    }
+
+    @Test func theLongestIntroductionFitsIntoAHello() throws {
+        let id = CoreNetwork.id(String(repeating: "n", count: NodeID.lengthMax))
+        let host = String(repeating: "h", count: RosterNode.hostLengthMax)
+        let node = RosterNode(id: id, host: host, peer: 65_535, http: 1, resp: 2, zone: "a")
+        let hello = Hello(
+            versions: Hello.versionsSpoken, cluster: String(repeating: "c", count: Roster.clusterLengthMax),
+            identity: LinkNetwork.identity(id), kind: .control, round: 1, roster: Self.roster(1).version,
+            introduction: Introduction(of: node, to: node))
+        #expect(hello.frame.payload.count <= FrameDecoder.helloMax)
+        #expect(try Hello(hello.frame) == hello)
+    }
+
     @Test func nodeThatOthersDoNotHaveYetIsAStrangerUntilTheyDo() {
         let network = Self.started()
+        // As from a node of 0.9.0, which does not introduce itself.
+        network.lie = { frame in
+            guard let hello = try? Hello(frame) else { return frame }
+            return Hello(
+                versions: hello.versions, cluster: hello.cluster, identity: hello.identity, kind: hello.kind,
+                round: hello.round, roster: hello.roster
+            ).frame
+        }
         network.start("n4", Self.roster(2, 4))
         network.run(for: 2_000)
         #expect(network.core("n4").snapshot.isStranger)

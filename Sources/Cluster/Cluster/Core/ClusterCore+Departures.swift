@@ -60,6 +60,16 @@ extension ClusterCore {
         perform(membership.handleMessage(state, from: peer, at: moment), at: moment)
     }
 
+    /// A node with an old file would refuse the peers that it does not list, and work apart from them. So it treats one
+    /// with a newer roster as departing, for the time that a fetch of that roster may take.
+    mutating func maybeAdmitNewerPeer(greeting frame: Frame, on connection: ConnectionID, at moment: Moment) {
+        guard let ownNode = roster[own.id], roster.nodes.count + departures.count < Roster.nodesMax,
+            let peer = links.newerPeer(greeting: frame, on: connection, ownNode: ownNode)
+        else { return }
+        departures.append(Departure(node: peer, endsAt: moment.monotonic + RosterKeeper.fetchTimeout))
+        applyRoster(keeper.current, at: moment)
+    }
+
     mutating func endDepartures(at moment: Moment) {
         let ended = departures.filter { $0.endsAt <= moment.monotonic || membership.state(of: $0.node.id) == .left }
         guard !ended.isEmpty else { return }

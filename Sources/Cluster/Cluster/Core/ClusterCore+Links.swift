@@ -22,6 +22,9 @@ extension ClusterCore {
     ) {
         switch phase {
         case .running, .leaving:
+            if phase == .running, case .received(let connection, let frame) = input, frame.type == .hello {
+                maybeAdmitNewerPeer(greeting: frame, on: connection, at: moment)
+            }
             perform(links.step(input, at: moment, using: &random), at: moment)
             if wasUnknownToMember { reportRefusalChange() }
         case .created, .starting:

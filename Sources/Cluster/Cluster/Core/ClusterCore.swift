@@ -297,6 +297,7 @@ package struct ClusterCore: Sendable {
         setCondition(.rosterWithoutNode, roster.index(of: own.id) == nil ? "generation \(roster.generation)" : nil)
         setClocksAhead(clocksAhead.filter { roster.index(of: $0) != nil })
         let company = rosterWithDeparting(of: roster)
+        links.departing = Set(departures.map(\.node.id))
         perform(links.rosterChanged(company, at: moment), at: moment)
         perform(membership.rosterChanged(company, at: moment), at: moment)
         updateSkewedClocks()

@@ -13,10 +13,12 @@ package struct Hello: Hashable, Sendable {
     package let round: UInt32
     /// The roster in force at the sender.
     package let roster: RosterVersion
+    /// Sent only by the dialler of a control link.
+    package let introduction: Introduction?
 
     package init(
         versions: ClosedRange<UInt16>, cluster: String, identity: PeerIdentity, kind: LinkKind, round: UInt32,
-        roster: RosterVersion
+        roster: RosterVersion, introduction: Introduction? = nil
     ) {
         self.versions = versions
         self.cluster = cluster
@@ -24,6 +26,7 @@ package struct Hello: Hashable, Sendable {
         self.kind = kind
         self.round = round
         self.roster = roster
+        self.introduction = introduction
     }
 
     /// The versions that this program offers. Never raise the lower bound: a peer takes a bound of 5 or more to
@@ -58,6 +61,7 @@ package struct Hello: Hashable, Sendable {
         writer.append(round)
         writer.append(UInt32(roster.generation))
         writer.append(roster.hash)
+        introduction?.write(to: &writer)
         return Frame(type: .hello, flags: kind.rawValue, payload: writer.bytes)
     }
 
@@ -77,5 +81,6 @@ package struct Hello: Hashable, Sendable {
         round = try reader.number()
         guard round <= Self.roundMax else { throw .invalid }
         roster = RosterVersion(generation: Int(try reader.number(UInt32.self)), hash: try reader.number())
+        introduction = try? Introduction(of: identity.id, reading: &reader)
     }
 }

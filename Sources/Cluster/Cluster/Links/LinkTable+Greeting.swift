@@ -50,6 +50,17 @@ extension LinkTable {
         }
     }
 
+    /// The sender of a HELLO that is acceptable, except that only its own, newer roster lists it. That roster must have
+    /// `ownNode` at its address, or a copy of the cluster that was started for a drill could capture this node.
+    func newerPeer(greeting frame: Frame, on id: ConnectionID, ownNode: RosterNode) -> RosterNode? {
+        guard case .accepted = connections[id]?.phase, let hello = try? Hello(frame), hello.kind == .control,
+            let introduction = hello.introduction, introduction.isMeant(for: ownNode),
+            refusal(of: hello, on: id)?.0 == .rosterOutdated,
+            hello.roster.generation <= roster.generation + RosterKeeper.generationLeap
+        else { return nil }
+        return introduction.sender
+    }
+
     /// The reason to refuse this HELLO, or nil if it is acceptable.
     private func refusal(of hello: Hello, on id: ConnectionID) -> (GoodbyeReason, String)? {
         let peer = hello.identity
