@@ -99,6 +99,24 @@ def test_a_new_node_serves_no_group_until_all_have_the_setting():
         assert "all is well" in status(first, "--wait", "all")
 
 
+def test_a_new_node_serves_the_databases_without_waiting_for_its_disk():
+    """A node that waited would count as fit meanwhile, and take the role without the keys."""
+    with planned(2, groups={"durable": True}) as cluster:
+        first, second = cluster.nodes
+        cluster.start()
+        ask(first, ("SET", "a", 1))
+        assert second.stop() == 0
+        shutil.rmtree(data(second))
+        # A folder in its place makes every write of the file fail.
+        (data(second) / "groups").mkdir(parents=True, mode=0o700)
+        second.start()
+        warning = "n2 cannot record that databases 8 to 15 are durable"
+        wait_until(lambda: warning in tribe("status", "--url", second.url).stdout, "a warning", 30, 0.2)
+        assert ask(second, ("GET", "a")) == [b"1"]
+        (data(second) / "groups").rmdir()
+        wait_until(lambda: "all is well" in tribe("status", "--url", second.url).stdout, "the warning ends", 30, 0.2)
+
+
 def test_without_the_switch_two_nodes_still_fail_over(start_cluster):
     cluster = start_cluster(2, settings=durable(groups={"durable": False}))
     cluster.wait_until_copied()

@@ -12,8 +12,10 @@ final class DurableSwitchKeeper {
     private unowned let cluster: NodeCluster
     private let directory: DataDirectory?
     private let logger: Logger
-    /// Called when the switch is complete, and then set to nil.
+    /// Called as soon as the switch is known to be complete, and then set to nil. It must not wait for the disk: until
+    /// then the node counts as fit, and would accept a database that it has not loaded.
     private var whenComplete: (() -> Void)?
+    /// Nil once the complete switch is on the disk.
     private var timer: LoopTimer?
     /// The mode that this node last sent to each peer. Cleared at every `interval`, so that the mode is sent again.
     private var told: [NodeID: DurableMode] = [:]
@@ -48,9 +50,10 @@ final class DurableSwitchKeeper {
 
     var isComplete: Bool { whenComplete == nil }
 
-    /// Why databases 8 to 15 are not durable yet, although they should be.
+    /// Why databases 8 to 15 are not durable yet, although they should be, or why that is not on the disk.
     var finding: Finding? {
-        guard !isComplete, core.reported(at: now) != .off else { return nil }
+        guard !isComplete else { return saveFailure.map { Finding(.switchUnsaved, $0) } }
+        guard core.reported(at: now) != .off else { return nil }
         let trouble: Trouble = core.meansDurable ? .databasesAwaitSwitch : .databasesNotSwitched
         if let saveFailure { return Finding(trouble, ": \(saveFailure)") }
         let awaited = core.awaited(of: others).map(\.text).joined(separator: ", ")
@@ -80,7 +83,7 @@ final class DurableSwitchKeeper {
     func handleReconnect(_ peer: NodeID) { told[peer] = nil }
 
     func advanceSwitch() {
-        guard !isComplete else { return }
+        guard timer != nil else { return }
         // The current list of nodes is known only once the peer port is open. Until then `protocolFloor` is nil.
         if let floor = cluster.protocolFloor {
             core.updateGoal(others: others, hasAnySwitched: floor >= Hello.versionWithDurableDatabases, at: now)
@@ -98,10 +101,10 @@ final class DurableSwitchKeeper {
         if core.goal != core.saved { save(core.goal) }
         if core.saved >= .switched { cluster.refusePeers(below: Hello.versionWithDurableDatabases) }
         sendModeToPeers()
-        guard core.saved == .complete else { return }
-        timer.take()?.close()
+        if core.saved == .complete { timer.take()?.close() }
+        guard core.goal == .complete, let serve = whenComplete.take() else { return }
         logger.info("databases 8 to 15 are durable")
-        whenComplete.take()?()
+        serve()
     }
 
     private func sendModeToPeers() {

@@ -4,7 +4,7 @@ extension Trouble {
     package static let all: [Trouble] = [
         settingsRejected, certificateExpired, certificateEnding, registryLost, revokedTokenListed, revokedTokenUsed,
         keptUnsaved, snapshotFailed, snapshotUnusable, snapshotDamaged, snapshotTooLarge, copiesAway, keptMemoryFull,
-        versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched,
+        versionsAhead, databasesSwitching, standbyLoading, databasesAwaitSwitch, databasesNotSwitched, switchUnsaved,
         databasesLackDirectory, databasesVolatile, databaseLoading, databaseLogless, databaseCannotMoveIn,
         databaseTooLarge, databaseMemoryShort, databaseUnreadable, databaseDiskShort, callsRefused, scriptsEnded,
         subscriberDeaf, singleNodeCalls, listenersFull, jobsWithoutMajority, jobsAwaitUnlisted, soleVoterDoubted,
@@ -86,6 +86,9 @@ extension Trouble {
     package static let databasesNotSwitched = Trouble(
         .warns, "keeps databases 8 to 15 only in memory…",
         note: "the switch has not begun; set `groups.durable` on the nodes that it names")
+    package static let switchUnsaved = Trouble(
+        .warns, "cannot record that databases 8 to 15 are durable: …",
+        note: "it serves them, but has to ask its peers again after a restart. Free disk space, or repair the disk")
     package static let databasesLackDirectory = Trouble(
         .warns, "cannot make databases 8 to 15 durable: set dataDir",
         note: "the node has no data directory; set `dataDir`")
