@@ -169,6 +169,7 @@ def test_a_node_with_jobs_of_its_own_refuses_jobs_and_says_what_to_do(tmp_path):
         status_says(other, "n1: it takes no jobs: its jobs began apart from those of n2, n3")
         (problem,) = try_to_fill(odd)
         assert problem["status"] == 503 and "move the files jobs* out" in problem["detail"]
+        assert "under another cluster name" in problem["detail"]
         ids |= fill(other)
         assert odd.stop() == 0
         for file in data(odd).glob("jobs*"):

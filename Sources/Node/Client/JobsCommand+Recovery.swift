@@ -7,7 +7,8 @@ extension JobsCommand {
             abstract: "Start the job queues without a node that has never been up.",
             discussion: """
                 Queues start by themselves once all nodes of the cluster have been up at the same time. Use this if a \
-                node will not arrive soon; it can join later. The token needs the role admin.
+                node will not arrive soon; it can join later. Never leave out a node that has had jobs: they cannot be \
+                merged with the new ones. The token needs the role admin.
 
                 EXAMPLES
                   tribe jobs begin --without n3

@@ -6,8 +6,15 @@ import Reactor
 enum JobNotices {
     static func outranked(by nodes: [NodeID]) -> String {
         "its jobs began apart from those of \(nodes.phrase), for example while it ran alone. If it never had a job, it "
-            + "joins them in a moment. Otherwise run it alone until workers have finished its jobs, then stop it, move "
-            + "the files jobs* out of its data directory, and start it in the cluster"
+            + "joins them in a moment. If its data is not needed, stop it, empty its data directory, and start it "
+            + "again. Otherwise start it alone under another cluster name until workers have finished its jobs. Then "
+            + "stop it, move the files jobs* out of its data directory, and start it in the cluster. These files also "
+            + "hold its schedules and durable databases"
+    }
+
+    static func beginning(without nodes: [NodeID]) -> String {
+        "tribe jobs begin" + nodes.map { " --without \($0)" }.joined()
+            + " (never if \(nodes.count == 1 ? nodes.phrase : "one of them") has had jobs)"
     }
 
     static func doubted(_ doubt: SoleVoterDoubt) -> String {

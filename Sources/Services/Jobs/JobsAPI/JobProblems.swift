@@ -35,8 +35,7 @@ extension Problem {
             let names =
                 missing.isEmpty
                 ? ""
-                : " Not seen yet: \(missing.map(\.text).joined(separator: ", ")). To begin without: tribe jobs begin"
-                    + missing.map { " --without \($0)" }.joined()
+                : " Not seen yet: \(missing.phrase). To begin without: \(JobNotices.beginning(without: missing))"
             self.init(.noQuorum, "Jobs begin once all nodes of the cluster have been up together.\(names)")
         case .draining:
             self.init(.draining, "The node is stopping.")

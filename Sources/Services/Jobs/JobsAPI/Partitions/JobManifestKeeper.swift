@@ -79,8 +79,7 @@ final class JobManifestKeeper {
                 "jobs have not begun: they wait until all nodes have been up together",
                 metadata: [
                     "missing": "\(names.joined(separator: " "))",
-                    "remedy":
-                        "start them, or run: tribe jobs begin --without \(names.joined(separator: " --without "))",
+                    "remedy": "start them, or run: \(JobNotices.beginning(without: missing))",
                 ])
         }
     }
