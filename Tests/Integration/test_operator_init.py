@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from certificates import Certificate
-from cluster import tribe
+from cluster import Cluster, tribe
 from resp_client import OK, RESPConnection
 from servers import REPOSITORY, TRIBE
 
@@ -72,6 +72,44 @@ def test_a_damaged_join_file_or_an_unknown_node_is_refused(tmp_path):
                               ("n2", {"tokens.json": "["}, "tokens.json")]:
         assert words in init(tmp_path / "second", "--join", "-", "--node", node, text=json.dumps(whole | more)).stderr
     assert [file.name for file in tmp_path.iterdir()] == ["first"]
+
+
+@pytest.mark.parametrize(("name", "count", "hosts", "is_moved"), [
+    ("tribe", 1, HOSTS, True), ("shop", 1, HOSTS, True), ("other", 3, HOSTS, True), ("shop", 3, HOSTS, False),
+    ("shop", 1, HOSTS[:1], False)])
+def test_a_joining_server_moves_aside_the_data_of_a_single_node_or_another_cluster(
+        tmp_path, name, count, hosts, is_moved):
+    init(tmp_path / "first", "shop", *hosts)
+    used, taken = tmp_path / "second/data/n1", tmp_path / "second/data/n1.before-join"
+    cluster = Cluster(count, {"cluster": name, "dataDir": str(used)})
+    try:
+        node = cluster["n1"].start()
+        taken.mkdir()
+        words = (tmp_path / "second", "--join", str(tmp_path / "first/join.json"), "--node", "n1")
+        if is_moved:
+            refused = init(*words)
+            assert refused.returncode == 2 and "stop it first" in refused.stderr
+            assert [file.name for file in (tmp_path / "second").iterdir()] == ["data"]
+        node.kill()
+    finally:
+        cluster.end()
+
+    identity = (used / "node.json").read_text()
+    joined = init(*words)
+    assert joined.returncode == 0 and (f"Moved {used} to {taken}-2" in joined.stdout) == is_moved
+    assert used.exists() != is_moved
+    assert (Path(f"{taken}-2" if is_moved else used) / "node.json").read_text() == identity
+
+
+def test_a_linked_data_directory_is_not_renamed(tmp_path):
+    init(tmp_path / "first", "shop", *HOSTS)
+    (tmp_path / "disk").mkdir()
+    (tmp_path / "disk/roster.foreign").touch()
+    (tmp_path / "second/data").mkdir(parents=True)
+    (tmp_path / "second/data/n2").symlink_to(tmp_path / "disk")
+    refused = init(tmp_path / "second", "--join", str(tmp_path / "first/join.json"), "--node", "n2")
+    assert refused.returncode == 2 and "move its files out" in refused.stderr
+    assert (tmp_path / "second/data/n2").is_symlink()
 
 
 def test_only_the_settings_of_the_package_are_replaced(tmp_path):

@@ -143,28 +143,13 @@ package final class DataDirectory: Sendable {
         return nil
     }
 
-    private static func renameMarker(in folder: String) -> String { "\(folder)/renamed" }
+    static func renameMarker(in folder: String) -> String { "\(folder)/renamed" }
 
     /// The node has run under another cluster name, and no peer or operator has confirmed its jobs since. Blocking.
     package var isRenamed: Bool { !HostFile.isMissing(Self.renameMarker(in: folder)) }
 
     /// Blocking.
     package func forgetRename() { HostFile.remove(Self.renameMarker(in: folder)) }
-
-    /// Makes the data of a stopped node the beginning of `cluster`, so that it is served without waiting for peers.
-    /// Leaves the folder of a running node alone. Blocking.
-    package static func found(_ cluster: String, at folder: String) {
-        let file = "\(folder)/roster"
-        let lockFile = "\(folder)/lock"
-        // A new lock file would belong to root, and shut the service out.
-        guard !HostFile.isMissing(lockFile), let lock = try? FileLock(path: lockFile) else { return }
-        withExtendedLifetime(lock) {
-            let kept = try? RosterText.read(HostFile.contents(of: file, bytesMax: RosterText.bytesMax))
-            guard let kept, kept.cluster != cluster else { return }
-            HostFile.rename(file, to: file + ".foreign")
-            HostFile.remove(renameMarker(in: folder))
-        }
-    }
 
     /// Stores a roster so that it survives a power cut. Blocks, so never call it on a loop.
     func save(_ roster: Roster, departing: [RosterNode]) throws(HostFile.Fault) {

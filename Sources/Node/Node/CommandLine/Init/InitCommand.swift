@@ -12,8 +12,8 @@ struct InitCommand: ParsableCommand {
         abstract: "Write the settings, secrets and tokens of a new cluster.",
         discussion: """
             Run it as root on the first host, and with --join on each other one. It checks everything before it \
-            writes. The only file that it replaces is the package's own cluster.json, whose node it stops first. See \
-            docs/production.md.
+            writes. The only file that it replaces is the package's own cluster.json, whose node it stops first. With \
+            --join, it renames a data directory that a single node or another cluster has used. See docs/production.md.
 
             EXAMPLES
               tribe init shop a.example.com b.example.com c.example.com
@@ -68,11 +68,15 @@ struct InitCommand: ParsableCommand {
                 files.putFirstInAdminFile("https://" + settings.http)
                 let folder = ServerFolder(path: dir)
                 let layout = try ServerLayout(of: files, in: folder.fullPath, paths: paths)
-                try folder.fill(with: files, layout)
-                if join == nil {
-                    for path in folder.dataDirectories(of: "n1") { DataDirectory.found(settings.cluster, at: path) }
+                let directories = folder.dataDirectories(under: settings)
+                var renamed: [(from: String, to: String)] = []
+                try folder.fill(with: files, layout) {
+                    if join != nil { renamed = try moveOldDataAside(in: directories, settings) }
                 }
-                guard !json else { return printJSON(settings, files, layout) }
+                if join == nil {
+                    for path in directories { DataDirectory.found(settings.cluster, at: path) }
+                }
+                guard !json else { return printJSON(settings, files, layout, renamed: renamed) }
                 HostProcess.writeToStandardOutput(nextSteps(settings, layout) + (join == nil ? advice(files) : ""))
             } catch let fault as HostFile.Fault {
                 throw CommandFailure(kind: .usage, message: "nothing was written: \(fault)")
@@ -92,8 +96,27 @@ struct InitCommand: ParsableCommand {
         return ServerFiles(cluster: cluster ?? "", hosts: hosts, listen: listen, slackURL: slack)
     }
 
-    private func printJSON(_ settings: NodeSettings, _ files: ServerFiles, _ layout: ServerLayout) {
+    /// A machine image may contain the data of the package's node. The only server of a cluster keeps its own.
+    private func moveOldDataAside(in directories: [String], _ settings: NodeSettings) throws -> [(String, String)] {
+        guard settings.roster.count > 1 else { return [] }
+        var renamed: [(String, String)] = []
+        for path in directories where DataDirectory.isFromElsewhere(path, than: settings.cluster) {
+            let other = try DataDirectory.moveAside(path)
+            renamed.append((path, other))
+            // At once, in case a later step fails.
+            let text = "Moved \(path) to \(other), because a single node or another cluster has used it."
+            if !json { HostProcess.writeToStandardOutput(Terminal.plain(text) + "\n") }
+        }
+        return renamed
+    }
+
+    private func printJSON(
+        _ settings: NodeSettings, _ files: ServerFiles, _ layout: ServerLayout, renamed: [(from: String, to: String)]
+    ) {
         Terminal.print { json in
+            if !renamed.isEmpty {
+                json.object("renamed") { json in for (from, to) in renamed { json.member(from, to) } }
+            }
             if !layout.moves.isEmpty {
                 json.object("moves") { json in for move in layout.moves { json.member(move.from, move.to) } }
             }

@@ -17,7 +17,8 @@ struct ServerFolder {
 
     /// Reads the files as their node would, in a scratch folder. The certificate does not exist yet.
     ///
-    /// - Returns: the settings, and the paths that they give the files: full, or relative to the settings' folder.
+    /// - Returns: the settings, and the paths that they give the files. These and `dataDir` are full, or relative to
+    ///   the settings' folder.
     static func check(_ files: ServerFiles, node: String?) throws -> (NodeSettings, paths: [ServerFiles.Name: String]) {
         let scratch = ServerFolder(path: try HostFile.makeTemporaryFolder(prefix: "tribe-init"))
         defer { HostFile.removeFolder(scratch.path) }
@@ -38,7 +39,10 @@ struct ServerFolder {
             let lines = error.all.map { "\($0)".replacing(scratch.path + "/", with: "") }
             throw CommandFailure(kind: .usage, message: (["nothing was written:"] + lines).joined(separator: "\n"))
         }
-        return (reading.settings, paths.mapValues { String($0.trimmingPrefix(scratch.path + "/")) })
+        let shorten = { (path: String) in String(path.trimmingPrefix(scratch.path + "/")) }
+        var settings = reading.settings
+        settings.dataDir = settings.dataDir.map(shorten)
+        return (settings, paths.mapValues(shorten))
     }
 
     subscript(name: ServerFiles.Name) -> String { "\(path)/\(name.rawValue)" }
@@ -50,9 +54,10 @@ struct ServerFolder {
     /// The `dataDir` that the package's unit sets, if it reads this folder.
     func serviceDirectory(of node: String) -> String? { isReadByService ? "/var/lib/tribe/\(node)" : nil }
 
-    /// The places where a node with this folder's settings may keep its data.
-    func dataDirectories(of node: String) -> [String] {
-        [settings(node: node).dataDir, serviceDirectory(of: node)].compactMap(\.self)
+    /// The places where a node may keep its data, once this folder has the settings that `check` has returned.
+    func dataDirectories(under settings: NodeSettings) -> [String] {
+        let named = settings.dataDir.map { $0.hasPrefix("/") ? $0 : "\(fullPath)/\($0)" }
+        return [named, serviceDirectory(of: settings.nodeID)].compactMap(\.self)
     }
 
     /// The files as they are now, from the paths in the settings. join.json is made from the others.
@@ -92,8 +97,8 @@ struct ServerFolder {
         SettingsReader(sources: SettingsSources(file: self[.settings], nodeID: node)).read().settings
     }
 
-    /// Replaces no file but the package's own cluster.json.
-    func fill(with files: ServerFiles, _ layout: ServerLayout) throws {
+    /// Replaces no file but the package's own cluster.json. Calls `beforeWriting` once the package's node has stopped.
+    func fill(with files: ServerFiles, _ layout: ServerLayout, beforeWriting: () throws -> Void) throws {
         let present = (try? HostFile.contents(of: self[.settings], bytesMax: 4 << 10)) ?? []
         let isPackaged = present.filter { $0 > 0x20 }.elementsEqual(Self.packaged.utf8)
         let taken = ServerFiles.Name.allCases.filter {
@@ -111,6 +116,7 @@ struct ServerFolder {
         }
         // The unit reads only this folder. With any other, tribe@n1 may be a node in production.
         if isPackaged, isReadByService { try stopPackagedNode() }
+        try beforeWriting()
         try write(files, layout)
     }
 
