@@ -107,6 +107,7 @@ package struct StatusReport: Equatable {
         package let state: String
         let http: String
         let resp: String
+        let zone: String?
         /// Nil: it did not answer.
         package let figures: NodeFigures?
         /// Nil: the node that was asked has no others.
@@ -147,7 +148,8 @@ package struct StatusReport: Equatable {
             nodes.append(
                 Node(
                     id: text("id"), state: text("state"), http: text("http"), resp: text("resp"),
-                    figures: figures, partitions: PartitionCensus.Share(node.member("partitions"))))
+                    zone: node.member("zone")?.string.map { Terminal.printable($0) }, figures: figures,
+                    partitions: PartitionCensus.Share(node.member("partitions"))))
         }
         self.nodes = nodes
     }
@@ -159,13 +161,17 @@ package struct StatusReport: Equatable {
         return texts
     }
 
-    /// Fits a terminal of 80 columns. Whatever is not here is in the JSON.
+    /// Fits a terminal of 80 columns, unless names are long. Whatever is not here is in the JSON. Zones come last, since
+    /// scripts may count the columns.
     var text: String {
-        let header = ["NODE", "STATE", "KEYS", "PRIMARY", "COPY", "MEMORY", "UP", "HTTP", "REDIS"]
+        let hasZones = nodes.contains { $0.zone != nil }
+        let header =
+            ["NODE", "STATE", "KEYS", "PRIMARY", "COPY", "MEMORY", "UP", "HTTP", "REDIS"] + (hasZones ? ["ZONE"] : [])
         let rows = nodes.map { node in
             let colour: Terminal.Colour = node.state == "alive" ? .green : .red
             let port = node.resp.split(separator: ":").last.map(String.init) ?? node.resp
             return [node.id, Terminal.coloured(node.state, colour)] + Self.cells(node) + [node.http, port]
+                + (hasZones ? [node.zone ?? "-"] : [])
         }
         return Terminal.table([header] + rows) + "\n\(versions), generation \(generation)\n\(verdict)\n" + warningLines
     }

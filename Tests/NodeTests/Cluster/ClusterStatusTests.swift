@@ -38,6 +38,23 @@ private func text(_ status: ClusterStatus) -> [UInt8] {
         #expect(status.issues.isEmpty && status.warnings == ["versions differ: 0.9.0 still runs on n2"])
     }
 
+    @Test(arguments: [
+        (["a", "b", "c"], []), (["a", "a", "b", "b", "c", "c"], []), (["a", "a", "a"], []), ([nil, nil, "a"], []),
+        (["a", "a", "b"], ["a"]), (["a", "a", "b", "b"], ["a", "b"]), (["a", "b"], ["a", "b"]),
+    ] as [([String?], [String])])
+    func aZoneIsExposedIfItsLossWouldStopJobsOrEmptyKeys(zones: [String?], exposed: [String]) throws {
+        let nodes = try zones.enumerated().map { PlacementNode(id: try #require(NodeID("n\($0)")), zone: $1) }
+        let seed = PlacementSeed(clusterName: "shop")
+        let order = PlacementOrder(nodes: nodes, replicas: 2, seed: seed)
+        var status = status(try makeView())
+        status.exposedZones = ZoneExposure.find(in: order, jobReplicas: 3, jobPartitions: 16, seed: seed)
+        #expect(status.exposedZones.map(\.zone) == exposed && status.issues.isEmpty)
+        #expect(status.warnings.count == min(exposed.count, 1))
+        guard zones == ["a", "a", "b"] else { return }
+        #expect(status.exposedZones[0].jobPartitions == 16 && status.exposedZones[0].cachePartitions > 0)
+        #expect(status.warnings[0].hasPrefix("losing zone a would stop 16 job partitions and empty "))
+    }
+
     @Test func aRemovedNodeIsDepartingWhileJobsCountOnIt() throws {
         var status = status(try makeView())
         #expect(try #require(StatusReport(text(status))).departing == [])

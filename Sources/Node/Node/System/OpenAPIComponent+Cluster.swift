@@ -94,6 +94,7 @@ extension OpenAPIComponent {
         .required("state", stateSchema, "As the answering node sees it."),
         .required("http", .string, "Address and port."),
         .required("resp", .string, "Address and port."),
+        .optional("zone", .string, "From the roster, if it names one."),
         .optional("partitions", .object(shares), "Its partition counts; absent on a standalone node."),
         .required("figures", .nullable(.object(figures)), "The node's own report; null if it did not answer in time."),
     ])

@@ -12,11 +12,26 @@ package struct ClusterStatus {
     var findings: [Finding] = []
     /// See `NodeService.holders`.
     var holders: Set<NodeID> = []
+    var exposedZones: [ZoneExposure] = []
 
     /// Unlike issues, these do not make the cluster degraded.
     var warnings: [String] {
         figures.sorted { $0.key < $1.key }.flatMap { id, figures in figures.warnings.map { "\(id) \($0)" } }
             + (view.snapshot.members.count == 1 ? findings.texts(.hindersGrowth) : []) + differences
+            + [zoneWarning].compactMap(\.self)
+    }
+
+    private var zoneWarning: String? {
+        guard !exposedZones.isEmpty else { return nil }
+        func count(_ number: Int, _ noun: String) -> String { "\(number) \(noun)\(number == 1 ? "" : "s")" }
+        let losses = exposedZones.map { exposure in
+            let costs = [
+                exposure.jobPartitions > 0 ? "stop " + count(exposure.jobPartitions, "job partition") : nil,
+                exposure.cachePartitions > 0 ? "empty " + count(exposure.cachePartitions, "cache partition") : nil,
+            ]
+            return "losing zone \(exposure.zone) would " + costs.compactMap(\.self).joined(separator: " and ")
+        }
+        return losses.joined(separator: "; ") + ": use three zones of equal size, and keep at least the default copies"
     }
 
     /// Describes where the nodes' hashes and versions differ, which is normal during an upgrade or a rotation.
@@ -125,6 +140,7 @@ package struct ClusterStatus {
             json.member("state", member.state.word)
             json.member("http", addresses.http)
             json.member("resp", addresses.resp)
+            if let zone = view.snapshot.roster[member.id]?.zone { json.member("zone", zone) }
             if let census = view.partitions.census {
                 let share = census.shares[member.id] ?? .init()
                 json.object("partitions") { json in

@@ -188,9 +188,12 @@ package final class NodeCluster: @unchecked Sendable {
         for (id, figures) in others.answers { note(version: figures.version, of: id) }
         var figures = Dictionary(uniqueKeysWithValues: others.answers)
         figures[view.snapshot.own.id] = await NodeFigures.gather(node, on: loop)
+        let exposedZones = ZoneExposure.find(
+            in: view.snapshot.placement.order, jobReplicas: node.settings.jobReplicas,
+            jobPartitions: node.settings.jobPartitions, seed: node.settings.placementSeed)
         return ClusterStatus(
             view: view, figures: figures, findings: node.services.findings,
-            holders: Set(node.services.enterEach { $0.holders }.joined()))
+            holders: Set(node.services.enterEach { $0.holders }.joined()), exposedZones: exposedZones)
     }
 
     /// Sends another node the question's byte followed by `body`, at most `RequestTable.payloadMax` bytes in all. The
