@@ -7,6 +7,7 @@ import report
 import soak_backup
 import soak_damage
 import soak_differential
+import soak_disks
 import soak_everything
 import soak_fuzz
 import soak_kubernetes
@@ -27,7 +28,8 @@ SOAKS = {
     "slow": soak_slow, "fuzz": soak_fuzz, "tsan": soak_tsan, "differential": soak_differential, "torn": soak_torn,
     "subscribers": soak_subscribers, "membership": soak_membership, "strangers": soak_strangers, "backup": soak_backup,
     "outage": soak_outage, "structures": soak_structures, "everything": soak_everything, "twenty": soak_twenty,
-    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes}
+    "operators": soak_operators, "damage": soak_damage, "upgrade": soak_upgrade, "kubernetes": soak_kubernetes,
+    "disks": soak_disks}
 
 
 def parse_arguments() -> argparse.Namespace:

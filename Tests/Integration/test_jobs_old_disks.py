@@ -1,0 +1,91 @@
+"""A node on an old disk never overwrites two sound copies (Job rule 83). `scripts/soak disks` has more variations."""
+import shutil
+
+import pytest
+from cluster import Cluster, tribe
+from job_clusters import data, status_says
+from job_groups import groups
+from node_jobs import post
+from old_disks import (
+    SETTINGS,
+    Trial,
+    diverged_files,
+    enqueue,
+    expect_data,
+    resize,
+    run_trial,
+    store,
+    wait_for_doubt,
+    wait_until_whole,
+    with_old_disk,
+)
+from waiting import wait_until
+
+
+@pytest.mark.parametrize("trial", [
+    Trial("n2", nodes_before=2), Trial("n1", has_old_file=True, has_own_writes=True)], ids=["learner", "apart"])
+def test_the_sound_copies_replace_the_stale_one(trial):
+    run_trial(trial)
+
+
+def test_a_recovery_is_refused_until_the_old_directory_is_gone():
+    with with_old_disk(Trial("n1")) as (cluster, jobs):
+        stale, sound, lost = cluster.nodes
+        lost.kill()
+        wait_until(lambda: not any(group["leader"] for group in groups(sound)), "n2 has lost its majority", 30, 0.1)
+        stale.start()
+        for node in (stale, sound):
+            wait_for_doubt(node)
+            refused = tribe("jobs", "recover", "n1", "n3", "--accept-loss", "--url", node.url)
+            assert refused.returncode != 0 and "the wrong copy" in refused.stderr, refused
+
+        stale.kill()
+        shutil.rmtree(data(stale))
+        stale.start()
+        wait_until(lambda: tribe("jobs", "recover", "n1", "n3", "--accept-loss", "--url", sound.url).returncode == 0,
+                   "the recovery is accepted", 30, 0.5)
+        wait_until(lambda: len(enqueue(sound)) == 16, "jobs are taken", 30, 0.2)
+        expect_data(sound, jobs)
+
+
+@pytest.mark.parametrize("way_out", ["start the missing node", "empty the old one"])
+def test_a_rightful_node_waits_for_a_removed_one_that_returns_with_its_files(way_out):
+    cluster = Cluster(3, SETTINGS)
+    everybody = rightful, missing, returning = list(cluster.nodes)
+    try:
+        cluster.start()
+        returning.kill()
+        resize(cluster, [rightful, missing])
+        resize(cluster, [rightful])
+        wait_until(lambda: not rightful.get("/v1/cluster/status")["departing"], "n2 has handed over", 60, 0.2)
+        assert missing.stop() == 0
+        assert rightful.stop() == 0
+        rightful.start()
+        jobs = wait_until(lambda: enqueue(rightful), "n1 serves alone", 30, 0.2) | store(rightful, "paid")
+
+        cluster.nodes = everybody
+        cluster.generation += 1
+        for node in everybody:
+            cluster.give_settings(node)
+        returning.start()
+        told = "n1 has kept its jobs alone, and n3 has shared them"
+        for node in (rightful, returning):
+            status = status_says(node, told)
+            answer = post(node, "/v1/jobs", {"type": "mail"})
+            assert answer.status == 503
+            for text in (status, answer.json()["detail"]):
+                assert told in text and "Start n2" in text and "empty" in text
+
+        if way_out == "empty the old one":
+            returning.kill()
+            shutil.rmtree(data(returning))
+            returning.start()
+        else:
+            missing.start()
+            wait_until_whole(cluster, returning)
+        wait_until(lambda: len(enqueue(returning)) == 16, "jobs are taken", 30, 0.2)
+        expect_data(returning, jobs)
+        assert not diverged_files(rightful)
+    finally:
+        cluster.nodes = everybody
+        cluster.end()
