@@ -16,8 +16,6 @@ ENTRY_CHARACTERS = 200
 """What an entry counts besides its key and its text."""
 MEMORY_SECONDS_MAX = 60
 """A change made elsewhere goes unheard during an outage, so a remembered value counts for no longer."""
-LOAD_SECONDS = 20
-"""How long a load may take, and so how long others wait for it."""
 
 _TTL = re.compile(r"ttl=(-?\d+)")
 
@@ -81,14 +79,14 @@ class Memory:
                 self._loads.pop(key, None)
             return self.change_count
 
-    def join_or_begin_load(self, io: IO, key: str) -> tuple[SharedLoad, bool]:
+    def join_or_begin_load(self, io: IO, key: str, seconds: float) -> tuple[SharedLoad, bool]:
         """Returns the key's load, and whether it is a new one, which the caller has to end."""
         now = time.monotonic()
         with self._lock:
             loads = self._loads.setdefault(key, {})
             is_new = io not in loads or loads[io].until <= now
             if is_new:
-                loads[io] = SharedLoad(until=now + LOAD_SECONDS)
+                loads[io] = SharedLoad(until=now + seconds)
             return loads[io], is_new
 
     def end_load(self, io: IO, key: str, load: SharedLoad, outcome: str | Exception | None) -> None:

@@ -6,14 +6,12 @@ live there, and would be gone or unsafe to use in a background thread.
 import dataclasses
 import functools
 import os
-import re
-import string
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ._cache import Lifetime, list_of, path_of
-from ._cache_memory import LOAD_SECONDS, SharedLoad, memory
+from ._cache_memory import SharedLoad, memory
 from ._cache_repairs import (
     LEASE_HEADER,
     STORE_PATIENCE,
@@ -27,23 +25,29 @@ from ._hidden_work import begin_load
 from ._hints import hint_of, signature_of
 from ._http import Answer
 from ._io import IO, P, T, wrap
+from ._key_templates import AmbiguousField, KeyTemplate
+from ._load_times import LEASE_SECONDS_MAX, WAIT_SECONDS_MAX, LoadTime
 from ._log import warn_once
 from ._text import to_json
-from ._time import Span
+from ._time import Span, span_text
 from ._values import decode, encode
 
 JOINS_MAX = 2
 """A caller waits in vain for so many loads of its process, and then loads by itself."""
+FULL_WAIT_SHARE = 0.9
+"""A wait that ends before this share of its time was ended by the node, because the load has failed."""
 
 
 def cached(
     key: str, *, ttl: Span | None = None, stale: Span = 0, tags: str | Sequence[str] = (),
+    load_time: Span | None = None,
 ) -> Callable[[Callable[P, T]], Callable[P, T]]:
     """Caches a function, blocking or async. Of all callers that miss a key together, in all processes, one loads.
 
     - `key` and `tags` are format strings over the function's parameters, such as "tour:{id}" or "cart:{user.id}".
     - `ttl` is how long the value is fresh. Default: until it is deleted.
     - `stale` is how long after that others still get the old value, while one caller loads a new one.
+    - `load_time` is how long a load may take, up to 10 minutes. Default: 20 s. It grows to twice the longest load.
 
     The value travels as JSON, and comes back as the type that the function is annotated to return.
     """
@@ -52,32 +56,45 @@ def cached(
 
     def decorate(function: Callable[P, T]) -> Callable[P, T]:
         signature = signature_of(function)
-        for template in (key, *tag_formats):
-            _check_template(template, list(signature.parameters))
+        key_template, *tag_templates = (_template_of(each, list(signature.parameters)) for each in (key, *tag_formats))
+        learned_time = LoadTime(load_time)
 
         async def call(io: IO, args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
             bound = signature.bind(*args, **kwargs)
             bound.apply_defaults()
-            full_key = key.format_map(bound.arguments)
             load = functools.partial(function, *args, **kwargs)
-            if not (path := path_of(full_key)):
+            try:
+                full_key = key_template.fill(bound.arguments)
+                path = path_of(full_key)
+                full_tags = _fill_tags(tag_templates, bound.arguments, are_used=bool(path))
+            except AmbiguousField as error:
+                warn_once(f"nothing is cached: {error}")
+                path = None
+            if not path:
                 return await io.call(load)
 
-            full_tags = [tag.format_map(bound.arguments) for tag in tag_formats]
             hint = hint_of(function, "return")
-            return await _Lookup(io, full_key, path, load, hint, lifetime, full_tags, key).find_or_join()
+            return await _Lookup(io, full_key, path, load, hint, lifetime, full_tags, key, learned_time).find_or_join()
 
         return wrap(function, call)
 
     return decorate
 
 
-def _check_template(template: str, parameters: list[str]) -> None:
-    if not isinstance(template, str):
+def _template_of(text: str, parameters: list[str]) -> KeyTemplate:
+    if not isinstance(text, str):
         raise TypeError('cached takes a key, as in @cached("tour:{id}")')
-    for _, field, _, _ in string.Formatter().parse(template):
-        if field is not None and re.split(r"[.\[]", field)[0] not in parameters:
-            raise ValueError(f"{{{field}}} in '{template}' is none of the parameters: {', '.join(parameters)}")
+    return KeyTemplate.from_format(text, parameters)
+
+
+def _fill_tags(templates: list[KeyTemplate], arguments: Mapping[str, Any], are_used: bool) -> list[str]:
+    """Tags that are not used are filled only for their warnings, so a test's stand-in need not have their fields."""
+    try:
+        return [template.fill(arguments) for template in templates]
+    except Exception as error:
+        if are_used or isinstance(error, AmbiguousField):
+            raise
+        return []
 
 
 @dataclasses.dataclass
@@ -99,8 +116,11 @@ class _Lookup:
     lifetime: Lifetime
     tags: list[str]
     template: str
+    load_time: LoadTime
     lease_name: str = ""
     lease_token: str = ""
+    lease_seconds: float = 0
+    load_seconds: float = 0
     may_hold_lease: bool = False
     """A node may count this call as the key's loader."""
 
@@ -108,7 +128,7 @@ class _Lookup:
         """Joins the load that this process has under way, or begins one. If a loader leaves, a waiter takes over."""
         vain_joins = 0
         while vain_joins < JOINS_MAX:
-            shared, is_mine = memory().join_or_begin_load(self.io, self.key)
+            shared, is_mine = memory().join_or_begin_load(self.io, self.key, self.load_time.seconds)
             if is_mine:
                 return await self._find_for_all(shared)
             if not await self.io.wait_for_future(shared.outcome, max(shared.until - time.monotonic(), 0) + 0.01):
@@ -163,15 +183,20 @@ class _Lookup:
     async def _ask_for_value(self) -> Answer | None:
         """One caller gets the lease, and the others wait. The first request has no wait, to find a node that hangs."""
         self.lease_name = self.lease_name or os.urandom(12).hex()
-        path = f"{self.path}?refresh={LOAD_SECONDS}s"
+        self.lease_seconds = self.load_time.seconds
+        path = f"{self.path}?refresh={self.load_time.text}"
         headers = {LEASE_HEADER: self.lease_name}
 
         self.may_hold_lease = True  # In case this call is cancelled.
         request = Request("GET", path, headers=headers)
         answer = await try_to_ask(self.io, request)
-        if answer and answer.status == 404 and not answer.header(b"x-tribe-refresh"):
-            request = Request("GET", f"{path}&wait={LOAD_SECONDS}s", headers=headers, wait=LOAD_SECONDS)
+        seconds_left = self.lease_seconds
+        while seconds_left > 0 and answer and answer.status == 404 and not answer.header(b"x-tribe-refresh"):
+            wait = min(seconds_left, WAIT_SECONDS_MAX)
+            began = time.monotonic()
+            request = Request("GET", f"{path}&wait={span_text(wait)}", headers=headers, wait=wait)
             answer = await try_to_ask(self.io, request)
+            seconds_left = seconds_left - wait if time.monotonic() - began >= wait * FULL_WAIT_SHARE else 0
 
         self.lease_token = answer.header(b"x-tribe-refresh") if answer else ""
         self.may_hold_lease = bool(self.lease_token) if answer else request.was_given_up
@@ -181,7 +206,7 @@ class _Lookup:
         """The caller sees a failure. A success is reported, as it ends the alert for failed refreshes."""
         call = begin_load(self.key)
         try:
-            value = await self.io.call(self.load)
+            value = await self._load_timed()
         except Exception:
             await self._give_back_lease()
             raise
@@ -195,7 +220,7 @@ class _Lookup:
         """Replaces a stale value. If the load finds that the thing is gone, deletes it. After a failure it stays."""
         call = begin_load(self.key)
         try:
-            value = await self.io.call(self.load)
+            value = await self._load_timed()
             if failure := returned_error(value):
                 raise failure
         except Exception as error:
@@ -211,8 +236,15 @@ class _Lookup:
         call.note_success()
         return await self._store(value, change_count)
 
+    async def _load_timed(self) -> Any:
+        began = time.monotonic()
+        value = await self.io.call(self.load)
+        self.load_seconds = time.monotonic() - began
+        return value
+
     async def _store(self, value: Any, change_count: int) -> _Found:
         """Returns the decoded form, so that a miss and a hit give the same."""
+        self.load_time.note_load(self.load_seconds)
         try:
             text = to_json(encode(value, self.hint))
         except TypeError as error:
@@ -224,10 +256,18 @@ class _Lookup:
         if self.lease_token:
             path = f"{self.path}?{self.lifetime.query_with(self.tags)}"
             request = Request("PUT", path, text, {LEASE_HEADER: self.lease_token}, STORE_PATIENCE)
-            if await try_to_ask(self.io, request):
+            if answer := await try_to_ask(self.io, request):
                 self._forget_lease()
+                if answer.status == 409 and self.load_seconds >= self.lease_seconds:
+                    self._warn_of_late_value()
             await self._give_back_lease()
         return self._decode(text) or _Found(value, "")
+
+    def _warn_of_late_value(self) -> None:
+        can_grow = self.load_seconds < LEASE_SECONDS_MAX
+        advice = "set load_time=" if can_grow else "compute it in a job, and store it with set"
+        times = f"its load took {self.load_seconds:.1f} s, and had {self.lease_seconds:g} s"
+        warn_once(f"a value of '{self.template}' was not cached: {times}; {advice}", f"late {self.template} {can_grow}")
 
     async def _delete_value(self) -> None:
         memory().forget(self.key)

@@ -7,6 +7,7 @@ import os
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from types import CodeType
 from typing import Any, Generic, Unpack, overload
 
 from ._connection import RESTART_SECONDS, error_of, insist
@@ -14,6 +15,7 @@ from ._errors import TribeError, Unavailable
 from ._hints import hint_of, signature_of
 from ._io import ASYNC, BLOCKING, IO, P, T, both, finish
 from ._job_options import EnqueueOptions, Options, check_options, members_of
+from ._option_templates import fill_templates, find_templates
 from ._process import per_process
 from ._text import header_text, is_name, to_json
 from ._time import Span, seconds_of
@@ -93,6 +95,7 @@ class Job(Generic[P, T]):
         """Each loading of a module makes a new one. A script or a notebook has none."""
         self._signature = signature_of(function)
         self._whole_payload = _whole_payload_parameter(name, self._signature)
+        self._templates = find_templates(options, self._signature.parameters)
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return self.function(*args, **kwargs)
@@ -105,6 +108,8 @@ class Job(Generic[P, T]):
         check_options(options)
         changed = copy.copy(self)
         changed.options = {**self.options, **copy.deepcopy(options)}
+        # These options are data, so their braces are no placeholders.
+        changed._templates = {name: each for name, each in self._templates.items() if name not in options}
         return changed
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> Prepared:
@@ -119,7 +124,12 @@ class Job(Generic[P, T]):
                 payload[name] = encode(value, hint_of(self.function, name), marks_dates=False)
             except TypeError as error:
                 raise TypeError(f"The argument '{name}' of the job '{self.name}': {error}") from error.__cause__
-        return Prepared(self.name, payload[self._whole_payload] if self._whole_payload else payload, self.options)
+
+        options = self.options
+        if self._templates:
+            bound.apply_defaults()
+            options = {**options, **fill_templates(self._templates, bound.arguments)}
+        return Prepared(self.name, payload[self._whole_payload] if self._whole_payload else payload, options)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> str:
         """Has a worker call the function. Returns the job's id once it is stored, or raises `Unavailable`."""
@@ -182,6 +192,8 @@ def job(
     - `timeout` ends a run that takes longer, which fails its attempt. Default: no limit.
     - `keep_result` stores what the handler returns, up to 64 KiB of JSON, for `get_job`.
     - `waits_for_breakers` lets a job that meets an open breaker wait 5 s, without spending an attempt.
+
+    Keys and tags may name the function's parameters, as in `unique="tour:{id}"`.
     """
     check_options(options)
     seconds = None if timeout is None else seconds_of(timeout)
@@ -205,7 +217,8 @@ def _register(declared: Job[..., Any]) -> None:
     if not is_name(declared.name):
         raise ValueError(f"{declared.name!r} is no name for a job: it needs 1 to 512 bytes without control characters")
     earlier = registry.get(declared.name, declared)
-    if earlier.function != declared.function and not _is_reloaded(earlier, declared):
+    is_same = earlier.function == declared.function or _is_reloaded(earlier, declared)
+    if not is_same and not _is_imported_twice(earlier, declared):
         origins = f"{_origin_of(earlier)} and {_origin_of(declared)}"
         raise ValueError(f"Two jobs are called '{declared.name}': {origins}; give one of them another name=")
     registry[declared.name] = declared
@@ -218,8 +231,23 @@ def _is_reloaded(earlier: Job[..., Any], later: Job[..., Any]) -> bool:
     if later.module_spec is not None:
         return later.module_spec is not earlier.module_spec
     # The closures that a factory makes share their code.
-    first, second = (getattr(inspect.unwrap(each.function), "__code__", None) for each in (earlier, later))
-    return first is not second
+    return _code_of(earlier) is not _code_of(later)
+
+
+def _is_imported_twice(earlier: Job[..., Any], later: Job[..., Any]) -> bool:
+    """Whether one definition has run under two module names, as when a script calls `uvicorn.run("main:app")`."""
+    first, second = _code_of(earlier), _code_of(later)
+    # Two modules that share a factory or a wrapper have the very same code object.
+    if first is None or second is None or first is second or earlier.__module__ == later.__module__:
+        return False
+    try:
+        return first.co_firstlineno == second.co_firstlineno and os.path.samefile(first.co_filename, second.co_filename)
+    except OSError:
+        return False
+
+
+def _code_of(declared: Job[..., Any]) -> CodeType | None:
+    return getattr(inspect.unwrap(declared.function), "__code__", None)
 
 
 def _origin_of(declared: Job[..., Any]) -> str:

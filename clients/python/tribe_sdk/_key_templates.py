@@ -1,0 +1,86 @@
+"""Fills a call's arguments into keys and tags, and finds the fields whose text does not identify their value.
+
+An object without `__str__` prints its address, which the next object reuses, and every secret prints as the same
+asterisks. Each field is judged by itself, and text never is: otherwise a visitor's text could switch off a cache.
+"""
+import dataclasses
+import re
+import string
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from ._log import warn_once
+
+_PLACEHOLDER = re.compile(r"\{\{\w+\}\}|\{(?P<field>(?P<name>\w+)(?:\.\w+|\[\w+\])*)(?:!(?P<conversion>[rsa]))?"
+                          r"(?::(?P<spec>[^{}]*))?\}")
+"""The first branch takes doubled braces, so that they stay as they are."""
+_HIDDEN_SECRET = "**********"
+_formatter = string.Formatter()
+
+
+class AmbiguousField(TypeError):
+    """Different values of a field would give the same text."""
+
+
+@dataclasses.dataclass(frozen=True)
+class _Field:
+    path: str
+    """A parameter's name, which attributes and indexes may follow."""
+    conversion: str | None
+    spec: str
+
+
+class KeyTemplate:
+    def __init__(self, text: str, parts: list[str | _Field]) -> None:
+        self.text = text
+        self._parts = parts
+
+    @classmethod
+    def from_format(cls, text: str, parameters: Collection[str]) -> "KeyTemplate":
+        """For a format string. Raises ValueError for a field that is no parameter."""
+        parts: list[str | _Field] = []
+        for literal, path, spec, conversion in _formatter.parse(text):
+            parts.append(literal)
+            if path is None:
+                continue
+            if re.split(r"[.\[]", path)[0] not in parameters:
+                raise ValueError(f"{{{path}}} in '{text}' is none of the parameters: {', '.join(parameters)}")
+            parts.append(_Field(path, conversion, spec or ""))
+        return cls(text, parts)
+
+    @classmethod
+    def from_any_text(cls, text: str, parameters: Collection[str]) -> "KeyTemplate | None":
+        """For text in which only the braces around a parameter are placeholders. None: it has no placeholder."""
+        parts: list[str | _Field] = []
+        end = 0
+        for match in _PLACEHOLDER.finditer(text):
+            if match["name"] in parameters:
+                parts += [text[end:match.start()], _Field(match["field"], match["conversion"], match["spec"] or "")]
+                end = match.end()
+        return cls(text, [*parts, text[end:]]) if parts else None
+
+    def fill(self, arguments: Mapping[str, Any]) -> str:
+        """Raises `AmbiguousField` if the result could stand for other arguments too."""
+        return "".join([part if isinstance(part, str) else self._text_of(part, arguments) for part in self._parts])
+
+    def _text_of(self, field: _Field, arguments: Mapping[str, Any]) -> str:
+        value = arguments[field.path] if field.path in arguments else _formatter.get_field(field.path, (), arguments)[0]
+        spec = field.spec.format_map(arguments) if "{" in field.spec else field.spec
+        text = format(_formatter.convert_field(value, field.conversion) if field.conversion else value, spec)
+        if type(value) is not int and not isinstance(value, str):
+            self._judge_field(field.path, value, text)
+        return text
+
+    def _judge_field(self, path: str, value: object, text: str) -> None:
+        # Unlike `type`, this looks through a lazy object, such as Django's `request.user`.
+        kind = value.__class__
+        if " at 0x" in text:
+            reason = "prints a memory address, which other objects reuse"
+        elif hasattr(kind, "get_secret_value") or _HIDDEN_SECRET in text:
+            reason = "hides a secret, so different values print alike"
+        else:
+            if hasattr(kind, "_sa_class_manager") or (hasattr(kind, "_meta") and hasattr(kind, "save")):
+                row = f"{{{path}}} in '{self.text}' is a database row, whose text may not be unique"
+                warn_once(f"{row}; name its id, as in {{{path}.id}}")
+            return
+        raise AmbiguousField(f"{{{path}}} in '{self.text}' {reason}; name an id instead, such as {{{path}.id}}")
