@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { connect, gate, stubNode, warnings } from './scripted-node.js'
+import { connect, gate, passTime, stubNode, warnings } from './scripted-node.js'
 
 const lease = { 'X-Tribe-Refresh': 'lease' }
 const miss = { status: 404, headers: lease }
@@ -69,4 +69,32 @@ test('a failed refresh is logged, and a signal of Next.js is not', async test =>
   await visit(stale, () => ({ data: null, error: { message: 'reason 1' } }))
   await visit(stale, () => { throw { message: 'reason 2', digest: 'DYNAMIC_SERVER_USAGE' } })
   assert.deepEqual(said().match(/reason \d/g), ['reason 0', 'reason 1'])
+})
+
+test('a slow load gets a longer lease next time, and its refused value is told once', async t => {
+  const warned = warnings(t)
+  const node = stubNode(({ method }) => method === 'GET' ? miss : { status: 409 })
+  const { cacheWithRefresh, settled } = connect(node)
+  const loads = [['report', 1], ['report', 30], ['report', 400], ['report', 1], ['other', 1], ['other', 1, '2m']]
+  for (const [key, seconds, loadTime] of loads) {
+    assert.equal(await cacheWithRefresh(key, () => { passTime(t, seconds * 1000); return 7 }, { loadTime }), 7)
+    await settled()
+  }
+  const leases = node.requests.filter(({ query }) => query.refresh).map(({ query }) => parseInt(query.refresh))
+  assert.deepEqual(leases.map(time => Math.floor(time / 10_000) * 10), [20, 20, 60, 600, 20, 120])
+  assert.match(warned(), /^[^\n]*'report' was not cached: its load took 3\d{4} ms, and had 20000 ms; set loadTime$/)
+
+  assert.equal(await cacheWithRefresh('key', () => 7, { loadTime: '11m' }), 7)
+  assert.match(warned(), /caches nothing: loadTime/)
+})
+
+test('a caller waits as long as the lease, unless the node ends the wait early', async t => {
+  for (const [share, waits] of [[1, [60_000, 60_000, 30_000]], [0, [60_000]]]) {
+    const node = stubNode(({ query }) => {
+      if (query.wait) passTime(t, parseInt(query.wait) * share)
+      return { status: 404 }
+    })
+    assert.equal(await connect(node).cacheWithRefresh('key', () => 'own', { loadTime: '150s' }), 'own')
+    assert.deepEqual(node.requests.filter(({ query }) => query.wait).map(({ query }) => parseInt(query.wait)), waits)
+  }
 })
